@@ -1,4 +1,4 @@
-//! Client calls for access control: permissions, and the principals behind past requests.
+//! Client calls for access control: permissions, and the principals (users or programs) that made past requests.
 
 use crate::client::{Client, ClientFuture};
 use crate::error::ClientError;
@@ -7,7 +7,7 @@ use crate::{MESSAGE_BYTES_MAX, wire};
 use fen_book::{AccountId, TransferId};
 
 impl Client {
-    /// Sends an access command in the JSON format of `fen_access::request` and returns the JSON response.
+    /// Sends an access-control command in the JSON format of `fen_access::request` and returns the JSON response.
     pub fn send_access_command<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
         let message = wire::AccessRequest { json: command.to_owned() };
         let call = move |channel| {
@@ -25,7 +25,7 @@ impl Client {
         self.fetch_requester_names("asked_by", ids.iter().map(ToString::to_string).collect()).await
     }
 
-    /// Returns the principal that opened each account, in the same format.
+    /// Returns the principal that opened each account, in the same format as [`Client::requested_by`].
     pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientError> {
         self.fetch_requester_names("opened_by", ids.iter().map(ToString::to_string).collect()).await
     }

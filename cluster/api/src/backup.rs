@@ -5,22 +5,23 @@ use crate::error::ClientError;
 use crate::services::new_cluster_client;
 use crate::{MESSAGE_BYTES_MAX, wire};
 
-/// The cluster directory, including the payment file registry, is sent in a single message.
-const CLUSTER_DIRECTORY_BYTES_MAX: usize = 1 << 30;
+/// Size limit of the response that begins a backup. That single message holds the cluster directory (the cluster's
+/// metadata), including the registry of payment files.
+const BEGIN_BACKUP_REPLY_BYTES_MAX: usize = 1 << 30;
 
 impl Client {
     /// Takes a point-in-time snapshot of all shards, which stays readable for a limited time.
     pub async fn begin_backup(&self) -> Result<wire::BackupReply, ClientError> {
         let call = |channel| async move {
             let mut cluster =
-                new_cluster_client(channel).max_decoding_message_size(CLUSTER_DIRECTORY_BYTES_MAX);
+                new_cluster_client(channel).max_decoding_message_size(BEGIN_BACKUP_REPLY_BYTES_MAX);
             cluster.begin_backup(wire::BackupRequest {}).await
         };
         self.call_with_long_timeout(call).await
     }
 
-    /// Reads a chunk of a shard's snapshot. Rejected if the snapshot has expired; in that case start again,
-    /// and the chunks already read remain valid.
+    /// Reads a chunk of a shard's backup snapshot. The call is rejected if the snapshot has expired; in that case begin
+    /// the backup again. The chunks already read remain valid.
     pub async fn read_backup(
         &self,
         request: &wire::BackupChunkRequest,

@@ -1,8 +1,8 @@
-//! Wire format of the payment file registry: conversions between its messages and the book's types, and the
-//! client calls.
+//! Wire conversions and client calls for the payment file registry, which records submitted payment files, their
+//! progress, and standing instructions (recurring payments).
 
 use crate::MESSAGE_BYTES_MAX;
-use crate::client::{Client, call, encode_ids};
+use crate::client::{Client, call, id_to_wire};
 use crate::error::ClientError;
 use crate::mapping::{FieldError, MessageField, message_mappings};
 use crate::records::{u128_from_wire, u128_to_wire};
@@ -18,10 +18,12 @@ use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Outcome, Timestamp};
 pub use fen_connection::LoanEventAmounts;
 use fen_terms::{Period, PeriodUnit};
 
-/// Maximum number of entries in one response. At a few hundred bytes each, they fit into one message.
+/// Maximum number of payment files or standing instructions in one response. At a few hundred bytes each, they fit into
+/// one message.
 pub const ENTRIES_MAX: u32 = 1_000;
 
-const UNSUPPORTED_ENTRY: ClientError = ClientError::Garbled("registry entry not supported by this release");
+const UNSUPPORTED_REGISTRY_ENTRY_ERROR: ClientError =
+    ClientError::Garbled("registry entry not supported by this release");
 
 message_mappings! {
     BatchFile as PaymentFileMetadata {
@@ -33,7 +35,7 @@ message_mappings! {
     }, ..wire::PaymentFileEntry::default();
 }
 
-/// The acceptance modes of a file, indexed by wire number.
+/// The modes of accepting a payment file (item by item, or all or nothing), indexed by wire number.
 const PAYMENT_FILE_ACCEPTANCE_MODES: [Acceptance; 3] =
     [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
 
@@ -62,23 +64,23 @@ impl MessageField<u32> for BatchState {
     }
 }
 
-/// Encodes a registry entry.
+/// Encodes a payment file's registry entry: its metadata, state and progress.
 pub fn encode_payment_file_entry(entry: &BatchEntry) -> wire::PaymentFileEntry {
     wire::PaymentFileEntry { state_name: entry.state.name().to_owned(), ..entry.to_wire() }
 }
 
-/// Decodes a registry entry. Returns `None` if this release does not support it.
+/// Decodes a payment file's registry entry. Returns `None` if this release does not support the entry.
 #[allow(clippy::needless_pass_by_value, reason = "callers written for released versions pass it by value")]
 pub fn decode_payment_file_entry(message: wire::PaymentFileEntry) -> Option<BatchEntry> {
     BatchEntry::from_wire(&message).ok()
 }
 
-/// The period units, indexed by wire number.
-const PERIOD_UNITS: [PeriodUnit; 3] = [PeriodUnit::Day, PeriodUnit::Week, PeriodUnit::Month];
+/// The units of a standing instruction's payment interval, indexed by wire number.
+const PAYMENT_INTERVAL_UNITS: [PeriodUnit; 3] = [PeriodUnit::Day, PeriodUnit::Week, PeriodUnit::Month];
 
-/// Encodes a standing instruction.
+/// Encodes a standing instruction (a recurring payment).
 pub fn encode_standing_instruction(instruction: &Instruction) -> wire::StandingInstruction {
-    let unit = PERIOD_UNITS.iter().position(|unit| *unit == instruction.every.unit);
+    let unit = PAYMENT_INTERVAL_UNITS.iter().position(|unit| *unit == instruction.every.unit);
     wire::StandingInstruction {
         name: instruction.name.clone(),
         debit_account_id: u128_to_wire(instruction.debit_account_id.get()),
@@ -95,7 +97,7 @@ pub fn encode_standing_instruction(instruction: &Instruction) -> wire::StandingI
     }
 }
 
-/// Decodes a standing instruction. Returns `None` if this release does not support it.
+/// Decodes a standing instruction (a recurring payment). Returns `None` if this release does not support it.
 pub fn decode_standing_instruction(message: wire::StandingInstruction) -> Option<Instruction> {
     Some(Instruction {
         name: message.name,
@@ -106,7 +108,7 @@ pub fn decode_standing_instruction(message: wire::StandingInstruction) -> Option
         ledger: LedgerCode::new(message.ledger),
         first_on: BusinessDate::new(message.first_on),
         every: Period {
-            unit: *PERIOD_UNITS.get(usize::try_from(message.unit).ok()?)?,
+            unit: *PAYMENT_INTERVAL_UNITS.get(usize::try_from(message.unit).ok()?)?,
             every: u16::try_from(message.every).ok()?,
         },
         last_on: message.last_on.map(BusinessDate::new),
@@ -115,7 +117,7 @@ pub fn decode_standing_instruction(message: wire::StandingInstruction) -> Option
     })
 }
 
-/// Encodes a registry command.
+/// Encodes a command that registers or updates payment files or standing instructions.
 pub fn encode_batch_command(order: &BatchOrder) -> wire::PaymentFileCommand {
     let action =
         |key: &u128, by: &String| wire::PaymentFileUserRequest { key: u128_to_wire(*key), by: by.clone() };
@@ -145,7 +147,7 @@ pub fn encode_batch_command(order: &BatchOrder) -> wire::PaymentFileCommand {
     wire::PaymentFileCommand { order: Some(order) }
 }
 
-/// Decodes a registry command. Returns `None` if the message is invalid.
+/// Decodes a command for the payment file registry. Returns `None` if the message is invalid.
 pub fn decode_batch_command(message: wire::PaymentFileCommand) -> Option<BatchOrder> {
     Some(match message.order? {
         Order::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
@@ -172,7 +174,7 @@ pub fn decode_batch_command(message: wire::PaymentFileCommand) -> Option<BatchOr
     })
 }
 
-/// Encodes a registry reply.
+/// Encodes the payment file registry's reply to a command.
 pub fn encode_payment_file_reply(reply: &BatchReply) -> wire::PaymentFileReply {
     let status = reply.outcome.status;
     wire::PaymentFileReply {
@@ -185,7 +187,7 @@ pub fn encode_payment_file_reply(reply: &BatchReply) -> wire::PaymentFileReply {
     }
 }
 
-/// Decodes a registry reply. Returns `None` if this release does not support it.
+/// Decodes the payment file registry's reply to a command. Returns `None` if this release does not support the reply.
 pub fn decode_payment_file_reply(message: wire::PaymentFileReply) -> Option<BatchReply> {
     let result = message.result?;
     let status = BatchStatus::from_number(u16::try_from(result.status).ok()?)?;
@@ -198,7 +200,7 @@ pub fn decode_payment_file_reply(message: wire::PaymentFileReply) -> Option<Batc
     })
 }
 
-pub(crate) fn new_batches_client(channel: AuthChannel) -> BatchesClient<AuthChannel> {
+pub(crate) fn new_payment_files_client(channel: AuthChannel) -> BatchesClient<AuthChannel> {
     BatchesClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
@@ -207,11 +209,11 @@ impl Client {
     /// file's current state.
     pub async fn submit_payment_file_command(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
         let message = encode_batch_command(order);
-        decode_payment_file_reply(call!(self.call_with_retry, new_batches_client.order(message)).await?)
-            .ok_or(UNSUPPORTED_ENTRY)
+        decode_payment_file_reply(call!(self.call_with_retry, new_payment_files_client.order(message)).await?)
+            .ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)
     }
 
-    /// Returns at most [`ENTRIES_MAX`] registry entries after the given key, and the business date.
+    /// Returns at most [`ENTRIES_MAX`] registered payment files whose keys follow `after`, and the business date.
     pub async fn list_payment_files(
         &self,
         after: u128,
@@ -222,12 +224,12 @@ impl Client {
             message_id: message_id.to_owned(),
             limit: ENTRIES_MAX,
         };
-        let list = call!(self.call_with_retry, new_batches_client.list(message)).await?;
+        let list = call!(self.call_with_retry, new_payment_files_client.list(message)).await?;
         let entries: Option<_> = list.entries.into_iter().map(decode_payment_file_entry).collect();
-        Ok((entries.ok_or(UNSUPPORTED_ENTRY)?, list.business_date.map(BusinessDate::new)))
+        Ok((entries.ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)?, list.business_date.map(BusinessDate::new)))
     }
 
-    /// Lists standing instructions.
+    /// Returns the standing instructions (recurring payments) that match the filter.
     pub async fn standing_instructions(&self, which: InstructionFilter) -> Result<Instructions, ClientError> {
         let mut all = Instructions::default();
         loop {
@@ -238,7 +240,7 @@ impl Client {
                 of_day: which == InstructionFilter::OfDay,
                 limit: ENTRIES_MAX,
             };
-            let list = call!(self.call_with_retry, new_batches_client.standing(message)).await?;
+            let list = call!(self.call_with_retry, new_payment_files_client.standing(message)).await?;
             if is_first {
                 all.begun = BusinessDate::new(list.begun);
                 all.next_on = list.next_on.map(BusinessDate::new);
@@ -248,7 +250,7 @@ impl Client {
             }
             let page: Option<Vec<Instruction>> =
                 list.instructions.into_iter().map(decode_standing_instruction).collect();
-            all.found.extend(page.ok_or(UNSUPPORTED_ENTRY)?);
+            all.found.extend(page.ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)?);
         }
     }
 
@@ -260,9 +262,9 @@ impl Client {
     ) -> Result<LoanEventAmounts, ClientError> {
         let message = wire::LoanEventAmountsRequest {
             loan: u128_to_wire(loan),
-            events: events.iter().map(|event| encode_ids(*event)).collect(),
+            events: events.iter().map(|event| id_to_wire(*event)).collect(),
         };
-        let response = call!(self.call_with_retry, new_batches_client.moved(message)).await?;
+        let response = call!(self.call_with_retry, new_payment_files_client.moved(message)).await?;
         if response.amounts.len() != events.len() {
             return Err(ClientError::Garbled("expected one amount per event"));
         }
@@ -292,7 +294,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn commands_and_replies_round_trip() {
+    fn payment_file_commands_and_replies_round_trip() {
         let file = BatchFile {
             key: u128::MAX - 7,
             message_id: "M-1".to_owned(),

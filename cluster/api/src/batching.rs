@@ -1,17 +1,18 @@
-//! Merges concurrent small calls into one request: those of one client, or those of a node's connections.
+//! Merges concurrent small transfer calls into one request. A client merges its own calls, and a node merges the calls
+//! that arrive on its connections.
 //!
 //! A request costs tens of microseconds on each side, whatever its size. A call that finds no request in
 //! flight is sent at once. Otherwise it is queued, and the next request takes the whole queue, after a short
 //! [delay](BatchingDelay).
 //!
 //! **Invariants.** Merging does not change the result of a call:
-//! - A call whose result depends on its neighbours (an open chain, imported events) is never merged.
+//! - A call whose result depends on adjacent calls (an unterminated linked chain, imported events) is never merged.
 //! - A merged request is attempted once, with a short timeout. After any failure each caller sends its own
 //!   events, so an error, an approval request or an unavailable shard affects only the call that caused it.
 //! - A slow request delays the queue by at most `QUEUE_DELAY_MAX`.
 //! - A call that is dropped while it is queued is never sent, and one that is dropped later is not retried.
 //!
-//! `cluster/clients/conformance` tests these against a cluster.
+//! `cluster/clients/conformance` tests these invariants against a cluster.
 
 use crate::batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 use crate::records::PackedResult;
@@ -22,46 +23,46 @@ use std::time::Duration;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
-/// Maximum number of events in a call that can be merged.
-const BATCHED_EVENTS_MAX: usize = 256;
-/// How long the queue waits for the request in flight.
+/// Maximum number of transfers that a call may have and still be merged with other calls.
+const MERGEABLE_CALL_TRANSFERS_MAX: usize = 256;
+/// Maximum time that queued calls wait for the request in flight to complete.
 const QUEUE_DELAY_MAX: Duration = Duration::from_millis(50);
-/// How long merging stays off after a merged request has failed.
+/// How long calls are sent separately after a merged request has failed.
 const MERGE_BACKOFF_AFTER_FAILURE: Duration = Duration::from_secs(5);
 
-/// The results of a request.
+/// The results of submitting a batch of accounts or transfers.
 #[derive(PartialEq, Eq, Debug)]
 pub struct SubmissionResults {
-    /// One result for each event.
+    /// One result for each submitted account or transfer.
     pub results: Vec<PackedResult>,
     /// Whether an earlier attempt, by the client or by the node, may have applied the events.
     pub was_retried: bool,
 }
 
-/// Sends merged transfers.
+/// A sender of requests that combine the transfers of several concurrent calls.
 pub trait BatchSender: Clone + Send + Sync + 'static {
-    /// Returns the queue.
+    /// Returns the queue of calls that are waiting to be sent.
     fn batcher(&self) -> &Batcher;
 
-    /// Makes one attempt to send the events of several calls.
+    /// Makes one attempt to send the transfers of several calls as a single request.
     fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedRequestOutcome> + Send;
 }
 
 /// The outcome of [`BatchSender::send_merged`].
 pub enum MergedRequestOutcome {
-    /// Every event has a result.
+    /// The request succeeded, with one result for each transfer.
     Succeeded(SubmissionResults),
-    /// The events may have been applied.
+    /// The request failed or timed out, but its transfers may have been applied.
     MaybeApplied,
-    /// No event was applied, for example because the node does not accept merged requests.
+    /// No transfer was applied, for example because the node does not accept merged requests.
     NotSent,
 }
 
-/// The calls that have not been sent yet.
+/// A queue of unsent transfer calls, from which merged requests are built.
 #[derive(Default)]
 pub struct Batcher {
     unsent_calls: Mutex<CallQueue>,
-    /// Notified when the queue has as many calls as the next request expects.
+    /// Notified when the queue holds the number of calls predicted for the next request.
     batch_ready: Notify,
 }
 
@@ -69,7 +70,7 @@ pub struct Batcher {
 struct CallQueue {
     calls: VecDeque<QueuedCall>,
     has_dispatcher: bool,
-    expected_call_count: usize,
+    predicted_call_count: usize,
     batching_delay: BatchingDelay,
     merging_paused_until: Option<Instant>,
 }
@@ -79,24 +80,25 @@ struct QueuedCall {
     outcome_sender: oneshot::Sender<DispatchOutcome>,
 }
 
-/// The outcome of [`dispatch`].
+/// The outcome of [`dispatch`]: the call's results, or an instruction to the caller to send the call itself.
 pub enum DispatchOutcome {
     /// The call was part of a merged request.
     Merged(SubmissionResults),
-    /// It was the only call. The caller sends it, and passes the guard to [`Batcher::record_response`] if that succeeds.
+    /// No other call was queued. The caller sends the call itself and, on success, passes the guard to
+    /// [`Batcher::record_response`].
     SoleCall(InFlightGuard),
-    /// The caller sends it alone.
+    /// The call could not be merged, or its merged request failed. The caller sends the call separately.
     Unmerged {
-        /// Whether a merged request may have applied its events.
+        /// Whether a failed merged request may have applied the call's transfers.
         was_sent: bool,
     },
 }
 
-/// The queue waits for a call that was sent alone until this is dropped.
+/// Marks a call that is sent alone as in flight. Queued calls wait, for a limited time, until the guard is dropped.
 pub struct InFlightGuard(#[expect(dead_code, reason = "dropping it is the signal")] oneshot::Sender<()>);
 
 impl DispatchOutcome {
-    /// Returns whether an attempt before the one that produces the call's results may have applied its events.
+    /// Returns whether the call's results come from a retry, so that an earlier attempt may have applied its transfers.
     pub fn is_retry(&self) -> bool {
         match self {
             Self::Merged(submitted) => submitted.was_retried,
@@ -107,14 +109,14 @@ impl DispatchOutcome {
 }
 
 impl QueuedCall {
-    fn finish(self, dispatch: DispatchOutcome) {
-        // Fails only if the caller has dropped the call.
+    fn send_outcome(self, dispatch: DispatchOutcome) {
+        // Sending the outcome fails only if the caller has dropped the call.
         let _cancelled = self.outcome_sender.send(dispatch);
     }
 }
 
 impl CallQueue {
-    /// Removes as many calls as fit in one request, and discards cancelled ones.
+    /// Dequeues as many calls as fit in one request, and discards cancelled calls.
     fn take_batch(&mut self) -> Vec<QueuedCall> {
         self.calls.retain(|call| !call.outcome_sender.is_closed());
         let mut events = 0;
@@ -126,13 +128,13 @@ impl CallQueue {
         self.calls.drain(..count).collect()
     }
 
-    /// Estimates the number of calls in the next request. Must run before the callers of the last one return.
-    fn update_expected_call_count(&mut self) {
-        self.expected_call_count = self.batching_delay.expected(self.calls.len());
+    /// Predicts the number of calls in the next request. Must run before the previous request's calls return.
+    fn predict_next_call_count(&mut self) {
+        self.predicted_call_count = self.batching_delay.expected(self.calls.len());
     }
 
-    fn has_all_expected_calls(&self) -> bool {
-        self.calls.len() >= self.expected_call_count
+    fn has_predicted_call_count(&self) -> bool {
+        self.calls.len() >= self.predicted_call_count
     }
 }
 
@@ -141,9 +143,9 @@ impl Batcher {
         self.unsent_calls.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records that a call which was sent alone has its response, and lets the next request start.
+    /// Records that a call sent alone has received its response, and lets the next request start.
     pub fn record_response(&self, in_flight: InFlightGuard) {
-        self.lock_queue().update_expected_call_count();
+        self.lock_queue().predict_next_call_count();
         drop(in_flight);
     }
 
@@ -152,52 +154,53 @@ impl Batcher {
     }
 }
 
-/// Whether a call may share a request with others.
-fn can_batch(transfers: &[Transfer]) -> bool {
+/// Returns whether a call with these transfers may share a request with other calls.
+fn can_merge_call(transfers: &[Transfer]) -> bool {
     let leaves_open = transfers.last().is_none_or(|last| last.flags.contains(TransferFlags::LINKED));
     let is_imported = |transfer: &Transfer| transfer.flags.contains(TransferFlags::IMPORTED);
-    transfers.len() <= BATCHED_EVENTS_MAX && !leaves_open && !transfers.iter().any(is_imported)
+    transfers.len() <= MERGEABLE_CALL_TRANSFERS_MAX && !leaves_open && !transfers.iter().any(is_imported)
 }
 
-/// Sends one call together with concurrent ones if that cannot change its result, or else leaves it to the caller.
+/// Sends a call's transfers in one request with those of concurrent calls, if merging cannot change the results.
+/// Otherwise the returned outcome directs the caller to send the transfers itself.
 pub async fn dispatch(sender: &impl BatchSender, transfers: &[Transfer]) -> DispatchOutcome {
-    if can_batch(transfers) && !sender.batcher().is_merging_paused() {
-        enqueue(sender, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
+    if can_merge_call(transfers) && !sender.batcher().is_merging_paused() {
+        enqueue_call(sender, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
     } else {
         DispatchOutcome::Unmerged { was_sent: false }
     }
 }
 
-fn enqueue(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<DispatchOutcome> {
+fn enqueue_call(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<DispatchOutcome> {
     let (outcome_sender, dispatched) = oneshot::channel();
     let needs_dispatcher = {
         let mut queue = client.batcher().lock_queue();
         queue.calls.push_back(QueuedCall { transfers: transfers.to_vec(), outcome_sender });
-        if queue.has_all_expected_calls() {
+        if queue.has_predicted_call_count() {
             client.batcher().batch_ready.notify_one();
         }
         !std::mem::replace(&mut queue.has_dispatcher, true)
     };
     if needs_dispatcher {
-        // Runs in its own task, because this caller may be cancelled while others wait.
-        tokio::spawn(run_batcher(client.clone()));
+        // The queue is served by a separate task, because this caller may be cancelled while other calls wait.
+        tokio::spawn(send_queued_calls(client.clone()));
     }
     dispatched
 }
 
 /// Sends one request after another until the queue is empty.
-async fn run_batcher(client: impl BatchSender) {
+async fn send_queued_calls(client: impl BatchSender) {
     let batcher = client.batcher();
     loop {
         let deadline = Instant::now() + BATCHING_DELAY_TIMEOUT;
-        while !batcher.lock_queue().has_all_expected_calls() {
+        while !batcher.lock_queue().has_predicted_call_count() {
             if tokio::time::timeout_at(deadline, batcher.batch_ready.notified()).await.is_err() {
                 break;
             }
         }
         let mut calls = {
             let mut queue = batcher.lock_queue();
-            let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.expected_call_count));
+            let (calls, expected) = (queue.take_batch(), std::mem::take(&mut queue.predicted_call_count));
             queue.batching_delay.record_sent(calls.len(), expected);
             if calls.is_empty() {
                 queue.has_dispatcher = false;
@@ -207,11 +210,11 @@ async fn run_batcher(client: impl BatchSender) {
         };
         let (in_flight, finished) = oneshot::channel();
         if calls.len() == 1 {
-            calls.remove(0).finish(DispatchOutcome::SoleCall(InFlightGuard(in_flight)));
+            calls.remove(0).send_outcome(DispatchOutcome::SoleCall(InFlightGuard(in_flight)));
         } else {
             let client = client.clone();
             tokio::spawn(async move {
-                merge(&client, calls).await;
+                send_calls_as_one_request(&client, calls).await;
                 drop(in_flight);
             });
         }
@@ -219,12 +222,12 @@ async fn run_batcher(client: impl BatchSender) {
     }
 }
 
-async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
+async fn send_calls_as_one_request(client: &impl BatchSender, calls: Vec<QueuedCall>) {
     let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.transfers).copied().collect();
     let was_sent = match client.send_merged(&events).await {
         MergedRequestOutcome::Succeeded(submitted) if submitted.results.len() == events.len() => {
-            client.batcher().lock_queue().update_expected_call_count();
-            return distribute_results(calls, &submitted);
+            client.batcher().lock_queue().predict_next_call_count();
+            return distribute_results_to_calls(calls, &submitted);
         }
         MergedRequestOutcome::Succeeded(_) | MergedRequestOutcome::MaybeApplied => {
             client.batcher().lock_queue().merging_paused_until =
@@ -234,17 +237,17 @@ async fn merge(client: &impl BatchSender, calls: Vec<QueuedCall>) {
         MergedRequestOutcome::NotSent => false,
     };
     for call in calls {
-        call.finish(DispatchOutcome::Unmerged { was_sent });
+        call.send_outcome(DispatchOutcome::Unmerged { was_sent });
     }
 }
 
-/// Gives each call its part of the results, of which there is one for each event.
-fn distribute_results(calls: Vec<QueuedCall>, submitted: &SubmissionResults) {
+/// Splits a merged request's results, one for each transfer, among the calls that were merged.
+fn distribute_results_to_calls(calls: Vec<QueuedCall>, submitted: &SubmissionResults) {
     let mut rest = submitted.results.as_slice();
     for call in calls {
         let (own, others) = rest.split_at(call.transfers.len());
         let was_retried = submitted.was_retried;
-        call.finish(DispatchOutcome::Merged(SubmissionResults { results: own.to_vec(), was_retried }));
+        call.send_outcome(DispatchOutcome::Merged(SubmissionResults { results: own.to_vec(), was_retried }));
         rest = others;
     }
 }
@@ -262,23 +265,23 @@ mod tests {
     #[test]
     fn batches_take_the_calls_that_fit_and_skip_cancelled_ones() {
         let (calls, mut callers): (VecDeque<_>, Vec<_>) =
-            (0..42).map(|_| sample_queued_call(BATCHED_EVENTS_MAX)).unzip();
+            (0..42).map(|_| sample_queued_call(MERGEABLE_CALL_TRANSFERS_MAX)).unzip();
         let mut queue = CallQueue { calls, ..CallQueue::default() };
         drop(callers.remove(3));
-        assert_eq!(queue.take_batch().len(), EVENTS_MAX / BATCHED_EVENTS_MAX);
-        assert_eq!(queue.take_batch().len(), 41 - EVENTS_MAX / BATCHED_EVENTS_MAX);
+        assert_eq!(queue.take_batch().len(), EVENTS_MAX / MERGEABLE_CALL_TRANSFERS_MAX);
+        assert_eq!(queue.take_batch().len(), 41 - EVENTS_MAX / MERGEABLE_CALL_TRANSFERS_MAX);
         assert!(queue.take_batch().is_empty());
     }
 
     #[test]
-    fn each_call_gets_its_own_results() {
+    fn each_merged_call_gets_its_own_results() {
         let result = |at| PackedResult {
             timestamp: Timestamp::new(at),
             status: CreateTransferStatus::Created.number(),
         };
         let ((one, first), (two, second)) = (sample_queued_call(1), sample_queued_call(2));
         let results = vec![result(1), result(2), result(3)];
-        distribute_results(vec![one, two], &SubmissionResults { results, was_retried: true });
+        distribute_results_to_calls(vec![one, two], &SubmissionResults { results, was_retried: true });
         for (mut caller, results) in [(first, vec![result(1)]), (second, vec![result(2), result(3)])] {
             let Ok(DispatchOutcome::Merged(submitted)) = caller.try_recv() else { panic!("no results") };
             assert_eq!(submitted, SubmissionResults { results, was_retried: true });
@@ -286,13 +289,13 @@ mod tests {
     }
 
     #[test]
-    fn open_chains_and_imports_are_not_batched() {
+    fn unterminated_linked_chains_and_imports_are_not_merged() {
         let flagged = |flags| Transfer { flags, ..Transfer::default() };
         let (plain, linked) = (flagged(TransferFlags::default()), flagged(TransferFlags::LINKED));
-        assert!(can_batch(&[linked, plain]));
-        assert!(!can_batch(&[plain, linked]));
-        assert!(!can_batch(&[]));
-        assert!(!can_batch(&[flagged(TransferFlags::IMPORTED), plain]));
-        assert!(!can_batch(&vec![plain; BATCHED_EVENTS_MAX + 1]));
+        assert!(can_merge_call(&[linked, plain]));
+        assert!(!can_merge_call(&[plain, linked]));
+        assert!(!can_merge_call(&[]));
+        assert!(!can_merge_call(&[flagged(TransferFlags::IMPORTED), plain]));
+        assert!(!can_merge_call(&vec![plain; MERGEABLE_CALL_TRANSFERS_MAX + 1]));
     }
 }

@@ -1,7 +1,7 @@
-//! The remaining client calls: limits, account openings, receipts, chains, positions, queries, loans, and
-//! arbitrary JSON commands.
+//! Client calls for overdraft limits, account openings, transfers that return balances, linked chains of pending
+//! transfers, account positions, queries, loans, and arbitrary JSON commands.
 
-use crate::client::{Client, call, decode_transfers, encode_ids};
+use crate::client::{Client, call, decode_found_transfers, id_to_wire};
 use crate::error::ClientError;
 use crate::mapping::MessageField as _;
 use crate::services::{new_cluster_client, new_ledger_client};
@@ -16,7 +16,7 @@ use fen_book::{
 };
 use fen_connection::{Report, ReportDocument};
 
-fn validate_results<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
+fn require_one_result_per_event<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
     let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
     if decoded.len() == count {
         Ok(decoded)
@@ -36,7 +36,8 @@ impl Client {
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive_to(message)).await?.members)
     }
 
-    /// Posts transfers and returns each outcome with the balances of both accounts immediately after it.
+    /// Posts transfers and returns each one's outcome, with the balances of both accounts immediately after that
+    /// transfer.
     pub async fn create_transfers_with_balances(
         &self,
         transfers: &[Transfer],
@@ -44,7 +45,7 @@ impl Client {
         let transfers: Vec<_> = transfers.iter().map(records::encode_transfer).collect();
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
-        validate_results(
+        require_one_result_per_event(
             call!(self.call_with_retry, new_ledger_client.create_transfers_with_balances(message))
                 .await?
                 .receipts
@@ -55,7 +56,7 @@ impl Client {
         )
     }
 
-    /// Opens accounts with limits and opening balances.
+    /// Opens accounts with overdraft limits and opening balances.
     pub async fn open_accounts(
         &self,
         openings: &[AccountOpening],
@@ -63,7 +64,7 @@ impl Client {
         let message = wire::OpenAccountsRequest {
             openings: openings.iter().map(records::encode_account_opening).collect(),
         };
-        validate_results(
+        require_one_result_per_event(
             call!(self.call_with_retry, new_ledger_client.open_accounts(message))
                 .await?
                 .openings
@@ -74,13 +75,13 @@ impl Client {
         )
     }
 
-    /// Changes account limits.
+    /// Changes the overdraft limits of accounts.
     pub async fn set_limits(
         &self,
         changes: &[LimitChange],
     ) -> Result<Vec<Outcome<SetLimitStatus>>, ClientError> {
         let message = wire::SetLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
-        validate_results(
+        require_one_result_per_event(
             call!(self.call_with_retry, new_ledger_client.set_limits(message))
                 .await?
                 .results
@@ -91,11 +92,11 @@ impl Client {
         )
     }
 
-    /// Posts or voids entire chains of pending transfers.
+    /// Posts or voids entire linked chains of pending transfers.
     pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
         let message =
             wire::EndChainsRequest { ends: ends.iter().map(records::encode_chain_resolution).collect() };
-        validate_results(
+        require_one_result_per_event(
             call!(self.call_with_retry, new_ledger_client.end_chains(message))
                 .await?
                 .results
@@ -108,7 +109,7 @@ impl Client {
 
     /// Returns accounts with all their pending transfers. Each account is read atomically.
     pub async fn lookup_positions(&self, ids: &[AccountId]) -> Result<Vec<Option<Position>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let found: Result<_, String> =
             call!(self.call_with_retry, new_ledger_client.lookup_positions(message))
                 .await?
@@ -136,10 +137,12 @@ impl Client {
     /// Returns the transfers that match a filter, across all shards.
     pub async fn query_transfers(&self, filter: &QueryFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::encode_query_filter(filter);
-        Ok(decode_transfers(&call!(self.call_with_retry, new_ledger_client.query_transfers(message)).await?)?
-            .into_iter()
-            .flatten()
-            .collect())
+        Ok(decode_found_transfers(
+            &call!(self.call_with_retry, new_ledger_client.query_transfers(message)).await?,
+        )?
+        .into_iter()
+        .flatten()
+        .collect())
     }
 
     /// Submits a loan product, loan events or an end-of-day step. An event that was already accepted returns
@@ -149,7 +152,7 @@ impl Client {
         call!(self.call_with_retry, new_ledger_client.loans(message)).await
     }
 
-    /// Submits a deposit product, or opens or closes deposits on accounts. Returns one outcome for each.
+    /// Submits a deposit product, or opens or closes deposits on accounts. Returns one outcome per product or deposit.
     pub async fn submit_agreement_command(
         &self,
         command: &AgreementCommand,
@@ -174,7 +177,7 @@ impl Client {
 
     /// Returns loans as of the business date, in the JSON format of `fen exec`.
     pub async fn lookup_loans(&self, ids: &[LoanId]) -> Result<Vec<Option<String>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(*id)).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(*id)).collect() };
         Ok(call!(self.call_with_retry, new_ledger_client.lookup_loans(message))
             .await?
             .found
@@ -183,9 +186,9 @@ impl Client {
             .collect())
     }
 
-    /// Returns the loans and credit lines of an account, including those not yet drawn.
+    /// Returns the ids of an account's loans and credit lines, including those not yet drawn.
     pub async fn account_loan_ids(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {
-        let message = wire::Ids { ids: vec![encode_ids(account.get())] };
+        let message = wire::Ids { ids: vec![id_to_wire(account.get())] };
         Ok(call!(self.call_with_retry, new_ledger_client.loans_of(message))
             .await?
             .ids
@@ -200,7 +203,7 @@ impl Client {
         Ok(call!(self.call_with_retry, new_ledger_client.execute(message)).await?.json)
     }
 
-    /// Returns the totals of each ledger.
+    /// Returns the trial balance: the debit and credit totals of each ledger (currency), across all shards.
     pub async fn trial_balance(&self) -> Result<wire::TrialBalance, ClientError> {
         let request = |channel| async move {
             new_ledger_client(channel).get_trial_balance(wire::TrialBalanceRequest {}).await

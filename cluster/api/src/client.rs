@@ -8,7 +8,7 @@ mod admin;
 mod ledger_calls;
 mod retry;
 
-pub(crate) use ledger_calls::{decode_transfers, encode_ids};
+pub(crate) use ledger_calls::{decode_found_transfers, id_to_wire};
 pub(crate) use retry::is_retryable;
 
 use crate::batching::Batcher;
@@ -40,8 +40,8 @@ macro_rules! call {
 }
 pub(crate) use call;
 
-/// A boxed response future, used for infrequent calls. A crate that awaits an unboxed future compiles all of
-/// its code again.
+/// A boxed response future, used for infrequent calls. Boxing saves build time: the code of an unboxed future is
+/// compiled again in each crate that awaits it.
 pub type ClientFuture<'a, T> = BoxFuture<'a, Result<T, ClientError>>;
 
 /// The client's timeouts and credentials.
@@ -50,9 +50,8 @@ pub struct ClientOptions {
     /// Overall timeout: a call fails after this long without a response.
     #[doc(alias = "timeout")]
     pub patience: Duration,
-    /// Timeout per attempt, after which the client tries another node even if this one still responds to
-    /// pings. It exceeds the node's own timeout, because a duplicate request duplicates the work. Doubled on
-    /// each retry.
+    /// Timeout per attempt, after which the client tries another node even if the current node still responds to pings.
+    /// It exceeds the node's own timeout, because a duplicate request duplicates the work. Doubled on each retry.
     pub attempt: Duration,
     /// TLS settings. Without them the connection is plaintext, which nodes accept on loopback only.
     pub security: Option<ClientSecurity>,
@@ -97,7 +96,8 @@ struct SharedClientState {
     approval_reason: Option<HeaderValue>,
     uses_snapshot_reads: bool,
     has_bulk_priority: bool,
-    /// Whether the client follows a node's leader hint, or stays on the single connection that it was given.
+    /// Whether the client switches to the leader that a node's response names. If not, the client stays on the single
+    /// connection that it was given.
     follows_leader_hints: bool,
     nodes: Mutex<NodePool>,
     batcher: Batcher,
@@ -126,7 +126,7 @@ impl Client {
         Ok(Self::from_parts(nodes, options, token, true))
     }
 
-    /// Creates a client over an existing connection to a node that forwards requests to their leaders.
+    /// Creates a client over an existing connection to one node, which forwards each request to the responsible leader.
     pub fn from_channel(channel: Channel, options: ClientOptions) -> Self {
         Self::from_parts(NodePool::from_channel(channel), options, None, false)
     }
@@ -190,8 +190,8 @@ impl Client {
         self
     }
 
-    /// Sets a shorter timeout for the case that no node is reachable at all. Once a node has responded, the
-    /// full timeout applies. Must be called before the client is cloned.
+    /// Sets a shorter timeout that applies while no node has ever responded to this client. Once a node has responded,
+    /// the full timeout applies. Must be called before the client is cloned.
     #[must_use]
     pub fn with_unreachable_timeout(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
@@ -200,7 +200,7 @@ impl Client {
         self
     }
 
-    /// Sets a shorter timeout for the case that a node reports an unavailable shard. The attempt in progress is
+    /// Sets a shorter timeout that applies when a node reports an unavailable shard. The attempt in progress is
     /// completed, and a slow query keeps the full timeout. Must be called before the client is cloned.
     #[must_use]
     pub fn with_unavailable_shard_timeout(mut self, timeout: Duration) -> Self {

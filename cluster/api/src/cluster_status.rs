@@ -1,7 +1,7 @@
 //! The cluster-wide status, combined from each node's report. Used by `fen cluster status` and the console.
 //!
-//! Each group is reported from its leader's view. Unresponsive nodes are listed, and the rest is still
-//! reported.
+//! Each Raft group (the replicas of one shard, or of the cluster's metadata) is reported from its leader's view.
+//! Unresponsive nodes are listed, and do not prevent reporting on the other nodes.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Answer;
@@ -9,42 +9,42 @@ pub use crate::deprecated::Answer;
 use crate::{compat_0_2_0_3, wire};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// One node's response: its status, and its health if its release reports that.
+/// One node's response to a status query: its status and, if its release supports health checks, its health.
 pub type NodeStatusResponse = (wire::StatusReply, Option<wire::HealthReply>);
 
-/// The cluster-wide status: each group from its leader's view, and the unresponsive nodes.
+/// The cluster-wide status: each Raft group as its leader reports it, and the unresponsive nodes.
 #[derive(Clone, Default, PartialEq, Debug)]
 pub struct ClusterStatus {
     /// One node's view of the whole cluster.
     pub reply: wire::StatusReply,
-    /// The cluster directory and the shards.
+    /// The status of each Raft group: the cluster directory, which stores the cluster's metadata, and the shards.
     pub groups: Vec<wire::GroupStatus>,
-    /// The remaining steps to reach the desired configuration.
+    /// The steps that remain until the cluster reaches its desired configuration.
     pub plan: Vec<String>,
-    /// The versions that each node supports.
+    /// Each node's release, and the behaviour and protocol versions that it supports.
     pub releases: Vec<wire::NodeVersionInfo>,
     /// Unresponsive nodes, with the error for each.
     pub silent: Vec<(u64, String)>,
     /// The health of the responding nodes.
     pub healths: Vec<wire::HealthReply>,
-    /// Whether most other nodes no longer know the node that supplied `reply`. If so, it was removed and its
-    /// view is stale.
+    /// Whether the node that supplied `reply` is missing from most other nodes' membership lists. If so, that node was
+    /// removed from the cluster and its view is stale.
     pub has_left: bool,
 }
 
-/// Returns a group's display name.
+/// Returns a Raft group's display name: `directory` for group 0, and `shard N` for any other.
 pub fn group_display_name(group: u32) -> String {
     if group == 0 { "directory".to_owned() } else { format!("shard {group}") }
 }
 
-/// Returns the prefix of the message with which a node reports that its replica of a group has stopped.
+/// Returns the prefix of the message with which a node reports that its replica of a Raft group has stopped.
 pub fn replica_stopped_prefix(group: u32) -> String {
     compat_0_2_0_3::stopped_replica_message_prefix(group)
 }
 
-/// Returns a node's message about its stopped replica of a group, if any.
+/// Returns the message in a node's health reply that says why its replica of a Raft group has stopped, if any.
 pub fn stop_reason(health: &wire::HealthReply, group: u32) -> Option<&String> {
-    health.refusals.iter().find(|entry| compat_0_2_0_3::is_stopped_replica(entry, group))
+    health.refusals.iter().find(|entry| compat_0_2_0_3::is_stopped_replica_message(entry, group))
 }
 
 impl ClusterStatus {
@@ -55,7 +55,7 @@ impl ClusterStatus {
         response: Vec<(u64, Result<NodeStatusResponse, String>)>,
     ) -> Self {
         if let Some(standby) = &mut reply.standby {
-            // Only the node that follows the other site knows why following fails.
+            // Only the standby node that replicates from the other site reports why replication fails.
             let statuses =
                 response.iter().filter_map(|(_, response)| response.as_ref().ok()?.0.standby.as_ref());
             let error = statuses.map(|standby| &standby.fault).find(|error| !error.is_empty());
@@ -65,8 +65,8 @@ impl ClusterStatus {
         let mut groups: BTreeMap<u32, wire::GroupStatus> = BTreeMap::new();
         let mut merge_group = |node: u64, status: wire::GroupStatus| {
             let existing = groups.get(&status.group);
-            // Prefer the leader's report, since only it knows the lag; otherwise use the one with the latest
-            // term.
+            // Use the report with the latest Raft term. Within a term prefer the leader's, because only the leader
+            // reports replication lag.
             let rank = |status: &wire::GroupStatus, node: u64| (status.term, status.leader == node);
             if existing
                 .is_none_or(|existing| rank(&status, node) > (existing.term, !existing.lags.is_empty()))
@@ -104,8 +104,9 @@ impl ClusterStatus {
         status
     }
 
-    /// Followers name their last leader until they elect another. A leader that does not respond counts only
-    /// if its group still commits, in which case only its client address is unreachable.
+    /// Clears the leader of each Raft group whose leader does not respond, because followers name their last leader
+    /// until they elect another. A group that still commits keeps its leader: only that node's client address is
+    /// unreachable.
     fn clear_unresponsive_leaders(&mut self) {
         let probes = self.healths.iter().flat_map(|health| &health.groups);
         let committing: BTreeSet<u32> =
@@ -117,8 +118,8 @@ impl ClusterStatus {
         }
     }
 
-    /// Returns whether a group can commit, which is true if any node's latest probe succeeded. Nodes of
-    /// earlier releases do not probe.
+    /// Returns whether a Raft group can commit writes, which is true if any node's latest probe of the group succeeded.
+    /// Nodes of earlier releases do not probe; without probes, returns whether the group has a leader.
     pub fn can_commit(&self, group: &wire::GroupStatus) -> bool {
         let probes = self.healths.iter().flat_map(|health| &health.groups);
         let mut probes = probes.filter(|probes| probes.group == group.group).peekable();
@@ -126,15 +127,15 @@ impl ClusterStatus {
     }
 
     /// Returns the nodes that are unresponsive or rejected by their peers.
-    pub(crate) fn lost_nodes(&self) -> BTreeSet<u64> {
+    pub(crate) fn unresponsive_or_rejected_nodes(&self) -> BTreeSet<u64> {
         let rejected = self.healths.iter().flat_map(|health| &health.refused);
-        let rejected = rejected.filter_map(|entry| compat_0_2_0_3::rejected_node(entry));
+        let rejected = rejected.filter_map(|entry| compat_0_2_0_3::parse_rejected_node_id(entry));
         self.silent.iter().map(|(node, _)| *node).chain(rejected).collect()
     }
 
-    /// Counts a group's voters that are lost, stopped, or unreachable from its leader.
-    pub(crate) fn lost_voters(&self, group: &wire::GroupStatus) -> usize {
-        let mut lost = self.lost_nodes();
+    /// Counts a Raft group's voters that are unresponsive, rejected by peers, stopped, or unreachable from the leader.
+    pub(crate) fn unavailable_voter_count(&self, group: &wire::GroupStatus) -> usize {
+        let mut lost = self.unresponsive_or_rejected_nodes();
         lost.extend(group.lags.iter().filter(|lag| lag.is_silent).map(|lag| lag.node));
         lost.extend(
             self.healths
@@ -145,22 +146,24 @@ impl ClusterStatus {
         group.voters.iter().filter(|node| lost.contains(node)).count()
     }
 
-    /// Counts a group's voters that are running and reachable from its leader.
+    /// Counts a Raft group's voting replicas that are running and reachable from its leader.
     pub fn healthy_voters(&self, group: &wire::GroupStatus) -> usize {
-        group.voters.len() - self.lost_voters(group)
+        group.voters.len() - self.unavailable_voter_count(group)
     }
 
-    /// Returns how many more nodes can fail before a group stops, or `None` if one has already stopped.
+    /// Returns how many more nodes can fail before any Raft group stops, or `None` if a group has already stopped.
     pub fn tolerated_node_failures(&self) -> Option<usize> {
         let spare = |group: &wire::GroupStatus| {
-            let spare = (group.voters.len().saturating_sub(1) / 2).checked_sub(self.lost_voters(group))?;
+            let spare = (group.voters.len().saturating_sub(1) / 2)
+                .checked_sub(self.unavailable_voter_count(group))?;
             self.can_commit(group).then_some(spare)
         };
         let spare: Option<Vec<usize>> = self.groups.iter().map(spare).collect();
         spare?.into_iter().min()
     }
 
-    /// Returns a note about behaviour versions, or `None` if all nodes run the same version and it is active.
+    /// Returns a note for operators if a node supports a newer behaviour version (version of the rules) than the active
+    /// one. Otherwise returns `None`.
     pub fn version_notice(&self) -> Option<String> {
         let known = self.releases.iter().filter(|node| node.fault.is_empty());
         let (oldest, newest) = known.fold((u32::MAX, 0), |(oldest, newest), node| {
@@ -193,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn fault_tolerance_is_that_of_the_weakest_group_as_its_leader_reports() {
+    fn tolerated_node_failures_follow_the_weakest_raft_group_as_its_leader_reports_it() {
         let group = |group, leader, lags: &[u64]| wire::GroupStatus {
             group,
             leader,
@@ -218,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn unresponsive_node_leads_only_if_its_group_commits() {
+    fn unresponsive_node_is_shown_as_leader_only_if_its_raft_group_commits() {
         let leader_with = |fault: &str| {
             let groups = vec![wire::GroupStatus { group: 1, leader: 5, ..wire::GroupStatus::default() }];
             let reply = wire::StatusReply { node: 1, groups, ..wire::StatusReply::default() };

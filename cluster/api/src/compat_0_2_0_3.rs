@@ -1,8 +1,9 @@
-//! The fixed phrases by which releases 0.2.0 and 0.3.0 mark the kind of an error or finding.
+//! The fixed phrases by which releases 0.2.0 and 0.3.0 mark the kind of an error, or of a problem in a health or
+//! verification reply.
 //!
-//! Their nodes send no error codes, and their health and verification replies have only text fields. The
-//! phrases are therefore part of the protocol and must not be reworded. This is the only module of the client
-//! that reads them, and an error that has a code is never decoded here.
+//! Nodes of those releases send no error codes, and their health and verification replies have only text fields. The
+//! phrases are therefore part of the protocol and must not be reworded. This is the only module of the client that
+//! reads the phrases, and an error that has a code is never decoded here.
 
 use fen_connection::ErrorCode;
 
@@ -12,7 +13,8 @@ const ACCESS_DENIED_PHRASES: [&str; 2] = ["lacks the role", "does not reach"];
 const UNKNOWN_COMMAND_PREFIX: &str = "invalid access command: unknown variant";
 const CLEARING_ERROR_PREFIX: &str = "clearing account ";
 
-/// Returns the code of a rejection that arrived without one, or `default` if the message has no marker.
+/// Infers the code of a rejection from its message, for nodes that send no codes. Returns `default` if the message
+/// contains none of the known phrases.
 pub fn rejection_code(message: &str, default: ErrorCode) -> ErrorCode {
     let proposal = message
         .split_once(PENDING_PROPOSAL_PHRASE)
@@ -30,7 +32,7 @@ pub fn rejection_code(message: &str, default: ErrorCode) -> ErrorCode {
     }
 }
 
-/// Returns the prefix of the entry in `HealthReply::refusals` that reports a stopped replica of a group.
+/// Returns the prefix of the entry in `HealthReply::refusals` that reports a stopped replica of a Raft group.
 pub(crate) fn stopped_replica_message_prefix(group: u32) -> String {
     if group == 0 {
         "directory has stopped there".to_owned()
@@ -39,18 +41,23 @@ pub(crate) fn stopped_replica_message_prefix(group: u32) -> String {
     }
 }
 
-/// Returns whether an entry of `HealthReply::refusals` reports a stopped replica of this group.
-pub(crate) fn is_stopped_replica(entry: &str, group: u32) -> bool {
+/// Returns whether an entry of `HealthReply::refusals` reports a stopped replica of this Raft group.
+pub(crate) fn is_stopped_replica_message(entry: &str, group: u32) -> bool {
     entry.starts_with(&stopped_replica_message_prefix(group))
 }
 
-/// Encodes an entry of `HealthReply::refused` so that it starts with the rejected node, whatever the reason.
+/// Formats an entry of `HealthReply::refused` so that it starts with `node` and the rejected node's id, whatever the
+/// wording of `reason`.
 pub fn encode_rejected_node(node: u64, reason: String) -> String {
-    if rejected_node(&reason) == Some(node) { reason } else { format!("node {node} is rejected: {reason}") }
+    if parse_rejected_node_id(&reason) == Some(node) {
+        reason
+    } else {
+        format!("node {node} is rejected: {reason}")
+    }
 }
 
-/// Returns the node that an entry of `HealthReply::refused` concerns.
-pub(crate) fn rejected_node(entry: &str) -> Option<u64> {
+/// Parses the id of the rejected node from an entry of `HealthReply::refused`.
+pub(crate) fn parse_rejected_node_id(entry: &str) -> Option<u64> {
     entry.strip_prefix("node ")?.split(' ').next()?.parse().ok()
 }
 
@@ -71,7 +78,7 @@ mod tests {
     #[test]
     fn id_of_a_rejected_peer_is_decoded_whatever_the_message() {
         for reason in ["", "any wording", "node 4 has seen a later start", "node 3 was replaced"] {
-            assert_eq!(rejected_node(&encode_rejected_node(3, reason.to_owned())), Some(3));
+            assert_eq!(parse_rejected_node_id(&encode_rejected_node(3, reason.to_owned())), Some(3));
         }
         assert_eq!(encode_rejected_node(3, "node 3 was replaced".to_owned()), "node 3 was replaced");
     }

@@ -4,7 +4,7 @@
 //! the first attempt succeeded. Queries for many ids are split into chunks that each fit into one response.
 
 use crate::error::with_error_code_scope_blocking;
-use crate::texts::BlockingTextStoreClient;
+use crate::texts::BlockingRemittanceTextClient;
 use crate::{Client, ClientError, CodedError, export, replies, with_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
@@ -25,21 +25,21 @@ use tokio::sync::oneshot;
 const ACCOUNTS_PER_POSITION_QUERY_MAX: usize = 1_024;
 
 /// Maximum number of loans, deposits and similar items per query. Each loan includes its schedule.
-const REPORT_ITEMS_MAX: usize = 256;
+const ITEMS_PER_REPORT_QUERY_MAX: usize = 256;
 
-/// Commands with at most this many transfers use the first connection, so that one client can batch them.
+/// Commands with at most this many transfers all use the first client, so that it can merge them into one request.
 const SMALL_COMMAND_TRANSFERS_MAX: usize = 64;
 
 /// A blocking connection to a cluster's ledger over the network.
 pub struct ClusterConnection {
     runtime: Handle,
-    /// The runtime, if this connection owns one.
+    /// The async runtime, if this connection created it.
     owned_runtime: Option<Arc<Runtime>>,
     clients: Vec<Client>,
     next_client_index: AtomicUsize,
     /// The cached number of shards, at least one.
     cached_shard_count: Mutex<Option<usize>>,
-    /// In ordered mode, the signal that the previous command has completed.
+    /// Signals that the previous command has completed. `Some` only if commands are sent sequentially.
     previous_command_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
 
@@ -71,8 +71,8 @@ impl From<CodedError> for ConnectionError {
 }
 
 impl ClusterConnection {
-    /// Connects to a cluster with the given number of connections. `connect` is called once for each, inside
-    /// the async runtime.
+    /// Connects to a cluster with the given number of connections. `connect` is called inside the async runtime to
+    /// create each connection's client.
     ///
     /// # Errors
     /// Returns the error from `connect`, or an error if the runtime's threads cannot be started.
@@ -93,7 +93,7 @@ impl ClusterConnection {
         Ok(Self { owned_runtime: Some(Arc::new(runtime)), ..Self::from_parts(handle, clients) })
     }
 
-    /// Wraps an existing client and runtime. Use it only on threads that may block.
+    /// Creates a connection from an existing client and runtime. Use the connection only on threads that may block.
     pub fn from_client(runtime: Handle, client: Client) -> Self {
         Self::from_parts(runtime, vec![client])
     }
@@ -110,14 +110,14 @@ impl ClusterConnection {
         }
     }
 
-    /// Enables ordered mode: each command is sent only after the previous one has completed, so commands
-    /// execute in submission order on any node or connection.
+    /// Sends each command only after the previous one has completed, so that commands execute in submission order on
+    /// any node or connection.
     #[must_use]
     pub fn with_sequential_commands(self) -> Self {
         Self { previous_command_done: Some(Mutex::default()), ..self }
     }
 
-    /// Returns one of the clients, round robin, for calls outside the ledger such as cluster status.
+    /// Returns one of the underlying clients, round robin, for non-ledger calls such as cluster status.
     pub fn client(&self) -> &Client {
         let index = self.next_client_index.fetch_add(1, Ordering::Relaxed);
         &self.clients[index % self.clients.len()]
@@ -171,7 +171,7 @@ impl ClusterConnection {
             }
             Query::Report { request } => {
                 let replies: Result<Vec<String>, ClientError> =
-                    (request.clone().split_by_ids(REPORT_ITEMS_MAX).iter())
+                    (request.clone().split_by_ids(ITEMS_PER_REPORT_QUERY_MAX).iter())
                         .map(|part| self.block_on(self.client().execute(&part.to_request_line())))
                         .collect();
                 QueryResponse::Report(
@@ -229,18 +229,18 @@ impl ClusterConnection {
             Query::BeginOfDay { .. } => QueryResponse::BeginOfDay(None),
             Query::Digest {} => QueryResponse::Digest(None),
             Query::Batches { message_id } => {
-                QueryResponse::Batches(self.fetch_all_batches(&message_id.unwrap_or_default())?)
+                QueryResponse::Batches(self.fetch_all_payment_files(&message_id.unwrap_or_default())?)
             }
             Query::Standing { which } => {
                 QueryResponse::Standing(self.block_on(client.standing_instructions(which))?)
             }
             Query::Export { request, after } => {
-                QueryResponse::Export(self.export_page(&request, &after.unwrap_or_default())?)
+                QueryResponse::Export(self.fetch_export_page(&request, &after.unwrap_or_default())?)
             }
         })
     }
 
-    fn export_page(
+    fn fetch_export_page(
         &self,
         request: &fen_ledger::export::ExportRequest,
         after: &str,
@@ -254,7 +254,7 @@ impl ClusterConnection {
         })
     }
 
-    fn fetch_all_batches(
+    fn fetch_all_payment_files(
         &self,
         message_id: &str,
     ) -> Result<Vec<fen_book::payment_files::BatchEntry>, ConnectionError> {
@@ -263,7 +263,7 @@ impl ClusterConnection {
         loop {
             let (page, _) = self.block_on(self.client().list_payment_files(after, message_id))?;
             match page.last() {
-                Some(previous_done) => after = previous_done.file.key,
+                Some(last_entry) => after = last_entry.file.key,
                 None => return Ok(all),
             }
             all.extend(page);
@@ -284,13 +284,16 @@ impl Connection for ClusterConnection {
         self.runtime.spawn(async move {
             let (previous, done) = ordering.unzip();
             if let Some(previous) = previous.flatten() {
-                // A failed command also releases the next one, which then either fails too or gets a result
-                // for the actual state.
+                // The next command starts even if the previous one failed. It then either fails too or gets a result
+                // that reflects the ledger's actual state.
                 drop(previous.await);
             }
-            sender
-                .complete(with_code(Box::pin(send(&client, &command))).await.map_err(ConnectionError::from));
-            // The send fails if no later command is waiting, which is harmless.
+            sender.send_reply(
+                with_code(Box::pin(send_ledger_command(&client, &command)))
+                    .await
+                    .map_err(ConnectionError::from),
+            );
+            // Signalling completion fails if no later command is waiting, which is harmless.
             let _send_result = done.map(|done: oneshot::Sender<()>| done.send(()));
         });
         Ok(PendingReply::Remote(Box::new(receiver)))
@@ -316,7 +319,7 @@ impl Connection for ClusterConnection {
 
     fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {
         let client = self.client().clone();
-        Some(Arc::new(BlockingTextStoreClient {
+        Some(Arc::new(BlockingRemittanceTextClient {
             runtime: self.runtime.clone(),
             _owned_runtime: self.owned_runtime.clone(),
             client,
@@ -330,7 +333,7 @@ async fn send_loan_command(client: &Client, command: &LoanCommand) -> Result<Loa
     )
 }
 
-async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
+async fn send_ledger_command(client: &Client, command: &Body) -> Result<Reply, ClientError> {
     Ok(match command {
         Body::Accounts(events) => Reply::Accounts(client.create_accounts(events).await?),
         Body::Transfers(events) => Reply::Transfers(client.create_transfers(events).await?),
@@ -363,11 +366,12 @@ async fn send(client: &Client, command: &Body) -> Result<Reply, ClientError> {
 type ReplyResult = Result<Reply, ConnectionError>;
 type ReplySlot = Arc<(Mutex<Option<ReplyResult>>, Condvar)>;
 
-/// The sending side of a task's reply slot. Dropping it without a reply produces an error.
+/// The sending half of a one-shot channel for a command's reply. If it is dropped without a reply, the receiver gets an
+/// error.
 struct ReplySender(ReplySlot);
 
-/// The receiving side of a reply slot. The thread sleeps while it waits, because spinning would take CPU time
-/// from nodes on the same machine.
+/// The receiving half of a one-shot channel for a command's reply. The waiting thread sleeps, because spinning would
+/// take CPU time from nodes on the same machine.
 struct ReplyReceiver(ReplySlot);
 
 impl ReplySender {
@@ -376,7 +380,7 @@ impl ReplySender {
         (Self(Arc::clone(&slot)), ReplyReceiver(slot))
     }
 
-    fn complete(&self, reply: ReplyResult) {
+    fn send_reply(&self, reply: ReplyResult) {
         let (slot, condvar) = &*self.0;
         slot.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(reply);
         condvar.notify_one();
@@ -385,7 +389,7 @@ impl ReplySender {
 
 impl Drop for ReplySender {
     fn drop(&mut self) {
-        self.complete(Err(ConnectionError::Unreachable(
+        self.send_reply(Err(ConnectionError::Unreachable(
             "internal error: the task ended without a response".to_owned(),
         )));
     }

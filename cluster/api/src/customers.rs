@@ -1,4 +1,4 @@
-//! Access to a cluster's customer file, through the same interface as that of a standalone ledger.
+//! Access to a cluster's customer records (the customer file), through the same interface as for a standalone ledger.
 
 use crate::connection::ClusterConnection;
 use fen_connection::ConnectionError;
@@ -8,8 +8,9 @@ use fen_customers::{
 };
 use serde_json::{Value, json};
 
-/// Export cursors from this value on count the buckets of a node of release 0.3.0, which has no paged export.
-const LEGACY_BUCKET_CURSOR_BASE: usize = 1 << 24;
+/// An export cursor at or above this value is this value plus a customer bucket number. Such cursors are used with
+/// nodes of release 0.3.0, which have no paged export and are read bucket by bucket.
+const LEGACY_EXPORT_CURSOR_BASE: usize = 1 << 24;
 
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
@@ -37,7 +38,8 @@ impl CustomerFile for ClusterConnection {
             limit
         }));
         if matches!(response, Err(ConnectionError::Rejected(_))) {
-            // A node of release 0.3.0 does not know the request, and holds all customers.
+            // A node of release 0.3.0 rejects the search request as unknown. It holds all customers, so a lookup by
+            // name misses no shard.
             let file: &dyn CustomerFile = self;
             return Ok(CustomerMatches {
                 found: file.find_by_name(text, limit)?,
@@ -48,13 +50,13 @@ impl CustomerFile for ClusterConnection {
     }
 
     fn export(&self, cursor: usize) -> Result<EntryPage, ConnectionError> {
-        if cursor < LEGACY_BUCKET_CURSOR_BASE {
+        if cursor < LEGACY_EXPORT_CURSOR_BASE {
             let response = self.send_customer_file_request(&json!(ClusterCustomerRequest::Export(cursor)));
             if cursor > 0 || !matches!(response, Err(ConnectionError::Rejected(_))) {
                 return serde_json::from_value(response?).map_err(malformed_json_error);
             }
         }
-        let page = export_bucket(self, cursor.saturating_sub(LEGACY_BUCKET_CURSOR_BASE))?;
-        Ok(EntryPage { next: page.next.map(|bucket| bucket + LEGACY_BUCKET_CURSOR_BASE), ..page })
+        let page = export_bucket(self, cursor.saturating_sub(LEGACY_EXPORT_CURSOR_BASE))?;
+        Ok(EntryPage { next: page.next.map(|bucket| bucket + LEGACY_EXPORT_CURSOR_BASE), ..page })
     }
 }

@@ -1,4 +1,4 @@
-//! Transfers leadership away from a node before it is stopped. Used by `fen cluster drain` and the console.
+//! Transfers Raft leadership away from a node before the node is stopped. Used by `fen cluster drain` and the console.
 
 use crate::client::{ClientFuture, call};
 use crate::cluster_status::group_display_name;
@@ -7,14 +7,14 @@ use crate::{Client, ClientError, wire};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Timeout for a group to change its leader.
+/// Timeout for a Raft group to change its leader.
 const LEADER_CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Interval between status polls.
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Interval between status requests while waiting for a leader change.
+const LEADER_CHANGE_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Client {
-    /// Transfers the leadership of every group that a node leads according to its own status. Returns those
-    /// groups.
+    /// Transfers leadership away from a node, for every Raft group that the node leads according to `node_status`.
+    /// Returns the numbers of those groups.
     ///
     /// # Errors
     /// Returns an error if a call fails or no other replica can lead a group.
@@ -22,7 +22,7 @@ impl Client {
         Box::pin(async move {
             let mut groups = Vec::new();
             for group in node_status.groups.iter().filter(|group| group.leader == node_status.node) {
-                self.transfer_leadership(group, node_status.node).await?;
+                self.transfer_leadership_and_wait(group, node_status.node).await?;
                 groups.push(group.group);
             }
             Ok(groups)
@@ -37,8 +37,12 @@ impl Client {
         )
     }
 
-    /// Transfers a group's leadership to the voter with the least lag, and waits for the leader to change.
-    async fn transfer_leadership(&self, group: &wire::GroupStatus, node: u64) -> Result<(), ClientError> {
+    /// Transfers a Raft group's leadership to the voter with the least lag, and waits for the leader to change.
+    async fn transfer_leadership_and_wait(
+        &self,
+        group: &wire::GroupStatus,
+        node: u64,
+    ) -> Result<(), ClientError> {
         let group_id = group.group;
         let candidates = group.lags.iter().filter(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);
         let to = candidates.min_by_key(|lag| lag.entries).map(|lag| lag.node).ok_or_else(|| {
@@ -61,7 +65,7 @@ impl Client {
                     group_display_name(group_id)
                 )));
             }
-            tokio::time::sleep(POLL_INTERVAL).await;
+            tokio::time::sleep(LEADER_CHANGE_POLL_INTERVAL).await;
         }
     }
 }

@@ -18,7 +18,7 @@ pub enum ClientError {
     /// No node responded before the timeout.
     #[error("no node of {endpoints} responded within {seconds} s; last error: {last}")]
     Unreachable {
-        /// The nodes that were tried.
+        /// The addresses of the nodes that were tried, separated by commas.
         endpoints: String,
         /// The time spent trying, in seconds.
         seconds: u64,
@@ -39,12 +39,12 @@ pub enum ClientError {
     Garbled(&'static str),
 }
 
-/// A failed call with its stable code and its cause.
+/// A client error together with its stable code and its cause.
 #[derive(Clone, Debug, Error)]
 #[error("{error}")]
 #[non_exhaustive]
 pub struct CodedError {
-    /// The kind of error and its fields.
+    /// The stable error code, with details such as the proposal id or the unavailable shard.
     pub code: ErrorCode,
     /// The reason why the call failed, if the node reported one.
     pub cause: Option<Box<ErrorCause>>,
@@ -53,8 +53,8 @@ pub struct CodedError {
 }
 
 tokio::task_local! {
-    /// The most recent error that a node caused in this scope.
-    static LAST_ERROR: RefCell<Option<CodedError>>;
+    /// The code and cause of the call that failed last within `with_error_code_scope` or its blocking variant.
+    static LAST_CODED_ERROR: RefCell<Option<CodedError>>;
 }
 
 /// Runs a call and returns its error together with the code that the node sent.
@@ -77,23 +77,24 @@ pub fn with_code<T>(
     with_error_code_scope(futures_util::TryFutureExt::map_err(call, CodedError::from))
 }
 
-/// Runs work that makes many calls. Inside it, `CodedError::from` finds the code of the call that failed last.
-/// Tasks that the work spawns need their own scope.
+/// Runs a future that makes many client calls, and records their error codes. Within the future, `CodedError::from`
+/// finds the code of the call that failed last. Tasks that the future spawns need their own scope.
 pub fn with_error_code_scope<F: Future>(work: F) -> impl Future<Output = F::Output> {
-    LAST_ERROR.scope(RefCell::default(), work)
+    LAST_CODED_ERROR.scope(RefCell::default(), work)
 }
 
 /// Like [`with_error_code_scope`], for a thread that blocks on its calls.
 pub fn with_error_code_scope_blocking<T>(work: impl FnOnce() -> T) -> T {
-    LAST_ERROR.sync_scope(RefCell::default(), work)
+    LAST_CODED_ERROR.sync_scope(RefCell::default(), work)
 }
 
-/// Adds the recorded code. Without one, the code is derived as for a node that sends none.
+/// Adds the code that the current error code scope recorded for this error. If there is none, the code is derived from
+/// the error's variant and message, as for a node that sends no codes.
 impl From<ClientError> for CodedError {
     fn from(error: ClientError) -> Self {
-        let recorded = LAST_ERROR.try_with(|last| {
+        let recorded = LAST_CODED_ERROR.try_with(|last| {
             let last = last.borrow();
-            last.as_ref().filter(|last| last.error.is_same_as(&error)).cloned()
+            last.as_ref().filter(|last| last.error.has_same_variant_and_fields(&error)).cloned()
         });
         if let Ok(Some(recorded)) = recorded {
             return recorded;
@@ -112,7 +113,7 @@ impl From<ClientError> for CodedError {
 
 impl ClientError {
     /// Returns whether both errors have the same variant and fields.
-    fn is_same_as(&self, other: &Self) -> bool {
+    fn has_same_variant_and_fields(&self, other: &Self) -> bool {
         match self {
             Self::Unreachable { endpoints, seconds, last } => matches!(
                 other,
@@ -126,22 +127,22 @@ impl ClientError {
         }
     }
 
-    /// Records the error's code and cause in the current scope, if there is one.
+    /// Records the error's code and cause in the enclosing [`with_error_code_scope`], if there is one.
     pub(crate) fn record_error_code(self, code: ErrorCode, cause: Option<Box<ErrorCause>>) -> Self {
-        let _outside_a_scope =
-            LAST_ERROR.try_with(|last| last.replace(Some(CodedError { code, cause, error: self.clone() })));
+        let _outside_a_scope = LAST_CODED_ERROR
+            .try_with(|last| last.replace(Some(CodedError { code, cause, error: self.clone() })));
         self
     }
 
-    /// Converts a status that a retry cannot change.
-    pub(crate) fn from_rejection(status: &Status) -> Self {
+    /// Converts a non-retryable gRPC status to [`ClientError::Refused`], and records its error code.
+    pub(crate) fn from_non_retryable_status(status: &Status) -> Self {
         Self::Refused(status.message().to_owned())
-            .record_error_code(error_code_of(status), error_cause_of(status))
+            .record_error_code(error_code_from_status(status), error_cause_from_status(status))
     }
 }
 
-/// Returns the code that a status carries, or else the one that its gRPC status and message imply.
-pub(crate) fn error_code_of(status: &Status) -> ErrorCode {
+/// Returns the error code in a gRPC status's metadata, or else the one that its gRPC code and message imply.
+pub(crate) fn error_code_from_status(status: &Status) -> ErrorCode {
     let text = |key: &str| status.metadata().get(key).and_then(|value| value.to_str().ok());
     let proposal = text(PROPOSAL_ID_METADATA_KEY).and_then(|id| id.parse().ok());
     let shard = text(UNAVAILABLE_SHARD_METADATA_KEY).and_then(|shard| shard.parse().ok());
@@ -155,12 +156,12 @@ pub(crate) fn error_code_of(status: &Status) -> ErrorCode {
     }
 }
 
-/// Returns the cause that a status carries.
-pub(crate) fn error_cause_of(status: &Status) -> Option<Box<ErrorCause>> {
+/// Returns the error cause in a gRPC status's metadata, if any.
+pub(crate) fn error_cause_from_status(status: &Status) -> Option<Box<ErrorCause>> {
     ErrorCause::parse(status.metadata().get(ERROR_CAUSE_METADATA_KEY)?.to_str().ok()?).map(Box::new)
 }
 
-/// Returns the code of an error of which only the gRPC status is known.
+/// Maps a gRPC status code to the Fen error code that applies if the node sent none.
 pub const fn default_code(status: tonic::Code) -> ErrorCode {
     use tonic::Code;
     match status {
@@ -202,16 +203,19 @@ mod tests {
     }
 
     #[test]
-    fn code_takes_precedence_over_the_message() {
+    fn error_code_in_metadata_takes_precedence_over_the_message() {
         let awaiting = [(ERROR_CODE_METADATA_KEY, "awaiting_approval"), (PROPOSAL_ID_METADATA_KEY, "7")];
         for message in ["", LEGACY_NEEDS_APPROVAL_MESSAGE] {
             assert_eq!(
-                error_code_of(&permission_denied_status(message, &awaiting)),
+                error_code_from_status(&permission_denied_status(message, &awaiting)),
                 ErrorCode::AwaitingApproval { proposal_id: 7 }
             );
             for name in ["permission_denied", "of_a_later_release", "awaiting_approval"] {
                 assert_eq!(
-                    error_code_of(&permission_denied_status(message, &[(ERROR_CODE_METADATA_KEY, name)])),
+                    error_code_from_status(&permission_denied_status(
+                        message,
+                        &[(ERROR_CODE_METADATA_KEY, name)]
+                    )),
                     ErrorCode::PermissionDenied
                 );
             }
@@ -221,19 +225,19 @@ mod tests {
     #[test]
     fn error_responses_of_earlier_releases_are_decoded() {
         assert_eq!(
-            error_code_of(&permission_denied_status(LEGACY_NEEDS_APPROVAL_MESSAGE, &[])),
+            error_code_from_status(&permission_denied_status(LEGACY_NEEDS_APPROVAL_MESSAGE, &[])),
             ErrorCode::AwaitingApproval { proposal_id: 9 }
         );
-        let invalid = |message: &str| error_code_of(&Status::invalid_argument(message));
+        let invalid = |message: &str| error_code_from_status(&Status::invalid_argument(message));
         assert_eq!(invalid("grant: person/li lacks the role security_officer"), ErrorCode::PermissionDenied);
         assert_eq!(invalid("invalid access command: unknown variant `revoked`"), ErrorCode::Unsupported);
         assert_eq!(invalid("a batch of 127 bytes"), ErrorCode::InvalidRequest);
     }
 
     #[test]
-    fn recorded_code_belongs_to_its_own_error_only() {
+    fn recorded_error_code_is_not_applied_to_a_different_error() {
         with_error_code_scope_blocking(|| {
-            let error = ClientError::from_rejection(&permission_denied_status("any wording", &[]));
+            let error = ClientError::from_non_retryable_status(&permission_denied_status("any wording", &[]));
             assert_eq!(
                 CodedError::from(ClientError::Refused("other".to_owned())).code,
                 ErrorCode::InvalidRequest

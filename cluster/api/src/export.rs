@@ -1,4 +1,4 @@
-//! Wire format of exports: conversions between pages of records and messages, and a paginated reader.
+//! Wire conversions and the client call for exporting ledger records, page by page.
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
@@ -13,7 +13,7 @@ message_mappings! {
     ExportLine as ExportLine { booked_on, value_on } and { number: record, record: transfer }, ..wire::ExportLine::default();
 }
 
-/// Encodes an export request.
+/// Encodes a request to export ledger records.
 pub fn encode_export_request(request: &ExportRequest) -> wire::ExportRequest {
     wire::ExportRequest {
         period: encode_period(&request.period),
@@ -43,7 +43,7 @@ pub fn decode_shard_export_request(message: &wire::ShardExportRequest) -> (Expor
     (export, page_request)
 }
 
-/// Encodes one shard's page.
+/// Encodes a page of one shard's exported records.
 pub fn encode_shard_export_page(shard: u32, page: &ExportPage) -> wire::ShardExportPage {
     let line = |line: &ExportLine| wire::ExportLine { shard, ..line.to_wire() };
     wire::ShardExportPage {
@@ -54,13 +54,13 @@ pub fn encode_shard_export_page(shard: u32, page: &ExportPage) -> wire::ShardExp
     }
 }
 
-/// Decodes an export line and the shard that booked it.
+/// Decodes an exported record, and returns it with the number of the shard that booked it.
 pub fn decode_export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), String> {
     Ok((message.shard, ExportLine::from_wire(message).map_err(|error| error.to_string())?))
 }
 
 impl Client {
-    /// Returns a page of an export. `after` is the cursor from the previous page, or empty for the first.
+    /// Returns a page of exported records. `after` is the cursor from the previous page, or empty for the first.
     pub async fn export(
         &self,
         request: &ExportRequest,

@@ -11,27 +11,31 @@ use fen_ledger::feed::Gap;
 use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest};
 use tonic::Streaming;
 
-/// Default number of changes per page.
-const PAGE_SIZE: u32 = 1_024;
+/// Default and maximum number of changes per page of the change feed.
+const CHANGES_PER_PAGE_MAX: u32 = 1_024;
 
 message_mappings! {
     NonMoneyRecord as AppliedCommand { code, ledger, about, product_id, day } and { stamp: timestamp, body: command };
 }
 
-/// Decodes the feed request for one shard. The position is local to that shard.
+/// Decodes the change feed request for one shard. The start position refers to that shard only.
 pub fn decode_feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> {
     let from = if message.from.is_empty() { Ok(FeedPosition::BEGIN) } else { message.from.parse() };
     let code = message.code.map(u16::try_from).transpose();
     Ok(FeedRequest {
         from: from.map_err(|error: fen_ledger::LedgerError| error.to_string())?,
-        limit: if message.limit == 0 { PAGE_SIZE } else { message.limit.min(PAGE_SIZE) },
+        limit: if message.limit == 0 {
+            CHANGES_PER_PAGE_MAX
+        } else {
+            message.limit.min(CHANGES_PER_PAGE_MAX)
+        },
         ledger: message.ledger,
         code: code.map_err(|_| "code must be at most 65535".to_owned())?,
         product: message.product_id.map(|id| records::u128_from_wire(Some(id))),
     })
 }
 
-/// Encodes one shard's page. The positions are local to that shard.
+/// Encodes a page of one shard's change feed. The feed positions refer to that shard only.
 pub fn encode_feed_page(shard: u32, page: &FeedPage) -> wire::FeedPage {
     use wire::change::What;
     let change = |(position, change): &(FeedPosition, Change)| wire::FeedChange {
@@ -59,7 +63,7 @@ pub fn encode_feed_page(shard: u32, page: &FeedPage) -> wire::FeedPage {
     }
 }
 
-/// Decodes a change. Returns `None` for a kind of change added in a newer release.
+/// Decodes one entry of the change feed. Returns `None` for a kind of change added in a newer release.
 pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, String> {
     use wire::change::What;
     let Some(kind) = &message.what else { return Ok(None) };
@@ -83,14 +87,15 @@ pub struct Feed {
 }
 
 impl Client {
-    /// Creates a reader for the changes from a given position. No request is sent yet.
+    /// Creates a change feed reader that starts at the position in `request`. No request is sent yet.
     pub fn feed(&self, request: wire::FeedRequest) -> Feed {
         Feed { client: self.clone(), request, stream: None }
     }
 }
 
 impl Feed {
-    /// Returns the next page, or `None` at the end of the feed. A feed in follow mode never ends.
+    /// Returns the next page of changes, or `None` at the end of the feed. The feed never ends if the request sets
+    /// `follow`.
     pub async fn next_page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
         loop {
             let stream = match &mut self.stream {
@@ -111,7 +116,7 @@ impl Feed {
                     return Ok(Some(page));
                 }
                 Err(status) if is_retryable(status.code()) => self.stream = None,
-                Err(status) => return Err(ClientError::from_rejection(&status)),
+                Err(status) => return Err(ClientError::from_non_retryable_status(&status)),
             }
         }
     }

@@ -1,26 +1,27 @@
-//! Stable codes and fields for the entries of health and verification replies.
+//! Findings: the problems that health and verification replies list, with stable codes and fields.
 //!
-//! The replies themselves carry text, which releases 0.2.0 and 0.3.0 match on. A node sends the codes in the
-//! response metadata, as it does for errors: one item for each entry, in the same order, such as
-//! `replica_stopped;node=3;shard=1`. An entry without an item is decoded as those releases encode it.
+//! The replies describe each problem in text, which releases 0.2.0 and 0.3.0 match on. A node sends the codes in the
+//! response metadata, as it does for errors: one item for each problem, in the same order, such as
+//! `replica_stopped;node=3;shard=1`. If a problem has no item, its code is inferred from the fixed phrases of those
+//! releases.
 
 use crate::{compat_0_2_0_3, wire};
 use tonic::metadata::MetadataMap;
 use tonic::{Response, Status};
 
-/// The metadata key under which a node lists the codes of a reply's entries.
+/// The metadata key under which a node lists the codes of the problems in a health or verification reply.
 pub const FINDINGS_METADATA_KEY: &str = "fen-findings";
 
-/// The maximum number of items in the metadata, which must stay well below the header limit of 16 KiB.
+/// Maximum number of problem codes in the response metadata, which must stay well below the header limit of 16 KiB.
 const METADATA_FINDINGS_MAX: usize = 100;
 
-/// The kind of a finding. `docs/reference/error-codes.md` lists the codes.
+/// The kind of problem that a health check or a verification found. `docs/reference/error-codes.md` lists the codes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum FindingCode {
-    /// The peer in `node` rejects the reporting node.
+    /// The peer named by [`Finding::node`] rejects the reporting node.
     RejectedByPeer,
-    /// The reporting node rejects the peer in `node`.
+    /// The reporting node rejects the peer named by [`Finding::node`].
     PeerRejectedByThisNode,
     /// A replica has stopped.
     ReplicaStopped,
@@ -28,15 +29,15 @@ pub enum FindingCode {
     ReplicaUnresponsive,
     /// Two replicas have applied the same commands but have different ledgers.
     ReplicasDiverged,
-    /// A comparison could not be completed. Verify again.
+    /// Verification could not complete one of its comparisons. Run the verification again.
     ComparisonIncomplete,
-    /// A replica's ledger fails its own audit.
+    /// A replica found an inconsistency in its own ledger.
     LedgerInconsistent,
     /// The registry of payment files and standing instructions is inconsistent.
     FileRegistryInconsistent,
     /// Cross-shard transfers are booked on only one side.
     ClearingUnbalanced,
-    /// A node that a membership change involves did not respond, so the change was rejected.
+    /// A membership change was rejected because a node that it involves did not respond.
     NodeUnresponsive,
     /// The node sent no code, or one that this release does not know.
     Other,
@@ -72,31 +73,31 @@ impl FindingCode {
 pub struct Finding {
     /// The kind of problem.
     pub code: FindingCode,
-    /// The node that it concerns.
+    /// The id of the affected node, if any.
     pub node: Option<u64>,
-    /// The shard that it concerns; 0 is the cluster directory.
+    /// The affected shard, if any; 0 is the cluster directory, which stores the cluster's metadata.
     pub shard: Option<u32>,
-    /// The explanation for a person.
+    /// A human-readable description of the problem.
     pub message: String,
 }
 
 impl Finding {
-    /// Creates a finding that names no node or shard.
+    /// Creates a record of a problem, with no affected node or shard.
     pub fn new(code: FindingCode, message: String) -> Self {
         Self { code, node: None, shard: None, message }
     }
 
-    /// Sets the node.
+    /// Sets the node that the problem affects.
     pub fn on_node(self, node: u64) -> Self {
         Self { node: Some(node), ..self }
     }
 
-    /// Sets the shard.
+    /// Sets the shard that the problem affects.
     pub fn in_shard(self, shard: u32) -> Self {
         Self { shard: Some(shard), ..self }
     }
 
-    /// Returns `{"code", "node", "shard", "reason"}`.
+    /// Returns a JSON object with the keys `code`, `node`, `shard` and `reason` (the message).
     pub fn to_json(&self) -> serde_json::Value {
         serde_json::json!({
             "code": self.code.name(), "node": self.node, "shard": self.shard, "reason": self.message,
@@ -134,37 +135,41 @@ fn read_findings_metadata(metadata: &MetadataMap) -> Option<&str> {
     metadata.get(FINDINGS_METADATA_KEY).and_then(|value| value.to_str().ok())
 }
 
-/// Builds the response for a reply whose entries are the messages of `findings`.
+/// Wraps a reply in a gRPC response whose metadata has the codes of `findings`. The reply must list the messages of
+/// `findings` in the same order.
 pub fn response_with_findings<T>(reply: T, findings: &[Finding]) -> Response<T> {
     let mut response = Response::new(reply);
     write_findings_metadata(response.metadata_mut(), findings);
     response
 }
 
-/// Adds to an error status the finding that caused it.
+/// Adds the code, node and shard of the problem that caused a gRPC error to the error's metadata.
 pub fn status_with_finding(mut status: Status, cause: &Finding) -> Status {
     write_findings_metadata(status.metadata_mut(), std::slice::from_ref(cause));
     status
 }
 
-/// Returns the finding that caused an error status, if the node sent one.
+/// Returns the problem that caused a gRPC error, if the node described one in the error's metadata.
 pub fn finding_from_status(status: &Status) -> Option<Finding> {
     read_findings_metadata(status.metadata()).map(|item| Finding::from_metadata_item(item, status.message()))
 }
 
-/// Returns the findings in the response to a verification.
+/// Returns the problems that a verification response reports, with their codes.
 pub fn findings_from_verify_response(response: &Response<wire::VerifyReply>) -> Vec<Finding> {
-    from_verify_reply(response.get_ref(), read_findings_metadata(response.metadata()).unwrap_or_default())
+    findings_from_verify_reply(
+        response.get_ref(),
+        read_findings_metadata(response.metadata()).unwrap_or_default(),
+    )
 }
 
-/// Moves the items from a response's metadata next to its reply.
-pub(crate) fn attach_metadata_items<T>(response: Response<T>) -> Response<(T, String)> {
+/// Pairs a reply with the unparsed problem codes from its response metadata, which the retry loop would discard.
+pub(crate) fn pair_reply_with_finding_codes<T>(response: Response<T>) -> Response<(T, String)> {
     let items = read_findings_metadata(response.metadata()).unwrap_or_default().to_owned();
     response.map(|reply| (reply, items))
 }
 
-/// Replaces what was decoded from the entries' text with the items that the node sent.
-fn apply_findings_metadata(from_text: impl Iterator<Item = Finding>, items: &str) -> Vec<Finding> {
+/// Replaces the code, node and shard inferred from each problem's text with those that the node sent in `items`.
+fn override_findings_from_metadata(from_text: impl Iterator<Item = Finding>, items: &str) -> Vec<Finding> {
     let mut findings: Vec<Finding> = from_text.collect();
     for (finding, item) in findings.iter_mut().zip(items.split_terminator(',')) {
         *finding = Finding::from_metadata_item(item, &finding.message);
@@ -172,11 +177,11 @@ fn apply_findings_metadata(from_text: impl Iterator<Item = Finding>, items: &str
     findings
 }
 
-/// Returns the findings in `refusals`, followed by those in `refused`.
-pub(crate) fn from_health_reply(reply: &wire::HealthReply, items: &str) -> Vec<Finding> {
+/// Returns the problems in a health reply: those in its `refusals` field, followed by those in `refused`.
+pub(crate) fn findings_from_health_reply(reply: &wire::HealthReply, items: &str) -> Vec<Finding> {
     let refusals = reply.refusals.iter().map(|entry| {
         let mut groups = reply.groups.iter().map(|group| group.group);
-        match groups.find(|group| compat_0_2_0_3::is_stopped_replica(entry, *group)) {
+        match groups.find(|group| compat_0_2_0_3::is_stopped_replica_message(entry, *group)) {
             Some(group) => {
                 Finding::new(FindingCode::ReplicaStopped, entry.clone()).on_node(reply.node).in_shard(group)
             }
@@ -184,20 +189,20 @@ pub(crate) fn from_health_reply(reply: &wire::HealthReply, items: &str) -> Vec<F
         }
     });
     let refused = reply.refused.iter().map(|entry| Finding {
-        node: compat_0_2_0_3::rejected_node(entry),
+        node: compat_0_2_0_3::parse_rejected_node_id(entry),
         ..Finding::new(FindingCode::PeerRejectedByThisNode, entry.clone())
     });
-    apply_findings_metadata(refusals.chain(refused), items)
+    override_findings_from_metadata(refusals.chain(refused), items)
 }
 
-/// Returns the findings in `faults`, followed by those of each replica.
-pub(crate) fn from_verify_reply(reply: &wire::VerifyReply, items: &str) -> Vec<Finding> {
+/// Returns the problems in a verification reply: those in its `faults` field, followed by those of each replica.
+pub(crate) fn findings_from_verify_reply(reply: &wire::VerifyReply, items: &str) -> Vec<Finding> {
     let shared = reply.faults.iter().map(|entry| {
         let is_clearing = compat_0_2_0_3::is_clearing_error(entry);
         let code = if is_clearing { FindingCode::ClearingUnbalanced } else { FindingCode::Other };
         Finding::new(code, entry.clone())
     });
-    let mut findings = apply_findings_metadata(shared, items);
+    let mut findings = override_findings_from_metadata(shared, items);
     for replica in &reply.members {
         findings.extend(replica.faults.iter().map(|entry| {
             let finding = Finding::new(FindingCode::LedgerInconsistent, entry.clone());
@@ -220,15 +225,16 @@ mod tests {
     }
 
     #[test]
-    fn codes_and_fields_do_not_depend_on_the_message() {
+    fn finding_code_node_and_shard_do_not_depend_on_the_message() {
         for message in ["", "clearing account 7", "node 9, shard 9; any wording"] {
             let finding = |(code, _): &(FindingCode, &str)| Finding::new(*code, message.to_owned());
             let mut sent: Vec<Finding> = FINDING_CODE_NAMES.iter().map(finding).collect();
             sent[2] = sent[2].clone().on_node(3).in_shard(0);
             let reply =
                 wire::VerifyReply { faults: vec![message.to_owned(); sent.len()], ..Default::default() };
-            let (reply, items) = attach_metadata_items(response_with_findings(reply, &sent)).into_inner();
-            assert_eq!(from_verify_reply(&reply, &items), sent);
+            let (reply, items) =
+                pair_reply_with_finding_codes(response_with_findings(reply, &sent)).into_inner();
+            assert_eq!(findings_from_verify_reply(&reply, &items), sent);
         }
     }
 
@@ -242,7 +248,7 @@ mod tests {
             ..Default::default()
         };
         let items = |sent: &str| {
-            from_health_reply(&reply, sent).iter().map(Finding::to_metadata_item).collect::<Vec<_>>()
+            findings_from_health_reply(&reply, sent).iter().map(Finding::to_metadata_item).collect::<Vec<_>>()
         };
         assert_eq!(items(""), ["replica_stopped;node=2;shard=1", "other", "peer_rejected;node=3"]);
         assert_eq!(items("of_a_later_release;node=x;zone=a")[0], "other");

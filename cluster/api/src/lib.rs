@@ -1,8 +1,8 @@
 //! The client API: the gRPC protocol, its records, and a client that finds the leader.
 //!
-//! The protocol is defined in `proto/fen.proto`. [`wire`] is generated from it by `cargo xtask proto` and
-//! checked in, so that a build needs no protobuf compiler. [`records`] converts between its messages and the
-//! book's records. All programs in this workspace use [`Client`].
+//! The protocol is defined in `proto/fen.proto`. [`wire`] is generated from it by `cargo xtask proto` and checked in,
+//! so that a build needs no protobuf compiler. [`records`] converts between protocol messages and the ledger records of
+//! `fen_book`. All programs in this workspace use [`Client`].
 
 mod access;
 mod backup;
@@ -46,8 +46,8 @@ mod tls_diagnosis;
 mod token;
 mod unary;
 
-/// The metadata key for the reason and reference of a call that may need maker-checker approval. The value is
-/// UTF-8.
+/// The metadata key for the reason and reference of a call that may need maker-checker approval (approval by a second
+/// user). The value is UTF-8.
 pub const APPROVAL_REASON_METADATA_KEY: &str = "fen-reason";
 
 /// The protocol's messages and services, generated from `proto/fen.proto`.
@@ -108,7 +108,7 @@ pub const ERROR_CODE_METADATA_KEY: &str = "fen-error-code";
 /// The metadata key and HTTP header with an error's [`ErrorCause`], as JSON text.
 pub const ERROR_CAUSE_METADATA_KEY: &str = "fen-error-cause";
 
-/// The metadata key under which a node returns the id of the proposal that a request was stored as.
+/// The metadata key under which a node returns the proposal id of a request that now awaits a second user's approval.
 pub const PROPOSAL_ID_METADATA_KEY: &str = "fen-proposal";
 
 /// The metadata key under which a node returns the number of an unavailable shard.
@@ -118,8 +118,8 @@ pub const UNAVAILABLE_SHARD_METADATA_KEY: &str = "fen-shard";
 /// `grpc-timeout`, the caller keeps waiting and so receives the node's error.
 pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 
-/// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch
-/// into an approval request: it rejects the batch, and the client sends each call alone.
+/// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch into an
+/// approval request: it rejects the batch, and the client sends each call separately.
 pub const MERGED_BATCH_METADATA_KEY: &str = "fen-merged";
 
 /// The response metadata key by which a node announces that it honours [`MERGED_BATCH_METADATA_KEY`] and accepts merged
@@ -130,18 +130,19 @@ pub const ACCEPTS_MERGED_BATCHES_METADATA_KEY: &str = "fen-accepts-merged";
 /// The response metadata key by which a node reports that it sent the request to a shard more than once.
 pub const RETRIED_METADATA_KEY: &str = "fen-retried";
 
-/// The metadata key with which a caller selects read consistency. With `member`, any replica of the shard
-/// responds from its local state. Without it, the leader responds after a quorum has confirmed its
-/// leadership.
-/// With `snapshot`, an account lookup shows one point in time across shards. With `internal`, a transfer lookup
-/// needs only the shards that store transfers between two of the bank's control accounts under those ids.
+/// The metadata key with which a caller selects read consistency. By default, the leader responds after a quorum has
+/// confirmed its leadership. The values are:
+/// - `member`: any replica of the shard responds from its local state.
+/// - `snapshot`: an account lookup shows one point in time across shards.
+/// - `internal`: a transfer lookup assumes that the ids belong to transfers between two of the bank's control
+///   accounts, and needs only the shards that store those.
 pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
 
-/// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a
-/// second for others, so that they share requests and log entries. Other requests do not wait for them.
+/// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a second
+/// for more transfers, so that they share requests and log entries. Other requests do not wait for bulk transfers.
 pub const PRIORITY_KEY: &str = "fen-priority";
 
-/// The metadata key under which a replica returns the maximum age of its response, in milliseconds.
+/// The metadata key under which a replica returns how stale its response may be, in milliseconds.
 pub const RESPONSE_AGE_METADATA_KEY: &str = "fen-age-ms";
 
 // Deprecated names from earlier releases.

@@ -8,18 +8,18 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Status;
 
-/// Timeout of a status probe when another node is available. It doubles with each node that is abandoned, so
-/// that a busy cluster is not flooded with requests.
+/// Initial timeout of the status request that checks whether a node is up, if there is another node to try. The timeout
+/// doubles with each node that is abandoned, so that a busy cluster is not flooded with requests.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(900);
 pub(crate) const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(5);
 
-/// After this long without a response, a node is sent a probe and has the same time again to respond.
+/// How long a call waits before its node is sent a status probe, and how long the node then has to answer the probe.
 const HANG_PROBE_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Minimum time for an attempt that starts just before the deadline, so that it can report why it failed.
 const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_millis(200);
 
-/// The timeout for first contact with any node. After first contact, the client's full timeout applies.
+/// A timeout that applies until any node has responded to the client. After that, the client's full timeout applies.
 #[derive(Default)]
 pub(crate) struct FirstContactTimeout {
     pub(crate) timeout: Option<Duration>,
@@ -32,8 +32,9 @@ impl FirstContactTimeout {
         Self { timeout: Some(timeout), ..Self::default() }
     }
 
-    /// Records a call's outcome. A status without a source error came from a node.
-    pub(crate) fn record_outcome<T>(&self, result: Option<&Result<T, Status>>) {
+    /// Records whether a call reached a node. An error status counts as a node's response unless it has a source error,
+    /// which marks a transport failure.
+    pub(crate) fn record_if_node_responded<T>(&self, result: Option<&Result<T, Status>>) {
         let has_response = result.is_some_and(|result| match result {
             Ok(_) => true,
             Err(status) => std::error::Error::source(status).is_none(),
@@ -43,15 +44,15 @@ impl FirstContactTimeout {
         }
     }
 
-    /// Completes if a call started at `started` has reached no node in time. A node that is still processing
-    /// the call is detected by a status probe.
+    /// Completes if no node has responded within the first-contact timeout, counted from `started`; otherwise never
+    /// completes. Sends a status probe meanwhile, so that a node that is still processing the call counts as reached.
     pub(crate) async fn wait_for_timeout(&self, channel: &AuthChannel, started: Instant) {
         let has_response = || self.has_any_node_responded.load(Ordering::Relaxed);
         if let Some(timeout) = self.timeout.filter(|_| !has_response()) {
             let deadline = (started + timeout).max(Instant::now() + ATTEMPT_TIMEOUT_MIN);
             let probe = async {
                 tokio::time::sleep(PROBE_TIMEOUT).await;
-                self.record_outcome(Some(
+                self.record_if_node_responded(Some(
                     &new_cluster_client(channel.clone()).status(wire::StatusRequest {}).await,
                 ));
                 std::future::pending::<()>().await;
@@ -77,10 +78,10 @@ pub(crate) async fn responds_to_probe(channel: AuthChannel, timeout: Duration) -
     tokio::time::timeout(timeout, node.status(wire::StatusRequest {})).await.is_ok()
 }
 
-/// Completes once a node with an outstanding call also ignores a probe while another node responds, which
-/// means that it is hung or its host is down. If all nodes are slow they are overloaded, and a retry would
-/// only add load.
-pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
+/// Completes once the node at `channel`, which has an outstanding call, ignores a status probe that the node at `other`
+/// answers. The first node is then hung or its host is down. If all nodes are slow, they are overloaded and a retry
+/// would only add load.
+pub(crate) async fn wait_until_node_hangs(channel: AuthChannel, other: AuthChannel) {
     loop {
         tokio::time::sleep(HANG_PROBE_INTERVAL).await;
         let (is_alive, is_other_alive) = tokio::join!(
@@ -93,7 +94,7 @@ pub(crate) async fn detect_hang(channel: AuthChannel, other: AuthChannel) {
     }
 }
 
-/// Formats a status with all its causes. See `tls_diagnosis.rs` for certificate errors.
+/// Formats a gRPC status's message followed by all its source errors. See `tls_diagnosis.rs` for certificate errors.
 pub(crate) fn format_status_with_causes(status: &Status) -> String {
     let mut message = status.message().to_owned();
     let mut cause = std::error::Error::source(status);

@@ -1,8 +1,8 @@
-//! Mappings between released wire messages and their domain values. Each is declared once by its fields, and
-//! both conversions are generated from that.
+//! Mappings between released protobuf messages and their domain types. Each mapping is declared once as a list of
+//! fields, from which the conversions in both directions are generated.
 //!
-//! Nothing is validated here. A field is rejected, by name, only if it cannot be represented in the domain
-//! value at all.
+//! The conversions do not validate values. They fail, naming the field, only if the domain type cannot represent a
+//! field's value at all.
 
 use crate::wire;
 use fen_book::loan::money::Money;
@@ -15,8 +15,8 @@ use std::str::FromStr;
 use std::sync::Arc;
 use thiserror::Error;
 
-/// The reason why a wire value cannot be represented in its domain type. The message is a predicate, which
-/// [`decode_field`] prefixes with the field's name. Released functions return it as a `String`.
+/// The reason why a wire value cannot be represented in its domain type. The message lacks a subject ("is not a valid
+/// hash"): [`decode_field`] prefixes the field's name. Released functions return the error as a `String`.
 #[derive(Debug, Error)]
 pub(crate) enum FieldError {
     #[error("is {0}; the maximum is 65535")]
@@ -35,13 +35,13 @@ pub(crate) enum FieldError {
     InNestedField { name: &'static str, source: Box<Self> },
 }
 
-/// Joins the two halves of a wire integer into a `u128`.
+/// Joins the 64-bit halves of a protobuf `Uint128` into a `u128`. An absent value is zero.
 pub fn u128_from_wire(value: Option<wire::Uint128>) -> u128 {
     let value = value.unwrap_or_default();
     u128::from(value.high) << 64 | u128::from(value.low)
 }
 
-/// Splits a `u128` into two halves. Returns `None` for zero.
+/// Splits a `u128` into the 64-bit halves of a protobuf `Uint128`. Returns `None` for zero.
 pub fn u128_to_wire(value: u128) -> Option<wire::Uint128> {
     let bytes = value.to_le_bytes();
     let (low, high) = bytes.split_at(8);
@@ -49,7 +49,7 @@ pub fn u128_to_wire(value: u128) -> Option<wire::Uint128> {
     (value != 0).then(|| wire::Uint128 { high: half(high), low: half(low) })
 }
 
-/// Conversion between a value and a message field.
+/// Conversion between a domain value and the protobuf field type `M`.
 pub(crate) trait MessageField<M>: Sized {
     fn to_wire(&self) -> M;
 

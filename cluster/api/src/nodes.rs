@@ -1,4 +1,4 @@
-//! The nodes known to a client: its connections to them and the choice of which to try next.
+//! A client's connections to the nodes that it knows, and the choice of the node to try next.
 
 use crate::error::ClientError;
 use crate::security::ClientSecurity;
@@ -13,7 +13,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// distinguishes a stalled node from a busy one.
 const PING_INTERVAL: Duration = Duration::from_secs(1);
 const PING_TIMEOUT: Duration = Duration::from_secs(2);
-/// How long to ignore leader hints that name a node which this client could not reach.
+/// After this client fails to reach a node, how long it ignores responses that name that node as the leader.
 const LEADER_HINT_IGNORE_PERIOD: Duration = Duration::from_secs(30);
 const STREAM_WINDOW_BYTES: u32 = 4 << 20;
 const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
@@ -25,15 +25,14 @@ pub(crate) struct NodePool {
     preferred_node_index: usize,
     /// The nodes that have responded since they last failed.
     responsive_nodes: BTreeSet<usize>,
-    /// The nodes whose last response announced that they accept merged batches, with the number of shards
-    /// that it gave.
+    /// The nodes whose last response announced support for merged batches, each with the shard count that it announced.
     nodes_accepting_merged: BTreeMap<usize, u32>,
     /// When each node was last found unreachable.
     last_unreachable_at: BTreeMap<usize, Instant>,
 }
 
 impl NodePool {
-    /// Creates the set for these addresses. Each connection is opened on first use.
+    /// Creates a pool of the nodes at these addresses. Each connection is opened on first use.
     pub(crate) fn from_addresses(
         addresses: &[String],
         security: Option<&ClientSecurity>,
@@ -43,7 +42,7 @@ impl NodePool {
         Ok(Self::new(addresses.to_vec(), channels))
     }
 
-    /// Creates a set of one node from an existing connection.
+    /// Creates a pool of one node from an existing connection.
     pub(crate) fn from_channel(channel: Channel) -> Self {
         Self::new(vec!["this node".to_owned()], vec![channel])
     }
@@ -72,11 +71,11 @@ impl NodePool {
         (self.preferred_node_index, self.channels[self.preferred_node_index].clone())
     }
 
-    pub(crate) fn channel_after(&self, index: usize) -> Channel {
+    pub(crate) fn next_node_channel(&self, index: usize) -> Channel {
         self.channels[(index + 1) % self.channels.len()].clone()
     }
 
-    /// Returns whether a node is known to be responsive. If it is the only node, it is assumed to be.
+    /// Returns whether a node is known to be responsive. The only node of a pool is always assumed to be responsive.
     pub(crate) fn is_responsive(&self, index: usize) -> bool {
         self.channels.len() < 2 || self.responsive_nodes.contains(&index)
     }
@@ -85,12 +84,14 @@ impl NodePool {
         self.responsive_nodes.insert(index);
     }
 
-    /// `None` unless the node accepts merged batches.
+    /// Returns the shard count that a node announced, or `None` if the node has not announced support for merged
+    /// batches.
     pub(crate) fn announced_shard_count(&self, index: usize) -> Option<u32> {
         self.nodes_accepting_merged.get(&index).copied()
     }
 
-    /// Records a successful response.
+    /// Records a node's successful response: the node is reachable, and accepts merged batches if it sent a shard
+    /// count.
     pub(crate) fn record_response(&mut self, index: usize, announced_shard_count: Option<u32>) {
         self.last_unreachable_at.remove(&index);
         if let Some(shards) = announced_shard_count {
@@ -100,14 +101,16 @@ impl NodePool {
         }
     }
 
-    /// Records a timeout or a connection error. The node may come back as another release.
+    /// Records a timeout or a connection error. Clears the node's support for merged batches, because the node may
+    /// restart with a different release.
     pub(crate) fn mark_unreachable(&mut self, index: usize) {
         self.nodes_accepting_merged.remove(&index);
         self.last_unreachable_at.insert(index, Instant::now());
     }
 
-    /// Marks a node as failed and moves on to the next one, unless another call already has.
-    pub(crate) fn mark_failed(&mut self, index: usize) {
+    /// Marks a node as failed and makes the next node the preferred one, unless another call has already switched
+    /// nodes.
+    pub(crate) fn mark_failed_and_prefer_next(&mut self, index: usize) {
         self.responsive_nodes.remove(&index);
         if self.preferred_node_index == index {
             self.preferred_node_index = (index + 1) % self.channels.len();
@@ -167,7 +170,7 @@ mod tests {
         nodes.prefer_leader("127.0.0.1:2", None);
         assert_eq!(nodes.preferred_channel().0, 1);
         nodes.mark_unreachable(1);
-        nodes.mark_failed(1);
+        nodes.mark_failed_and_prefer_next(1);
         nodes.prefer_leader("127.0.0.1:2", None);
         assert_eq!(nodes.preferred_channel().0, 0);
         nodes.record_response(1, None);

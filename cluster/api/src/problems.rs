@@ -1,7 +1,7 @@
 //! Cluster problems that need an operator's attention, most severe first, each with a remedy.
 //!
-//! The primary check is whether customers can pay, that is, whether each shard can commit now. The other
-//! checks find what may soon prevent that.
+//! The primary check is whether customers can pay, that is, whether each shard can commit now. The other checks find
+//! conditions that may soon stop payments.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Trouble;
@@ -12,44 +12,45 @@ pub use crate::cluster_status::group_display_name as name;
 use crate::cluster_status::group_display_name;
 
 use crate::cluster_status::ClusterStatus;
-use crate::compat_0_2_0_3::rejected_node;
+use crate::compat_0_2_0_3::parse_rejected_node_id;
 use crate::wire;
 use fen_terms::shown::{count, plural};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// A replica that lags by more entries than this is reported. A smaller lag is normal replication in flight.
-const LAG_ENTRIES_MAX: u64 = 1_000;
-/// Clock skew threshold. Network-synchronised clocks differ by a few milliseconds.
-const CLOCK_SKEW_MS_MAX: i64 = 250;
-/// A disk is reported when its free space is below both this fraction and the byte threshold.
+/// A replica that lags by more log entries than this is reported. A smaller lag is normal replication in flight.
+const REPLICA_LAG_WARNING_ENTRIES: u64 = 1_000;
+/// A node whose clock is off by more than this is reported. Network-synchronised clocks differ by a few milliseconds.
+const CLOCK_SKEW_WARNING_MS: i64 = 250;
+/// A disk is reported when its free space is below both its size divided by this number and `LOW_DISK_THRESHOLD_BYTES`.
 const LOW_DISK_THRESHOLD_DIVISOR: u64 = 10;
 const LOW_DISK_THRESHOLD_BYTES: u64 = 5 << 30;
-/// Threshold for timestamps ahead of the clock. They briefly run ahead when many transfers are posted at
-/// once.
+/// A shard whose timestamps are further ahead of the wall clock than this is reported. Timestamps briefly run ahead
+/// when many transfers are posted at once.
 const TIMESTAMP_LEAD_WARNING_MS: u64 = 1_000;
-/// Archive lag threshold. An archive file is written every few seconds, or as configured.
+/// A log archive that lags by more than this is reported. An archive file is written every few seconds, or as
+/// configured.
 const ARCHIVE_LAG_WARNING_MS: u64 = 120_000;
-/// Standby lag threshold. A standby is normally a few seconds behind.
+/// A standby site that lags by more than this is reported. A standby is normally a few seconds behind.
 const STANDBY_LAG_WARNING_MS: u64 = 60_000;
 /// A certificate that expires within this many days should be renewed.
 const CERTIFICATE_EXPIRY_WARNING_DAYS: i32 = 21;
 
-/// A problem that needs attention.
+/// A cluster problem that needs an operator's attention.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Problem {
     /// A description of the problem.
     pub what: String,
-    /// The remedy.
+    /// The action that the operator should take to fix the problem.
     pub help: &'static str,
 }
 
-/// A problem with a stable code, on which programs can branch.
+/// A cluster problem with a stable code, on which programs can branch.
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct Diagnosis {
     /// The kind of problem, such as `cannot_commit`. `docs/reference/error-codes.md` lists the codes.
     pub code: &'static str,
-    /// The description and the remedy.
+    /// The problem's description and its remedy.
     pub problem: Problem,
 }
 
@@ -78,7 +79,7 @@ impl ClusterStatus {
 
 fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     let mut problems: Vec<Diagnosis> =
-        status.groups.iter().filter_map(|group| commit_problem(status, group)).collect();
+        status.groups.iter().filter_map(|group| cannot_commit_problem(status, group)).collect();
     problems.extend(blocking_split_problem(status));
     if status.has_left {
         problems.push(Diagnosis::new(
@@ -87,10 +88,11 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
             "stop it (systemctl stop fen) and query another node",
         ));
     }
-    let rejected = rejected_nodes(status);
-    // For a rejected node, its peers' reason explains why it does not respond and that starting it will not
-    // help.
-    let is_rejected = |node: &u64| rejected.iter().any(|reason| rejected_node(reason) == Some(*node));
+    let rejected = node_rejection_reasons(status);
+    // A node that its peers reject is not also reported as unresponsive: the peers' reason explains why it does not
+    // respond, and that starting it will not help.
+    let is_rejected =
+        |node: &u64| rejected.iter().any(|reason| parse_rejected_node_id(reason) == Some(*node));
     let rejection_problems = rejected.iter().map(|reason| {
         Diagnosis::new(
             "node_rejected",
@@ -107,22 +109,22 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
         )
     });
     problems.extend(unresponsive);
-    problems.extend(unreachable_replicas(status));
+    problems.extend(unreachable_replica_problems(status));
     problems.extend(future_timestamp_problems(status));
-    problems.extend(status.groups.iter().filter_map(|group| partition_problem(status, group)));
+    problems.extend(status.groups.iter().filter_map(|group| network_partition_problem(status, group)));
     for group in &status.groups {
         problems.extend(replica_problems(status, group));
     }
     for health in &status.healths {
-        host_problems(health, &mut problems);
+        append_host_problems(health, &mut problems);
     }
-    archive_problems(status, &mut problems);
-    problems.extend(site_problem(status));
-    problems.extend(stalled_standbys(status));
+    append_log_archive_problems(status, &mut problems);
+    problems.extend(fenced_or_lagging_site_problem(status));
+    problems.extend(stalled_standby_problems(status));
     problems
 }
 
-/// A shard split in the phase in which the customers that move cannot pay.
+/// Reports a shard split that is blocking the payments of the customers who move to the new shard.
 fn blocking_split_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     let split = status.reply.split.as_ref().filter(|split| split.blocks_customers)?;
     Some(Diagnosis::new(
@@ -136,8 +138,8 @@ fn blocking_split_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     ))
 }
 
-/// This site's standbys that report an error.
-fn stalled_standbys(status: &ClusterStatus) -> impl Iterator<Item = Diagnosis> {
+/// Reports each standby site of this cluster that has a replication error.
+fn stalled_standby_problems(status: &ClusterStatus) -> impl Iterator<Item = Diagnosis> {
     status.reply.standbys.iter().filter(|standby| !standby.fault.is_empty()).map(|standby| {
         Diagnosis::new(
             "standby_stalled",
@@ -147,8 +149,8 @@ fn stalled_standbys(status: &ClusterStatus) -> impl Iterator<Item = Diagnosis> {
     })
 }
 
-/// Reports a fenced site, or a standby that is failing or lagging.
-fn site_problem(status: &ClusterStatus) -> Option<Diagnosis> {
+/// Reports that this site is fenced (stopped from serving clients), or is a standby whose replication fails or lags.
+fn fenced_or_lagging_site_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     if let Some(fence) = &status.reply.fence {
         let successor = if fence.site.is_empty() { "another site" } else { &fence.site };
         return Some(Diagnosis::new(
@@ -177,12 +179,12 @@ fn site_problem(status: &ClusterStatus) -> Option<Diagnosis> {
     ))
 }
 
-/// Returns the reasons why nodes are rejected. If several peers reject the same node, only the longest
+/// Returns the reasons why nodes are rejected by their peers. If several peers reject the same node, only the longest
 /// message is kept.
-fn rejected_nodes(status: &ClusterStatus) -> Vec<&String> {
+fn node_rejection_reasons(status: &ClusterStatus) -> Vec<&String> {
     let mut reasons: BTreeMap<Result<u64, &String>, &String> = BTreeMap::new();
     for reason in status.healths.iter().flat_map(|health| &health.refused) {
-        let existing = reasons.entry(rejected_node(reason).ok_or(reason)).or_insert(reason);
+        let existing = reasons.entry(parse_rejected_node_id(reason).ok_or(reason)).or_insert(reason);
         if reason.len() > existing.len() {
             *existing = reason;
         }
@@ -190,9 +192,9 @@ fn rejected_nodes(status: &ClusterStatus) -> Vec<&String> {
     reasons.into_values().collect()
 }
 
-/// Reports nodes that respond to clients but not to their groups' leaders.
-fn unreachable_replicas(status: &ClusterStatus) -> Vec<Diagnosis> {
-    let lost = status.lost_nodes();
+/// Reports nodes that respond to clients but not to the leaders of their Raft groups.
+fn unreachable_replica_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
+    let lost = status.unresponsive_or_rejected_nodes();
     let unresponsive = status
         .groups
         .iter()
@@ -237,8 +239,8 @@ fn future_timestamp_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     ahead.map(problem).collect()
 }
 
-/// Reports a group that cannot commit. A successful probe from any node means that it can.
-fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
+/// Reports a Raft group that cannot commit. One successful probe, from any node, shows that the group can commit.
+fn cannot_commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
     let probes = status.healths.iter().flat_map(|health| &health.groups);
     let probes: Vec<&wire::GroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
     let name = group_display_name(group.group);
@@ -259,8 +261,9 @@ fn commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<D
     Some(Diagnosis::new("cannot_commit", format!("{name} cannot commit, {impact}: {reason}"), remedy))
 }
 
-/// Reports nodes that cannot reach a group that others can, so that their clients cannot pay through it.
-fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
+/// Reports nodes that cannot reach a Raft group that other nodes can reach. Payments in that group fail if they are
+/// sent through those nodes.
+fn network_partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
     let probe = |health: &wire::HealthReply| {
         let probe = health.groups.iter().find(|probe| probe.group == group.group)?;
         Some((health.node, probe.fault.clone()))
@@ -279,7 +282,7 @@ fn partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Optio
 }
 
 /// Reports stalled log archives, using the smallest lag that any replica reports.
-fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
+fn append_log_archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
     let mut all: BTreeMap<u32, &wire::ArchiveHealth> = BTreeMap::new();
     for archive in status.healths.iter().flat_map(|health| &health.archives) {
         let existing = all.entry(archive.group).or_insert(archive);
@@ -312,12 +315,13 @@ fn archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
     }
 }
 
-/// Reports lost and lagging replicas.
+/// Reports a Raft group that one more node failure would stop, and the group's lagging replicas.
 fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Diagnosis> {
     let name = group_display_name(group.group);
-    let (lost, voters) = (status.lost_voters(group), group.voters.len());
+    let (lost, voters) = (status.unavailable_voter_count(group), group.voters.len());
     let mut problems = Vec::new();
-    // Not reported for a group that has already stopped, or that was never meant to survive a node failure.
+    // A quorum at risk is not reported for a group that has already stopped, or that has only one voter and so was
+    // never meant to survive a node failure.
     if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && status.can_commit(group) {
         let remedy = if lost > 0 {
             "restore the lost nodes before stopping any other"
@@ -331,7 +335,7 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Di
         ));
     }
     // The lag of a replica that has not yet responded to a new leader is unknown.
-    for lag in group.lags.iter().filter(|lag| lag.entries > LAG_ENTRIES_MAX && !lag.is_unheard) {
+    for lag in group.lags.iter().filter(|lag| lag.entries > REPLICA_LAG_WARNING_ENTRIES && !lag.is_unheard) {
         problems.push(Diagnosis::new(
             "replica_behind",
             format!("{name}: node {} is {} entries behind", lag.node, count(lag.entries)),
@@ -342,8 +346,9 @@ fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Di
     problems
 }
 
-/// Reports host conditions that may soon stop a node.
-fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
+/// Reports conditions that may soon stop a node (low disk space, clock skew, an expiring certificate), and the
+/// rejections and stopped replicas that the node itself reports.
+fn append_host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
     let node = health.node;
     let free = health.disk_free_bytes;
     if health.disk_bytes > 0
@@ -360,7 +365,7 @@ fn host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
             "free disk space: a node with a full disk rejects writes (fen archive moves old history away)",
         ));
     }
-    if health.clock_ahead_ms.abs() > CLOCK_SKEW_MS_MAX {
+    if health.clock_ahead_ms.abs() > CLOCK_SKEW_WARNING_MS {
         let (ms, direction) = (
             health.clock_ahead_ms.unsigned_abs(),
             if health.clock_ahead_ms > 0 { "ahead of" } else { "behind" },
@@ -412,7 +417,7 @@ mod tests {
         wire::HealthReply { node, groups, ..wire::HealthReply::default() }
     }
 
-    fn each_problem_has_the_expected_description(
+    fn problem_descriptions(
         groups: &[wire::GroupStatus],
         unresponsive: &[(u64, String)],
         healths: &[wire::HealthReply],
@@ -427,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn codes_do_not_depend_on_the_reported_text() {
+    fn problem_codes_do_not_depend_on_the_reported_text() {
         let codes = |healths: Vec<wire::HealthReply>| -> Vec<&'static str> {
             let status = ClusterStatus {
                 groups: vec![sample_group_status(1, 2)],
@@ -450,28 +455,20 @@ mod tests {
     fn shard_is_available_if_any_node_can_commit() {
         let groups = [sample_group_status(1, 2)];
         assert!(
-            each_problem_has_the_expected_description(
-                &groups,
-                &[],
-                &[sample_health_reply(1, ""), sample_health_reply(2, "")]
-            )
-            .is_empty()
+            problem_descriptions(&groups, &[], &[sample_health_reply(1, ""), sample_health_reply(2, "")])
+                .is_empty()
         );
-        let found = each_problem_has_the_expected_description(
-            &groups,
-            &[],
-            &[sample_health_reply(1, "late"), sample_health_reply(2, "")],
-        );
+        let found =
+            problem_descriptions(&groups, &[], &[sample_health_reply(1, "late"), sample_health_reply(2, "")]);
         assert_eq!(found, ["shard 1 can commit, but not requests sent through node 1: late"]);
-        let found = each_problem_has_the_expected_description(
+        let found = problem_descriptions(
             &groups,
             &[],
             &[sample_health_reply(1, "no room"), sample_health_reply(2, "no room")],
         );
         assert_eq!(found, ["shard 1 cannot commit, its customers cannot pay: no room"]);
         assert!(
-            each_problem_has_the_expected_description(&[sample_group_status(1, 0)], &[], &[])[0]
-                .contains("it has no leader"),
+            problem_descriptions(&[sample_group_status(1, 0)], &[], &[])[0].contains("it has no leader"),
             "as reported by an earlier release"
         );
     }
@@ -483,13 +480,9 @@ mod tests {
                 wire::GroupStatus { voters: (1..=voters).collect(), ..sample_group_status(1, voters) };
             let unresponsive: Vec<(u64, String)> =
                 (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
-            each_problem_has_the_expected_description(
-                &[group],
-                &unresponsive,
-                &[sample_health_reply(voters, "")],
-            )
-            .iter()
-            .any(|description| description.contains("one more node failure"))
+            problem_descriptions(&[group], &unresponsive, &[sample_health_reply(voters, "")])
+                .iter()
+                .any(|description| description.contains("one more node failure"))
         };
         // The quorum is 2 of 2, 2 of 3, 3 of 4, and 3 of 5.
         let found: Vec<(u64, u64)> = (1..=5)
@@ -505,14 +498,14 @@ mod tests {
         let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..sample_health_reply(1, "") };
         let brief_reason = "node 3 runs on an older copy of its disk: so it says".to_owned();
         let brief = wire::HealthReply { refused: vec![brief_reason], ..sample_health_reply(2, "") };
-        let found = each_problem_has_the_expected_description(
+        let found = problem_descriptions(
             &[sample_group_status(1, 1)],
             &[(3, "nothing".to_owned())],
             &[brief, detailed],
         );
         assert_eq!(found, [reason, "shard 1: one more node failure will stop it"]);
         let detailed = wire::HealthReply { refused: vec![reason.to_owned()], ..sample_health_reply(1, "") };
-        let found = each_problem_has_the_expected_description(&[sample_group_status(1, 1)], &[], &[detailed]);
+        let found = problem_descriptions(&[sample_group_status(1, 1)], &[], &[detailed]);
         assert_eq!(
             found,
             [reason, "shard 1: one more node failure will stop it"],
@@ -525,20 +518,14 @@ mod tests {
         let lags = vec![wire::ReplicationLag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
         let groups = [wire::GroupStatus { lags, ..sample_group_status(1, 1) }];
         let at_risk = "shard 1: one more node failure will stop it";
-        let found = each_problem_has_the_expected_description(
-            &groups,
-            &[],
-            &[sample_health_reply(1, ""), sample_health_reply(3, "")],
-        );
+        let found =
+            problem_descriptions(&groups, &[], &[sample_health_reply(1, ""), sample_health_reply(3, "")]);
         assert_eq!(
             found,
             ["node 3 is running but not responding to node 1, so it receives no entries from it", at_risk]
         );
-        let found = each_problem_has_the_expected_description(
-            &groups,
-            &[(3, "nothing".to_owned())],
-            &[sample_health_reply(1, "")],
-        );
+        let found =
+            problem_descriptions(&groups, &[(3, "nothing".to_owned())], &[sample_health_reply(1, "")]);
         assert_eq!(found, ["node 3 is not responding: nothing", at_risk]);
     }
 
@@ -548,7 +535,7 @@ mod tests {
             refusals: vec![format!("{}: why", replica_stopped_prefix(1))],
             ..sample_health_reply(3, "")
         };
-        let found = each_problem_has_the_expected_description(
+        let found = problem_descriptions(
             &[sample_group_status(1, 1), sample_group_status(10, 1)],
             &[],
             &[sample_health_reply(1, ""), stopped],
@@ -566,15 +553,11 @@ mod tests {
             wire::HealthReply { node, groups, ..wire::HealthReply::default() }
         };
         assert!(
-            each_problem_has_the_expected_description(
-                &[sample_group_status(1, 1)],
-                &[],
-                &[ahead(1, 900), ahead(2, 40_000)]
-            )
-            .is_empty(),
+            problem_descriptions(&[sample_group_status(1, 1)], &[], &[ahead(1, 900), ahead(2, 40_000)])
+                .is_empty(),
             "the second node's clock is behind"
         );
-        let found = each_problem_has_the_expected_description(
+        let found = problem_descriptions(
             &[sample_group_status(1, 1)],
             &[],
             &[ahead(1, 3_600_000), ahead(2, 3_601_000)],
@@ -591,23 +574,16 @@ mod tests {
         };
         let groups = [sample_group_status(1, 1)];
         assert!(
-            each_problem_has_the_expected_description(
-                &groups,
-                &[],
-                &[archived(1, 500_000, "x"), archived(2, 3_000, "")]
-            )
-            .is_empty()
+            problem_descriptions(&groups, &[], &[archived(1, 500_000, "x"), archived(2, 3_000, "")])
+                .is_empty()
         );
-        let found = each_problem_has_the_expected_description(
-            &groups,
-            &[],
-            &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")],
-        );
+        let found =
+            problem_descriptions(&groups, &[], &[archived(1, 500_000, "no mount"), archived(2, 600_000, "")]);
         assert_eq!(found, ["shard 1: its log archive is 500 s behind: no mount"]);
     }
 
     #[test]
-    fn impending_failures_are_reported_early() {
+    fn low_disk_clock_skew_and_expiring_certificate_are_reported() {
         let degraded = wire::HealthReply {
             disk_free_bytes: 3 << 30,
             disk_bytes: 100 << 30,
@@ -616,7 +592,7 @@ mod tests {
             refusals: vec!["rejected by node 1: a different data directory".to_owned()],
             ..sample_health_reply(2, "")
         };
-        let found = each_problem_has_the_expected_description(
+        let found = problem_descriptions(
             &[sample_group_status(1, 1)],
             &[(3, "nothing".to_owned())],
             &[sample_health_reply(1, ""), degraded],

@@ -1,9 +1,10 @@
-//! Wire format of the inputs to digests and proofs (shard heads and Merkle paths), and the client calls.
+//! Wire conversions and client calls for Merkle tree heads and paths, from which signed digests and proofs of the
+//! ledger's history are built.
 //!
-//! Each shard has its own tree and therefore its own digest. The signer holds the key; the cluster never
-//! does.
+//! Each shard has its own Merkle tree and therefore its own digest. Only the party that signs a digest holds the
+//! signing key; the cluster never does.
 
-use crate::client::{Client, call, encode_ids};
+use crate::client::{Client, call, id_to_wire};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::new_history_client;
@@ -20,8 +21,8 @@ message_mappings! {
     }, ..wire::LedgerTotals::default();
 }
 
-/// Encodes a ledger's totals. The number of the bank's own accounts is filled in separately, where it is
-/// requested.
+/// Encodes the totals of one ledger (currency). Leaves the count of bank-owned accounts at zero, for callers that need
+/// it to fill in.
 pub fn encode_ledger_totals(ledger: u32, totals: &LedgerTotals) -> wire::LedgerTotals {
     wire::LedgerTotals { ledger, ..totals.to_wire() }
 }
@@ -30,7 +31,7 @@ fn decode_ledger_totals(message: &wire::LedgerTotals) -> Option<(u32, LedgerTota
     Some((message.ledger, LedgerTotals::from_wire(message).ok()?))
 }
 
-/// Encodes a shard's head.
+/// Encodes the head of a shard's Merkle tree: its size and root hash, with the shard's totals.
 pub fn encode_tree_head(shard: u32, head: &HistoryHead) -> wire::MerkleTreeHead {
     wire::MerkleTreeHead {
         shard,
@@ -44,7 +45,7 @@ pub fn encode_tree_head(shard: u32, head: &HistoryHead) -> wire::MerkleTreeHead 
     }
 }
 
-/// Decodes a shard's head. Returns `None` if the message is invalid.
+/// Decodes the head of a shard's Merkle tree. Returns `None` if the message is invalid.
 pub fn decode_tree_head(message: &wire::MerkleTreeHead) -> Option<HistoryHead> {
     let books = Some(&message.books[..]).filter(|books| !books.is_empty());
     Some(HistoryHead {
@@ -57,7 +58,7 @@ pub fn decode_tree_head(message: &wire::MerkleTreeHead) -> Option<HistoryHead> {
     })
 }
 
-/// Decodes a hash.
+/// Decodes a Merkle tree hash. Returns `None` if the length is wrong.
 pub fn decode_tree_hash(bytes: &[u8]) -> Option<TreeHash> {
     bytes.try_into().ok().map(TreeHash::new)
 }
@@ -70,7 +71,8 @@ pub fn decode_merkle_path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
 const MALFORMED_PROOF_ERROR: ClientError = ClientError::Garbled("invalid hash, total or record");
 
 impl Client {
-    /// Returns the head that a digest records for one shard, or for all shards if `shard` is `0`.
+    /// Returns the Merkle tree head, as recorded in a signed digest, of one shard or, if `shard` is `0`, of every
+    /// shard. With `books`, each head includes a hash of the shard's entire ledger state.
     pub async fn tree_heads(&self, shard: u32, books: bool) -> Result<Vec<(u32, HistoryHead)>, ClientError> {
         let message = wire::TreeHeadsRequest { shard, books };
         let heads = call!(self.call_with_retry, new_history_client.get_heads(message)).await?.heads;
@@ -100,8 +102,8 @@ impl Client {
         self.prove_inclusion(shard, transfer.get(), size, request).await
     }
 
-    /// Returns an excerpt proving that an operation which moved no money is among the first `size` records of
-    /// a shard. Optionally includes the preceding records that identify its caller.
+    /// Returns an excerpt of history proving that an operation which moved no money is among the first `size` records
+    /// of a shard. With `with_caller`, includes the preceding records that identify the operation's caller.
     pub async fn command_inclusion_proof(
         &self,
         shard: u32,
@@ -125,7 +127,7 @@ impl Client {
         request: wire::InclusionProofRequest,
     ) -> Result<wire::InclusionProofReply, ClientError> {
         let message =
-            wire::InclusionProofRequest { shard, transfer_id: Some(encode_ids(id)), size, ..request };
+            wire::InclusionProofRequest { shard, transfer_id: Some(id_to_wire(id)), size, ..request };
         call!(self.call_with_retry, new_history_client.prove_inclusion(message)).await
     }
 
@@ -153,7 +155,7 @@ mod tests {
     use fen_book::Amount;
 
     #[test]
-    fn head_round_trips() {
+    fn merkle_tree_head_round_trips() {
         let mut totals = LedgerTotals { accounts: 3, ..LedgerTotals::default() };
         totals.debits_posted.add(Amount::new(u128::MAX));
         let original = HistoryHead {

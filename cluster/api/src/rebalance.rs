@@ -1,4 +1,5 @@
-//! Client calls for the balancer, and for cancelling a split. They need behaviour version 6.
+//! Client calls for the balancer, which spreads replicas and leaders over the nodes, and for cancelling a shard split.
+//! These calls need behaviour version 6.
 
 use crate::client::{Client, ClientFuture, call};
 use crate::services::new_cluster_client;
@@ -13,7 +14,8 @@ impl Client {
         )
     }
 
-    /// Runs, pauses or resumes the balancer. [`Client::pending_cluster_changes`] reports the progress of a run.
+    /// Runs, pauses or resumes the balancing of replicas and leaders across nodes. [`Client::pending_cluster_changes`]
+    /// reports the progress of a run.
     pub fn rebalance(&self, action: wire::RebalanceAction) -> ClientFuture<'_, ()> {
         let message = wire::RebalanceRequest { action: action.into() };
         Box::pin(
@@ -21,7 +23,7 @@ impl Client {
         )
     }
 
-    /// Cancels the split that is creating this shard. It is rejected once the split has taken effect.
+    /// Cancels the shard split that is creating `shard`. The call is rejected once the split has taken effect.
     pub fn cancel_split(&self, shard: u32) -> ClientFuture<'_, ()> {
         let message = wire::CancelSplitRequest { shard };
         Box::pin(async move {

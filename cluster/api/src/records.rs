@@ -1,6 +1,6 @@
-//! Conversions between protocol messages and the book's records. Nothing is validated here: the book
-//! validates field values and returns a status. A value is rejected only if it cannot be represented in the
-//! record's field at all.
+//! Conversions between protocol messages and the ledger records of `fen_book`. Nothing is validated here: the ledger
+//! validates field values and returns a status. A value is rejected only if it cannot be represented in the record's
+//! field at all.
 
 pub use crate::mapping::{u128_from_wire, u128_to_wire};
 
@@ -13,9 +13,9 @@ use fen_book::{
 };
 use zerocopy::{FromBytes, IntoBytes};
 
-/// Size of a packed record, in bytes.
+/// Size of an account or transfer in packed (binary) form, in bytes.
 pub const RECORD_BYTES: usize = 128;
-/// Size of a packed result, in bytes.
+/// Size of an encoded [`PackedResult`], in bytes.
 pub const RESULT_BYTES: usize = 16;
 
 message_mappings! {
@@ -35,37 +35,37 @@ message_mappings! {
         flags, timestamp,
     };
 
-    /// Decodes an account filter.
+    /// Decodes a filter that selects one account's transfers or balance history.
     pub decode_account_filter,
-    /// Encodes an account filter.
+    /// Encodes a filter that selects one account's transfers or balance history.
     encode_account_filter: AccountFilter as AccountFilter {
         account_id, user_data_128, user_data_64, user_data_32, code, timestamp_min, timestamp_max, limit, debits, credits, reversed,
     };
 
-    /// Decodes a query filter.
+    /// Decodes a filter that selects accounts or transfers by their fields.
     pub decode_query_filter,
-    /// Encodes a query filter.
+    /// Encodes a filter that selects accounts or transfers by their fields.
     encode_query_filter: QueryFilter as QueryFilter {
         user_data_128, user_data_64, user_data_32, ledger, code, timestamp_min, timestamp_max, limit, reversed,
     };
 
-    /// Decodes an account opening.
+    /// Decodes a request to open an account with an overdraft limit and an opening balance.
     pub decode_account_opening,
-    /// Encodes an account opening.
+    /// Encodes a request to open an account with an overdraft limit and an opening balance.
     encode_account_opening: AccountOpening as AccountOpening {
         account, limit, opening_debit, opening_credit, contra_account_id, transfer_id,
     } ..AccountOpening::default();
 
-    /// Decodes a request to post or void a chain.
+    /// Decodes a request to post or void a linked chain of pending transfers.
     pub decode_chain_resolution,
-    /// Encodes a request to post or void a chain.
+    /// Encodes a request to post or void a linked chain of pending transfers.
     encode_chain_resolution: ChainEnd as PendingChainResolution { id, pending_id, flags } ..ChainEnd::default();
 
     LimitChange as LimitChange { account_id, limit };
     Balances as Balances { debits_pending, debits_posted, credits_pending, credits_posted };
 }
 
-/// Encodes a balance line.
+/// Encodes an account's balances after one of its transfers.
 pub fn encode_balance_history_entry(line: &BalanceLine) -> wire::BalanceHistoryEntry {
     wire::BalanceHistoryEntry {
         timestamp: line.timestamp.get(),
@@ -76,7 +76,7 @@ pub fn encode_balance_history_entry(line: &BalanceLine) -> wire::BalanceHistoryE
     }
 }
 
-/// Decodes a balance line.
+/// Decodes an account's balances after one of its transfers.
 pub fn decode_balance_history_entry(message: &wire::BalanceHistoryEntry) -> BalanceLine {
     BalanceLine {
         timestamp: Timestamp::new(message.timestamp),
@@ -89,7 +89,7 @@ pub fn decode_balance_history_entry(message: &wire::BalanceHistoryEntry) -> Bala
     }
 }
 
-/// Encodes an open pending transfer.
+/// Encodes a pending transfer that has not yet been posted or voided, and has not expired.
 pub fn encode_open_pending_transfer(pending: &OpenPending) -> wire::OpenPendingTransfer {
     wire::OpenPendingTransfer {
         id: u128_to_wire(pending.id.get()),
@@ -98,7 +98,7 @@ pub fn encode_open_pending_transfer(pending: &OpenPending) -> wire::OpenPendingT
     }
 }
 
-/// Decodes an open pending transfer.
+/// Decodes a pending transfer that has not yet been posted or voided, and has not expired.
 pub fn decode_open_pending_transfer(message: &wire::OpenPendingTransfer) -> OpenPending {
     OpenPending {
         id: TransferId::new(u128_from_wire(message.id)),
@@ -107,7 +107,7 @@ pub fn decode_open_pending_transfer(message: &wire::OpenPendingTransfer) -> Open
     }
 }
 
-/// Encodes a position.
+/// Encodes an account with its overdraft limit and open pending transfers.
 pub fn encode_account_position(position: &Position) -> wire::AccountPosition {
     wire::AccountPosition {
         account: Some(encode_account(&position.account)),
@@ -116,7 +116,8 @@ pub fn encode_account_position(position: &Position) -> wire::AccountPosition {
     }
 }
 
-/// Decodes a position. Returns `None` if the account does not exist.
+/// Decodes an account with its overdraft limit and open pending transfers. Returns `None` if the account does not
+/// exist.
 pub fn decode_account_position(message: &wire::AccountPosition) -> Result<Option<Position>, String> {
     let Some(found) = &message.account else { return Ok(None) };
     let pendings = message.pendings.iter().map(decode_open_pending_transfer).collect();
@@ -127,7 +128,7 @@ pub fn decode_account_position(message: &wire::AccountPosition) -> Result<Option
     }))
 }
 
-/// Decodes a limit change.
+/// Decodes a change to an account's overdraft limit.
 pub fn decode_limit_change(message: &wire::LimitChange) -> LimitChange {
     LimitChange::from_wire(message).unwrap_or_default()
 }
@@ -158,12 +159,12 @@ pub fn unpack_transfers(bytes: &[u8]) -> Option<Vec<Transfer>> {
     bytes.chunks_exact(RECORD_BYTES).map(|record| Transfer::read_from_bytes(record).ok()).collect()
 }
 
-/// A result in packed form: a timestamp and a status number.
+/// The result of creating one account or transfer, in compact form: a timestamp and a status number.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PackedResult {
     /// The event's timestamp or, for `exists`, that of the original event.
     pub timestamp: Timestamp,
-    /// The status number.
+    /// The number of a [`CreateAccountStatus`] or a [`CreateTransferStatus`].
     pub status: u16,
 }
 
@@ -191,16 +192,16 @@ pub fn unpack_results(bytes: &[u8]) -> Option<Vec<PackedResult>> {
 /// Converts packed account results to a message.
 pub fn encode_account_results(results: &[PackedResult]) -> wire::Results {
     let name = |status| CreateAccountStatus::from_number(status).map(CreateAccountStatus::name);
-    wire::Results { results: results.iter().map(|result| result_message(*result, name)).collect() }
+    wire::Results { results: results.iter().map(|result| packed_result_to_wire(*result, name)).collect() }
 }
 
 /// Converts packed transfer results to a message.
 pub fn encode_transfer_results(results: &[PackedResult]) -> wire::Results {
     let name = |status| CreateTransferStatus::from_number(status).map(CreateTransferStatus::name);
-    wire::Results { results: results.iter().map(|result| result_message(*result, name)).collect() }
+    wire::Results { results: results.iter().map(|result| packed_result_to_wire(*result, name)).collect() }
 }
 
-fn result_message(result: PackedResult, name: impl Fn(u16) -> Option<&'static str>) -> wire::Result {
+fn packed_result_to_wire(result: PackedResult, name: impl Fn(u16) -> Option<&'static str>) -> wire::Result {
     wire::Result {
         timestamp: result.timestamp.get(),
         status: u32::from(result.status),

@@ -1,7 +1,7 @@
-//! Encodes and decodes the book's replies, which a shard returns for the commands in its log.
+//! Encodes and decodes the replies that a shard's ledger returns for the commands in its log.
 //!
-//! Account and transfer results are packed into 16 bytes each. All other replies use the protocol's messages,
-//! which the gateway forwards unchanged.
+//! Account and transfer results are packed into 16 bytes each. All other replies use the protocol's messages, which the
+//! gateway (the part of a node that serves clients) forwards unchanged.
 
 use crate::mapping::MessageField as _;
 use crate::records::{self, PackedResult, RESULT_BYTES};
@@ -21,9 +21,9 @@ use prost::Message;
 /// The protobuf tag before each result in a list: field 1, length-delimited.
 const RESULTS_PROTOBUF_TAG: u8 = 1 << 3 | 2;
 /// The typical encoded size of a result, including its tag and length.
-const WIRE_RESULT_BYTES: usize = 24;
+const TYPICAL_ENCODED_RESULT_BYTES: usize = 24;
 
-/// Encodes a reply.
+/// Encodes the ledger's reply to a command.
 pub fn encode_reply(reply: &Reply) -> Bytes {
     match reply {
         Reply::Accounts(outcomes) => pack_outcomes(outcomes, CreateAccountStatus::number),
@@ -35,16 +35,16 @@ pub fn encode_reply(reply: &Reply) -> Bytes {
             openings: outcomes.iter().map(encode_account_opening_result).collect(),
         }),
         Reply::Limits(outcomes) => {
-            encode_results(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
+            encode_outcomes_as_protobuf(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
         }
         Reply::ChainEnds(outcomes) => encode_message(&wire::ChainResults {
             results: outcomes.iter().map(encode_chain_result).collect(),
         }),
         Reply::Loans(reply) => encode_loan_reply(reply),
         Reply::Agreements(outcomes) => {
-            encode_results(outcomes, |status: &AgreementStatus| (status.number(), status.name()))
+            encode_outcomes_as_protobuf(outcomes, |status: &AgreementStatus| (status.number(), status.name()))
         }
-        // Only an embedded ledger handles file registry commands, so no network request has this reply.
+        // Only an embedded ledger executes payment file registry commands, so no network request has this reply.
         Reply::Batch(_) | Reply::Done => Bytes::new(),
     }
 }
@@ -65,8 +65,11 @@ fn pack_outcomes<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) ->
 /// Encodes outcomes as [`wire::Results`], which is also a valid [`wire::LoanReply`] to loan commands. Each
 /// result is encoded directly, because building a list with an allocated name per result would dominate the
 /// cost.
-fn encode_results<S>(outcomes: &[Outcome<S>], describe_status: impl Fn(&S) -> (u16, &'static str)) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(outcomes.len() * WIRE_RESULT_BYTES);
+fn encode_outcomes_as_protobuf<S>(
+    outcomes: &[Outcome<S>],
+    describe_status: impl Fn(&S) -> (u16, &'static str),
+) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(outcomes.len() * TYPICAL_ENCODED_RESULT_BYTES);
     let mut entry = wire::Result::default();
     for Outcome { timestamp, status } in outcomes {
         let (number, name) = describe_status(status);
@@ -127,7 +130,7 @@ fn encode_chain_result(chain_outcome: &ChainOutcome) -> wire::ChainResult {
 
 fn encode_loan_reply(reply: &LoanReply) -> Bytes {
     match reply {
-        // Product rejections have names but no numbers.
+        // A loan product's rejection statuses have names but no numbers, so every rejection is sent as 1.
         LoanReply::Product(outcome) => {
             let name = outcome.status.name();
             let number = u16::from(name != "created");
@@ -137,7 +140,7 @@ fn encode_loan_reply(reply: &LoanReply) -> Bytes {
             })
         }
         LoanReply::Orders(outcomes) => {
-            encode_results(outcomes, |status: &LoanStatus| (status.number(), status.name()))
+            encode_outcomes_as_protobuf(outcomes, |status: &LoanStatus| (status.number(), status.name()))
         }
         LoanReply::DayEnd(step) => {
             let Outcome { timestamp, status } = step.outcome;
@@ -152,7 +155,7 @@ fn encode_loan_reply(reply: &LoanReply) -> Bytes {
     }
 }
 
-fn decode_status<S>(number: u32, from_number: impl Fn(u16) -> Option<S>) -> Option<S> {
+fn decode_status_number<S>(number: u32, from_number: impl Fn(u16) -> Option<S>) -> Option<S> {
     u16::try_from(number).ok().and_then(from_number)
 }
 
@@ -161,10 +164,11 @@ fn decode_outcome<S>(
     number: u32,
     from_number: impl Fn(u16) -> Option<S>,
 ) -> Option<Outcome<S>> {
-    Some(Outcome { timestamp: Timestamp::new(timestamp), status: decode_status(number, from_number)? })
+    Some(Outcome { timestamp: Timestamp::new(timestamp), status: decode_status_number(number, from_number)? })
 }
 
-/// Decodes a receipt. Returns `None` if this release does not know its status.
+/// Decodes a transfer's outcome with the resulting balances of both accounts. Returns `None` if this release does not
+/// know the status.
 pub fn decode_transfer_receipt(message: &wire::TransferReceipt) -> Option<Receipt> {
     let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(Receipt {
@@ -176,16 +180,16 @@ pub fn decode_transfer_receipt(message: &wire::TransferReceipt) -> Option<Receip
 
 /// Decodes the result of an account opening. Returns `None` if this release does not know its statuses.
 pub fn decode_account_opening_result(message: &wire::AccountOpeningResult) -> Option<Outcome<OpeningStatus>> {
-    let account = decode_status(message.status, CreateAccountStatus::from_number)?;
+    let account = decode_status_number(message.status, CreateAccountStatus::from_number)?;
     let transfer = match message.transfer_status {
-        Some(number) => Some(decode_status(number, CreateTransferStatus::from_number)?),
+        Some(number) => Some(decode_status_number(number, CreateTransferStatus::from_number)?),
         None => None,
     };
     let status = OpeningStatus { account, transfer };
     Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
 }
 
-/// Decodes the result of a limit change. Returns `None` if this release does not know its status.
+/// Decodes the result of an overdraft limit change. Returns `None` if this release does not know its status.
 pub fn decode_limit_change_result(message: &wire::Result) -> Option<Outcome<SetLimitStatus>> {
     decode_outcome(message.timestamp, message.status, SetLimitStatus::from_number)
 }
@@ -195,7 +199,7 @@ pub fn decode_limit_change_result(message: &wire::Result) -> Option<Outcome<SetL
 pub fn decode_loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<LoanReply> {
     match command {
         LoanCommand::PutProduct(_) => {
-            reply.results.first().and_then(decode_product_outcome).map(LoanReply::Product)
+            reply.results.first().and_then(decode_loan_product_outcome).map(LoanReply::Product)
         }
         LoanCommand::Orders(orders) if orders.len() == reply.results.len() => {
             reply.results.iter().map(decode_loan_outcome).collect::<Option<_>>().map(LoanReply::Orders)
@@ -212,13 +216,13 @@ fn decode_loan_outcome(message: &wire::Result) -> Option<Outcome<LoanStatus>> {
     decode_outcome(message.timestamp, message.status, LoanStatus::from_number)
 }
 
-/// Decodes the result of a product command. These statuses are sent by name.
-fn decode_product_outcome(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
+/// Decodes the result of a loan product command, whose status is identified by name instead of by number.
+fn decode_loan_product_outcome(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
     let status = ProductStatus::from_name(&message.name)?;
     Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
 }
 
-/// Decodes the result of a day-end step.
+/// Decodes the result of one step of day-end, the process that closes a business date.
 fn decode_day_end_reply(message: &wire::DayEnd) -> Option<DayEndReply> {
     Some(DayEndReply {
         outcome: decode_loan_outcome(message.result.as_ref()?)?,
@@ -234,7 +238,8 @@ pub fn decode_agreement_result(message: &wire::Result) -> Option<Outcome<Agreeme
     decode_outcome(message.timestamp, message.status, AgreementStatus::from_number)
 }
 
-/// Decodes the result of a chain. Returns `None` if this release does not know its status.
+/// Decodes the result of posting or voiding a linked chain of pending transfers. Returns `None` if this release does
+/// not know its status.
 pub fn decode_chain_result(message: &wire::ChainResult) -> Option<ChainOutcome> {
     let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(ChainOutcome { outcome, members: message.members })

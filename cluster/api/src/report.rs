@@ -1,7 +1,7 @@
 //! Reports that nodes exchange for the console: current status, the last hour's metrics, and events.
 //!
-//! These messages are internal to the cluster and not part of the client protocol. A node that does not
-//! support them is shown without a report.
+//! These messages are internal to the cluster and not part of the client protocol. If a node does not support them, the
+//! console shows that node without a report.
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Told;
@@ -13,13 +13,13 @@ use prost::Message;
 /// A node's current status and recent history.
 #[derive(Clone, PartialEq, Message)]
 pub struct NodeReport {
-    /// The status of the node and its groups.
+    /// The status of the node and its Raft groups.
     #[prost(message, optional, tag = "1")]
     pub status: Option<wire::StatusReply>,
-    /// The host's health, and which groups can commit.
+    /// The health of the node's host, and which Raft groups can commit.
     #[prost(message, optional, tag = "2")]
     pub health: Option<wire::HealthReply>,
-    /// Samples of the last hour, oldest first.
+    /// The node's metrics samples from the last hour, oldest first.
     #[prost(message, repeated, tag = "3")]
     pub samples: Vec<Sample>,
     /// Events since the node started, oldest first.
@@ -30,65 +30,65 @@ pub struct NodeReport {
 /// A node's metrics over an interval of a few seconds.
 #[derive(Clone, Copy, PartialEq, Message)]
 pub struct Sample {
-    /// The end of the interval, in milliseconds since the Unix epoch.
+    /// The end of the sampling interval, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "1")]
     pub at_ms: u64,
-    /// The length of the interval.
+    /// The length of the sampling interval, in milliseconds.
     #[prost(uint64, tag = "2")]
     pub lasts_ms: u64,
-    /// Transfers posted by the shards that this node leads.
+    /// The number of transfers posted during the interval by the shards that this node leads.
     #[prost(uint64, tag = "3")]
     pub transfers: u64,
     /// The 99th-percentile latency of client payments sent to this node; 0 if there were none.
     #[prost(uint64, tag = "4")]
     pub latency_p99_us: u64,
-    /// Log entries that this node has applied.
+    /// The number of log entries that this node applied during the interval.
     #[prost(uint64, tag = "5")]
     pub entries: u64,
-    /// The largest replica lag among the groups that this node leads.
+    /// The largest replica lag, in log entries, among the Raft groups that this node leads.
     #[prost(uint64, tag = "6")]
     pub lag_entries: u64,
-    /// The process's memory usage.
+    /// The resident memory of the node's process, in bytes.
     #[prost(uint64, tag = "7")]
     pub memory_bytes: u64,
-    /// Free disk space.
+    /// The node's free disk space, in bytes.
     #[prost(uint64, tag = "8")]
     pub disk_free_bytes: u64,
-    /// CPU time used by the process.
+    /// The CPU time that the node's process used during the interval, in milliseconds.
     #[prost(uint64, tag = "9")]
     pub processor_ms: u64,
 }
 
-/// A notable event on a node.
+/// An event on a node that the console shows to operators, such as a leader change.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
 pub struct Event {
     /// The event's time, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "1")]
     pub at_ms: u64,
-    /// The event's kind.
+    /// The event's kind, as the number of an [`EventKind`].
     #[prost(enumeration = "EventKind", tag = "2")]
     pub kind: i32,
-    /// A human-readable description.
+    /// A human-readable description of the event.
     #[prost(string, tag = "3")]
     pub text: String,
 }
 
-/// The kind of an event.
+/// The kind of a node [`Event`] that the console shows to operators.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, prost::Enumeration)]
 #[repr(i32)]
 pub enum EventKind {
-    /// A group's leader changed or was lost.
+    /// A Raft group's leader changed or was lost.
     Leader = 0,
     /// A node became unreachable or reachable again.
     Peer = 1,
     /// A caller failed authentication or authorisation.
     Refusal = 2,
-    /// An operator made a change.
+    /// An operator made a change to the cluster.
     Order = 3,
 }
 
 impl EventKind {
-    /// Returns the kind's one-word name.
+    /// Returns the event kind's one-word name, such as `leader`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Leader => "leader",
@@ -102,7 +102,7 @@ impl EventKind {
 /// The console's view of the whole cluster.
 #[derive(Clone, Default, PartialEq, Debug)]
 pub struct ClusterReport {
-    /// The combined cluster status.
+    /// The cluster-wide status, combined from the status of each node.
     pub standing: ClusterStatus,
     /// Each node's own report, by node id, if its release provides one.
     pub reports: Vec<(u64, NodeReport)>,

@@ -1,4 +1,5 @@
-//! Wire conversions and client calls for reports: the general ledger, the portfolio and the day-end status.
+//! Wire conversions and client calls for reports: the general ledger, the loan portfolio and the progress of day-end
+//! (the closing of a business date).
 //!
 //! **Invariants.** Results from several shards are merged here, by [`merge_portfolio`] and
 //! [`merge_day_end_status`]: each product, month and day appears once.
@@ -43,7 +44,8 @@ impl MessageField<Option<String>> for Option<&'static str> {
         self.map(str::to_owned)
     }
 
-    /// An unknown role from a newer release is ignored rather than failing the report.
+    /// Decodes the role of a loan control account. An unknown role from a newer release is ignored rather than failing
+    /// the report.
     fn from_wire(message: &Option<String>) -> Result<Self, FieldError> {
         let find_role =
             |name: &str| Role::ALL.iter().map(|role| role.name()).find(|find_role| *find_role == name);
@@ -90,12 +92,12 @@ impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
     }
 }
 
-/// Converts a portfolio to its message.
+/// Converts a loan portfolio report to its message.
 pub fn encode_portfolio(portfolio: &Portfolio) -> wire::Portfolio {
     portfolio.to_wire()
 }
 
-/// Converts a message to a portfolio, or returns `None` if it is invalid.
+/// Converts a message to a loan portfolio report, or returns `None` if the message is invalid.
 pub fn decode_portfolio(message: &wire::Portfolio) -> Option<Portfolio> {
     Portfolio::from_wire(message).ok()
 }
@@ -118,8 +120,8 @@ pub fn decode_day_end_status(message: &wire::DayEndStatus) -> DayEndStatus {
     }
 }
 
-/// Merges the day-end status of two shards, taking the one that is behind. A day is closed once the last
-/// shard has closed it.
+/// Merges the day-end status of two shards into `sum`, keeping the status of the shard that is behind. A day is closed
+/// once the last shard has closed it.
 pub fn merge_day_end_status(sum: &mut DayEndStatus, part: &DayEndStatus) {
     sum.business_date = sum.business_date.min(part.business_date);
     sum.last_closed = match (sum.last_closed, part.last_closed) {
@@ -128,7 +130,8 @@ pub fn merge_day_end_status(sum: &mut DayEndStatus, part: &DayEndStatus) {
     };
 }
 
-/// Merges the portfolios of two shards. All loans of a borrower are on one shard.
+/// Adds one shard's loan portfolio, `part`, to `sum`. Borrower counts can be added because all loans of a borrower are
+/// on one shard.
 pub fn merge_portfolio(sum: &mut Portfolio, part: Portfolio) {
     sum.as_of = sum.as_of.min(part.as_of);
     for product in part.products {
@@ -205,7 +208,7 @@ impl Client {
         lines.ok_or(ClientError::Garbled("a total is not a valid number"))
     }
 
-    /// Returns the loan portfolio.
+    /// Returns the totals of the loan portfolio, by product.
     pub async fn portfolio(&self) -> Result<Portfolio, ClientError> {
         decode_portfolio(
             &call!(self.call_with_retry, new_ledger_client.get_portfolio(wire::PortfolioRequest {})).await?,
@@ -213,7 +216,7 @@ impl Client {
         .ok_or(ClientError::Garbled("the portfolio is in the format of a different release"))
     }
 
-    /// Returns the day-end status.
+    /// Returns the current business date, and the last date that day-end processing has closed.
     pub async fn day_end_status(&self) -> Result<DayEndStatus, ClientError> {
         let request = |channel| async move {
             new_ledger_client(channel).get_day_end_status(wire::DayEndStatusRequest {}).await

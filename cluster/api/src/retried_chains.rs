@@ -1,9 +1,9 @@
-//! Corrects the results of linked chains after a retry.
+//! Corrects the results of linked chains (accounts or transfers that succeed or fail together) after a retry.
 //!
-//! A chain that is sent a second time returns `exists` for its first event and `linked_event_failed` for the
-//! others, although all of them are in the ledger. If the client or the node made that retry, the caller must
-//! not see a rejection. The other events are looked up, and are reported as `exists` if the ledger has all of
-//! them as they were sent.
+//! A linked chain that is sent a second time returns `exists` for its first event and `linked_event_failed` for the
+//! others, although all of them are in the ledger. If the client or the node made that retry, the caller must not see a
+//! rejection. The other events are therefore looked up, and are reported as `exists` if the ledger has all of them as
+//! they were sent.
 
 use crate::error::ClientError;
 use fen_book::{
@@ -13,22 +13,22 @@ use fen_book::{
 use std::ops::Range;
 use std::time::Duration;
 
-/// The timeout of the lookup that confirms a retried chain.
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
+/// Timeout of the lookup that confirms that a retried linked chain is in the ledger.
+const RETRIED_CHAIN_LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// An account or a transfer.
-pub(crate) trait ChainEvent: Copy + Send + Sync {
+/// An event that can be part of a linked chain: an account or a transfer.
+pub(crate) trait LinkedChainEvent: Copy + Send + Sync {
     type Status: Copy + PartialEq + Send;
     const EXISTS: Self::Status;
     const LINKED_EVENT_FAILED: Self::Status;
 
     fn is_linked(&self) -> bool;
 
-    /// The timestamp of `stored`, if it is what this event creates.
+    /// Returns the timestamp of `stored` if that record matches this event, and `None` otherwise.
     fn created(&self, stored: &Self) -> Option<Timestamp>;
 }
 
-impl ChainEvent for Account {
+impl LinkedChainEvent for Account {
     type Status = CreateAccountStatus;
     const EXISTS: Self::Status = CreateAccountStatus::Exists;
     const LINKED_EVENT_FAILED: Self::Status = CreateAccountStatus::LinkedEventFailed;
@@ -44,7 +44,7 @@ impl ChainEvent for Account {
     }
 }
 
-impl ChainEvent for Transfer {
+impl LinkedChainEvent for Transfer {
     type Status = CreateTransferStatus;
     const EXISTS: Self::Status = CreateTransferStatus::Exists;
     const LINKED_EVENT_FAILED: Self::Status = CreateTransferStatus::LinkedEventFailed;
@@ -58,8 +58,12 @@ impl ChainEvent for Transfer {
     }
 }
 
-/// For each chain that has the results of a repeated one, the positions of all events but the first.
-fn repeated_tails<E: ChainEvent>(events: &[E], outcomes: &[Outcome<E::Status>]) -> Vec<Range<usize>> {
+/// Finds the linked chains whose outcomes indicate a resend: `exists`, followed only by `linked_event_failed`. Returns
+/// the index range of each such chain without its first event.
+fn find_resent_chain_tails<E: LinkedChainEvent>(
+    events: &[E],
+    outcomes: &[Outcome<E::Status>],
+) -> Vec<Range<usize>> {
     let (mut tails, mut first) = (Vec::new(), 0);
     for last in (0..events.len()).filter(|index| !events[*index].is_linked()) {
         let tail = first + 1..last + 1;
@@ -73,24 +77,24 @@ fn repeated_tails<E: ChainEvent>(events: &[E], outcomes: &[Outcome<E::Status>]) 
     tails
 }
 
-/// Corrects `outcomes`, which has one entry for each of `events`. `look_up` returns the stored record of each
-/// event that it is given.
-pub(crate) async fn correct_retried_outcomes<E, F>(
+/// Changes `linked_event_failed` to `exists` for linked chains that an earlier attempt created. `outcomes` has one
+/// entry for each of `events`. `look_up` returns the stored record of each event that it is given.
+pub(crate) async fn correct_retried_chain_outcomes<E, F>(
     events: &[E],
     outcomes: &mut [Outcome<E::Status>],
     look_up: impl FnOnce(Vec<E>) -> F,
 ) where
-    E: ChainEvent,
+    E: LinkedChainEvent,
     F: Future<Output = Result<Vec<Option<E>>, ClientError>>,
 {
-    let tails = repeated_tails(events, outcomes);
+    let tails = find_resent_chain_tails(events, outcomes);
     let wanted: Vec<E> = tails.iter().flat_map(|tail| &events[tail.clone()]).copied().collect();
     if wanted.is_empty() {
         return;
     }
-    let Ok(Ok(found)) = tokio::time::timeout(LOOKUP_TIMEOUT, look_up(wanted)).await else {
-        // A lookup needs read permission and every shard. Without it, the first event stands for its chain,
-        // which is atomic.
+    let Ok(Ok(found)) = tokio::time::timeout(RETRIED_CHAIN_LOOKUP_TIMEOUT, look_up(wanted)).await else {
+        // The lookup can fail, because it needs read permission and every shard. A linked chain is atomic, so use its
+        // first event's outcome for the whole chain.
         for tail in tails {
             let first = outcomes[tail.start - 1];
             outcomes[tail].fill(first);
@@ -117,7 +121,7 @@ mod tests {
     use CreateTransferStatus::{ExceedsCredits, Exists, LinkedEventChainOpen, LinkedEventFailed};
 
     #[test]
-    fn only_closed_chains_whose_first_event_exists_are_looked_up() {
+    fn only_terminated_linked_chains_whose_first_event_exists_are_looked_up() {
         let batch = [
             (false, Exists),
             (true, Exists),
@@ -133,6 +137,6 @@ mod tests {
         let flags = |is_linked| if is_linked { TransferFlags::LINKED } else { TransferFlags::NONE };
         let events = batch.map(|(is_linked, _)| Transfer { flags: flags(is_linked), ..Transfer::default() });
         let outcomes = batch.map(|(_, status)| Outcome { timestamp: Timestamp::ZERO, status });
-        assert_eq!(repeated_tails(&events, &outcomes), [2..4, 7..8]);
+        assert_eq!(find_resent_chain_tails(&events, &outcomes), [2..4, 7..8]);
     }
 }

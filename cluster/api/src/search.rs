@@ -1,4 +1,4 @@
-//! Wire conversions and client calls for searches and turnover.
+//! Wire conversions and client calls for account and transfer searches, and for turnover (transfer sums and counts).
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
@@ -45,10 +45,10 @@ impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Op
 
 /// An integer of up to 64 bits that a search can filter by range.
 trait RangeFilterInteger: PartialOrd + Copy {
-    const HIGHEST: Self;
+    const MAX_VALUE: Self;
 
-    /// Converts from `u64`, or returns `None` if the value exceeds the maximum.
-    fn from_u64(to_u64: u64) -> Option<Self>;
+    /// Converts from `u64`, or returns `None` if the value exceeds this type's maximum.
+    fn from_u64(number: u64) -> Option<Self>;
 
     fn to_u64(self) -> u64;
 }
@@ -56,7 +56,7 @@ trait RangeFilterInteger: PartialOrd + Copy {
 macro_rules! range_numbers {
     ($($type:ty as $whole:ty: |$number:ident| $of:expr, |$value:ident| $get:expr;)*) => {$(
         impl RangeFilterInteger for $type {
-            const HIGHEST: Self = Self::MAX;
+            const MAX_VALUE: Self = Self::MAX;
 
             fn from_u64(number: u64) -> Option<Self> {
                 <$whole>::try_from(number).ok().map(|$number| $of)
@@ -87,8 +87,9 @@ impl<T: RangeFilterInteger> MessageField<Option<wire::Uint64Range>> for Bounds<T
     /// Clamps the upper bound to the field's maximum. A lower bound above the maximum gives an empty range.
     fn from_wire(message: &Option<wire::Uint64Range>) -> Result<Self, FieldError> {
         let Some(wire::Uint64Range { min, max }) = message else { return Ok(Self::default()) };
-        let bounds = T::from_u64(*min).map(|min| (min, T::from_u64(*max).unwrap_or(T::HIGHEST)));
-        let (min, max) = bounds.or(T::from_u64(1).zip(T::from_u64(0))).unwrap_or((T::HIGHEST, T::HIGHEST));
+        let bounds = T::from_u64(*min).map(|min| (min, T::from_u64(*max).unwrap_or(T::MAX_VALUE)));
+        let (min, max) =
+            bounds.or(T::from_u64(1).zip(T::from_u64(0))).unwrap_or((T::MAX_VALUE, T::MAX_VALUE));
         Ok((min..=max).into())
     }
 }
@@ -97,7 +98,7 @@ fn sort_direction(newest_first: bool) -> Direction {
     if newest_first { Direction::NewestFirst } else { Direction::OldestFirst }
 }
 
-fn effective_limit(limit: u32) -> u32 {
+fn effective_search_limit(limit: u32) -> u32 {
     if limit == 0 { SEARCH_LIMIT_MAX } else { limit.min(SEARCH_LIMIT_MAX) }
 }
 
@@ -114,7 +115,7 @@ pub fn encode_transfer_search(search: &TransferSearch, period: &Period, after: &
 
 /// Converts a message to a transfer search and, separately, its period.
 pub fn decode_transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
-    let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
+    let (direction, limit) = (sort_direction(message.newest_first), effective_search_limit(message.limit));
     let search = TransferSearch::from_wire(message).map_err(|error| error.to_string())?;
     Ok((TransferSearch { direction, limit, ..search }, decode_period(message.period.as_ref())))
 }
@@ -132,12 +133,12 @@ pub fn encode_account_search(search: &AccountSearch, period: &Period, after: &st
 
 /// Converts a message to an account search and, separately, its period.
 pub fn decode_account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
-    let (direction, limit) = (sort_direction(message.newest_first), effective_limit(message.limit));
+    let (direction, limit) = (sort_direction(message.newest_first), effective_search_limit(message.limit));
     let search = AccountSearch::from_wire(message).map_err(|error| error.to_string())?;
     Ok((AccountSearch { direction, limit, ..search }, decode_period(message.period.as_ref())))
 }
 
-/// Converts a turnover request to its message.
+/// Converts a request for turnover (transfer sums and counts) to its message.
 pub fn encode_turnover_request(request: &TurnoverQuery) -> wire::TurnoverRequest {
     wire::TurnoverRequest {
         account_id: request.account_id.to_wire(),
@@ -148,7 +149,7 @@ pub fn encode_turnover_request(request: &TurnoverQuery) -> wire::TurnoverRequest
     }
 }
 
-/// Converts a message to a turnover request.
+/// Converts a message to a request for turnover (transfer sums and counts).
 pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
     Ok(TurnoverQuery {
         account_id: decode_field("account_id", &message.account_id).map_err(|error| error.to_string())?,
@@ -204,7 +205,7 @@ impl Client {
         Ok((accounts, next_page_cursor(found.next)))
     }
 
-    /// Returns totals and counts over all shards, by ledger and code.
+    /// Returns the sums and counts of transfers over all shards, by ledger and code.
     pub async fn turnover(&self, request: &TurnoverQuery) -> Result<Turnovers, ClientError> {
         let message = encode_turnover_request(request);
         decode_turnover_totals(&call!(self.call_with_retry, new_history_client.get_turnover(message)).await?)

@@ -9,7 +9,7 @@ use thiserror::Error;
 #[error("{}: {source}", .path.display())]
 #[non_exhaustive]
 pub struct ReadFileError {
-    /// The file's path.
+    /// The path of the file that cannot be read.
     pub path: PathBuf,
     /// The error from the operating system.
     pub source: io::Error,

@@ -1,4 +1,4 @@
-//! Client calls for two-site deployments.
+//! Client calls for failover between two sites: a primary cluster and its standby.
 
 use crate::client::ClientFuture;
 use crate::services::new_cluster_client;
@@ -6,39 +6,40 @@ use crate::{Client, ClientError, MESSAGE_BYTES_MAX, wire};
 use tonic::Request;
 use tonic::metadata::MetadataValue;
 
-/// The metadata key that makes a promotion accept data loss. It is not a field of [`wire::PromoteRequest`], because
-/// released programs construct that message with a struct literal.
-const ACCEPT_DATA_LOSS: &str = "fen-accept-data-loss";
+/// The metadata key that lets a standby site be promoted despite data loss. It is not a field of
+/// [`wire::PromoteRequest`], because released programs construct that message with a struct literal.
+const ACCEPT_DATA_LOSS_METADATA_KEY: &str = "fen-accept-data-loss";
 
-/// Builds the request that promotes `site`.
+/// Builds the request that promotes the standby `site`, so that it takes over from the site that it follows.
 #[doc(hidden)]
 pub fn promote_request(site: &str, accept_data_loss: bool) -> Request<wire::PromoteRequest> {
     let mut request = Request::new(wire::PromoteRequest { site: site.to_owned() });
     if accept_data_loss {
-        request.metadata_mut().insert(ACCEPT_DATA_LOSS, MetadataValue::from_static("1"));
+        request.metadata_mut().insert(ACCEPT_DATA_LOSS_METADATA_KEY, MetadataValue::from_static("1"));
     }
     request
 }
 
-/// Returns whether a promotion request accepts data loss.
+/// Returns whether a request to promote a standby site accepts data loss.
 #[doc(hidden)]
 pub fn accepts_data_loss(request: &Request<wire::PromoteRequest>) -> bool {
-    request.metadata().get(ACCEPT_DATA_LOSS).is_some_and(|value| value == "1")
+    request.metadata().get(ACCEPT_DATA_LOSS_METADATA_KEY).is_some_and(|value| value == "1")
 }
 
 impl Client {
-    /// Promotes the standby site with this name. If grants are enforced, the call is rejected until a second
-    /// user requests the same promotion.
+    /// Promotes the standby site with this name, so that it takes over from the site that it follows. If access control
+    /// is enforced, the call is rejected until a second user requests the same promotion.
     pub fn promote(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote(site, false)
+        self.send_promote_request(site, false)
     }
 
-    /// Like [`Client::promote`], but the standby takes over even if it knows that it lacks data: see `StandbyStatus::data_loss`.
+    /// Like [`Client::promote`], but the standby takes over even if it has detected that it lacks data: see
+    /// `StandbyStatus::data_loss`.
     pub fn promote_accepting_data_loss(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote(site, true)
+        self.send_promote_request(site, true)
     }
 
-    fn send_promote(&self, site: &str, accept_data_loss: bool) -> ClientFuture<'_, ()> {
+    fn send_promote_request(&self, site: &str, accept_data_loss: bool) -> ClientFuture<'_, ()> {
         let site = site.to_owned();
         Box::pin(async move {
             let request = |channel| {
@@ -49,8 +50,8 @@ impl Client {
         })
     }
 
-    /// Fences the cluster with this id so that it stops serving clients. `site` and `term` identify the site
-    /// that replaces it, if known.
+    /// Fences the cluster with this id so that it stops serving clients. `site` and `term` identify the site that
+    /// replaces the cluster, if known.
     pub fn fence(&self, id: &str, site: &str, term: u64) -> ClientFuture<'_, ()> {
         let message = wire::FenceRequest { cluster: id.to_owned(), site: site.to_owned(), term };
         Box::pin(async move {
@@ -62,7 +63,8 @@ impl Client {
         })
     }
 
-    /// Returns a page of what a fenced cluster committed after this feed position.
+    /// Returns a page of the records that a fenced cluster committed after the change feed position `from`. These
+    /// identify the payments lost in a failover.
     pub async fn list_lost_records(&self, from: &str) -> Result<wire::LostRecordsPage, ClientError> {
         let request = |channel| {
             let message = wire::LostRecordsRequest { from: from.to_owned() };

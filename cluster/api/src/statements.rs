@@ -1,6 +1,6 @@
-//! Wire conversions and client calls for statements.
+//! Wire conversions and client calls for account and loan statements.
 
-use crate::client::{Client, call, encode_ids};
+use crate::client::{Client, call, id_to_wire};
 use crate::error::ClientError;
 use crate::mapping::{MessageField as _, decode_field, message_mappings};
 use crate::services::new_ledger_client;
@@ -13,7 +13,7 @@ message_mappings! {
     StatementLine as StatementLine { transfer, booked_on, value_on, balances } and { number: record }, ..wire::StatementLine::default();
 }
 
-/// Converts a period to its message.
+/// Converts a query's time period to its message. Returns `None` for all time.
 pub fn encode_period(period: &Period) -> Option<wire::Period> {
     use wire::period::Of;
     let days =
@@ -27,7 +27,7 @@ pub fn encode_period(period: &Period) -> Option<wire::Period> {
     Some(wire::Period { of: Some(kind) })
 }
 
-/// Converts a message to a period.
+/// Converts a message to a query's time period. An absent message means all time.
 pub fn decode_period(message: Option<&wire::Period>) -> Period {
     use wire::period::Of;
     let days = |days: &wire::DateRange| (BusinessDate::new(days.first), BusinessDate::new(days.last));
@@ -51,20 +51,20 @@ fn sort_direction(newest_first: bool) -> Direction {
     if newest_first { Direction::NewestFirst } else { Direction::OldestFirst }
 }
 
-/// Returns the number of lines to fetch for a requested limit.
-fn line_limit(limit: u32) -> u32 {
+/// Returns the number of statement lines to fetch: `limit` capped at the maximum, or the maximum if `limit` is 0.
+fn effective_line_limit(limit: u32) -> u32 {
     if limit == 0 { LINES_MAX } else { limit.min(LINES_MAX) }
 }
 
-/// Converts a message to the request for one shard. The cursor is parsed by the gateway, which knows how many
-/// shards it covers.
+/// Converts a message to the statement query for one shard, without the page cursor. The node's gateway parses the
+/// cursor, because only the gateway knows how many shards the cursor covers.
 pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuery {
     StatementQuery {
         account_id: AccountId::new(records::u128_from_wire(message.account_id)),
         period: decode_period(message.period.as_ref()),
         direction: sort_direction(message.newest_first),
         after: None,
-        limit: line_limit(message.limit),
+        limit: effective_line_limit(message.limit),
     }
 }
 
@@ -106,7 +106,8 @@ pub fn decode_statement(message: &wire::Statement) -> Result<Option<(Statement, 
         opening: message.opening.map(replies::decode_balances),
         closing: message.closing.map(replies::decode_balances),
         lines: decode_field("lines", &message.lines).map_err(|error| error.to_string())?,
-        // A cluster's cursor may cover several shards, so it is opaque text outside the gateway.
+        // A cluster's page cursor may cover several shards, and only the node's gateway parses it. It is returned
+        // separately, as opaque text.
         next: None,
         faults: decode_field("faults", &message.faults).map_err(|error| error.to_string())?,
     };
@@ -118,7 +119,7 @@ pub fn read_loan_statement_request(message: &wire::LoanStatementRequest) -> (Loa
     (
         records::u128_from_wire(message.loan_id),
         sort_direction(message.newest_first),
-        line_limit(message.limit),
+        effective_line_limit(message.limit),
     )
 }
 
@@ -150,7 +151,7 @@ impl Client {
         limit: u32,
     ) -> Result<Vec<Transfer>, ClientError> {
         let message = wire::LoanStatementRequest {
-            loan_id: Some(encode_ids(loan)),
+            loan_id: Some(id_to_wire(loan)),
             newest_first: direction.is_reversed(),
             limit,
         };

@@ -1,6 +1,7 @@
-//! Payer-supplied text from payment files, stored on every node of a cluster in chunks, by file key.
+//! Client calls for remittance texts: the names, accounts and remittance information that payers supply in payment
+//! files. The texts are sent in chunks and stored on every node of a cluster, under the payment file's key.
 
-use crate::batches::new_batches_client;
+use crate::batches::new_payment_files_client;
 use crate::client::{Client, call};
 use crate::error::ClientError;
 use crate::records::{u128_from_wire, u128_to_wire};
@@ -10,20 +11,21 @@ use std::fmt;
 use std::sync::Arc;
 use tokio::runtime::{Handle, Runtime};
 
-/// Maximum chunk size.
+/// Maximum size of one chunk of a payment file's remittance texts, in bytes.
 pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
 
 impl Client {
-    /// Stores a chunk on every node. The response lists each node that failed, with the reason.
+    /// Stores a chunk of a payment file's remittance texts on every node. The response lists each node that failed,
+    /// with the reason.
     pub async fn store_texts(
         &self,
         chunk: &wire::RemittanceTextChunk,
     ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
-        call!(self.call_with_retry, new_batches_client.keep_texts(*chunk)).await
+        call!(self.call_with_retry, new_payment_files_client.keep_texts(*chunk)).await
     }
 
-    /// Reads `length` bytes of a file's texts from `offset`, and returns them with the total size. The size
-    /// is zero if no node has the texts.
+    /// Reads `length` bytes of a payment file's remittance texts from `offset`, and returns them with the texts' total
+    /// size. The size is zero if no node has the texts.
     pub async fn read_texts(
         &self,
         key: u128,
@@ -31,11 +33,12 @@ impl Client {
         length: u64,
     ) -> Result<(Vec<u8>, u64), ClientError> {
         let query = wire::RemittanceTextQuery { key: u128_to_wire(key), of_loans: false, offset, length };
-        let chunk = call!(self.call_with_retry, new_batches_client.read_texts(query)).await?;
+        let chunk = call!(self.call_with_retry, new_payment_files_client.read_texts(query)).await?;
         Ok((chunk.content, chunk.size))
     }
 
-    /// Returns the keys of all files with stored texts, or only of those that disburse or repay loans.
+    /// Returns the keys of all payment files with stored remittance texts or, with `loans_only`, of those that disburse
+    /// or repay loans.
     pub async fn list_texts(&self, loans_only: bool) -> Result<Vec<u128>, ClientError> {
         let mut keys = Vec::new();
         loop {
@@ -46,7 +49,7 @@ impl Client {
                 offset: 0,
                 length: 0,
             };
-            let page = call!(self.call_with_retry, new_batches_client.list_texts(query)).await?;
+            let page = call!(self.call_with_retry, new_payment_files_client.list_texts(query)).await?;
             if page.ids.is_empty() {
                 return Ok(keys);
             }
@@ -54,32 +57,32 @@ impl Client {
         }
     }
 
-    /// Erases a file's texts on every node, or only a range if `length` is not zero.
+    /// Erases a payment file's remittance texts on every node: the given byte range, or everything if `length` is zero.
     pub async fn erase_texts(
         &self,
         key: u128,
         (offset, length): (u64, u64),
     ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
         let query = wire::RemittanceTextQuery { key: u128_to_wire(key), of_loans: false, offset, length };
-        call!(self.call_with_retry, new_batches_client.erase_texts(query)).await
+        call!(self.call_with_retry, new_payment_files_client.erase_texts(query)).await
     }
 }
 
-/// A blocking adapter for the nodes that a client can reach.
-pub(crate) struct BlockingTextStoreClient {
+/// Blocking access, through a [`Client`], to the remittance texts that the cluster's nodes store.
+pub(crate) struct BlockingRemittanceTextClient {
     pub(crate) runtime: Handle,
     /// Keeps the runtime alive while requests can be made.
     pub(crate) _owned_runtime: Option<Arc<Runtime>>,
     pub(crate) client: Client,
 }
 
-impl fmt::Debug for BlockingTextStoreClient {
+impl fmt::Debug for BlockingRemittanceTextClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Keepers")
     }
 }
 
-impl RemittanceNodes for BlockingTextStoreClient {
+impl RemittanceNodes for BlockingRemittanceTextClient {
     fn store(&self, chunk: RemittanceChunk) -> Result<Vec<String>, ConnectionError> {
         debug_assert!(
             chunk.content.len() <= TEXTS_CHUNK_BYTES_MAX,

@@ -12,19 +12,17 @@ use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use tokio_rustls::rustls::{
-    AlertDescription as Alert, CertificateError as Wrong, ClientConfig, Error, RootCertStore,
-};
+use tokio_rustls::rustls::{AlertDescription as Alert, CertificateError, ClientConfig, Error, RootCertStore};
 
-/// How long to wait for the node to accept or reject the client.
-const PROBE_TIMEOUT: Duration = Duration::from_secs(1);
+/// How long a diagnostic connection waits for the node to accept or reject the client.
+const TLS_PROBE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The HTTP/2 connection preface.
 const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// The first byte of a TLS alert record.
 const TLS_ALERT_RECORD_TYPE: u8 = 21;
 
-/// Returns why the node rejects this client, or the client rejects the node. Returns `None` if neither does
-/// or the node is unreachable.
+/// Opens a TLS connection and returns why the node rejects this client, or why the client rejects the node. Returns
+/// `None` if neither rejects the other or the node is unreachable.
 pub(crate) async fn diagnose_tls(address: &str, security: &ClientSecurity) -> Option<String> {
     let (connector, name) = build_tls_connector(security)?;
     let probe = async {
@@ -35,17 +33,17 @@ pub(crate) async fn diagnose_tls(address: &str, security: &ClientSecurity) -> Op
         };
         tls_error.and_then(|error| explain_tls_error(&error))
     };
-    tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()?
+    tokio::time::timeout(TLS_PROBE_TIMEOUT, probe).await.ok()?
 }
 
-/// Detects a node that requires TLS: it responds to a plaintext call with a TLS alert.
+/// Returns an error message if the node requires TLS, which it shows by responding to plaintext with a TLS alert.
 pub(crate) async fn detect_tls_required(address: &str) -> Option<String> {
     let probe = async {
         let mut stream = TcpStream::connect(address).await.ok()?;
         stream.write_all(HTTP2_PREFACE).await.ok()?;
         stream.read_u8().await.ok()
     };
-    let first = tokio::time::timeout(PROBE_TIMEOUT, probe).await.ok()??;
+    let first = tokio::time::timeout(TLS_PROBE_TIMEOUT, probe).await.ok()??;
     (first == TLS_ALERT_RECORD_TYPE)
         .then(|| "the node requires TLS certificates, but none were specified".to_owned())
 }
@@ -75,16 +73,16 @@ fn explain_tls_error(error: &io::Error) -> Option<String> {
     let message = match reason {
         Error::InvalidMessage(_) => "the node does not use TLS: omit the certificates",
         Error::InvalidCertificate(certificate_error) => match certificate_error {
-            Wrong::Expired | Wrong::ExpiredContext { .. } => {
+            CertificateError::Expired | CertificateError::ExpiredContext { .. } => {
                 "the node's certificate has expired: issue a new one"
             }
-            Wrong::NotValidYet | Wrong::NotValidYetContext { .. } => {
+            CertificateError::NotValidYet | CertificateError::NotValidYetContext { .. } => {
                 "the node's certificate is not valid yet: check the clocks"
             }
-            Wrong::UnknownIssuer | Wrong::BadSignature => {
+            CertificateError::UnknownIssuer | CertificateError::BadSignature => {
                 "the node's certificate was not issued by the CA in authority.pem"
             }
-            Wrong::NotValidForName | Wrong::NotValidForNameContext { .. } => {
+            CertificateError::NotValidForName | CertificateError::NotValidForNameContext { .. } => {
                 "the node's certificate does not match the server name"
             }
             _other => return Some(format!("the node's certificate cannot be used: {reason}")),

@@ -1,8 +1,9 @@
-//! Bearer tokens from the bank's own issuer, and a channel that attaches one to each call.
+//! Bearer tokens from the bank's own token issuer, and a gRPC channel that attaches a token to each call.
 //!
-//! A token lasts minutes, but a long import takes hours. A token file is therefore reread every 30 seconds,
-//! so that another program can renew it while the client runs. **Invariant.** Tokens never appear in messages
-//! or debug output.
+//! A token lasts minutes, but a long import takes hours. A token file is therefore reread every 30 seconds, so that
+//! another program can renew the token while the client runs.
+//!
+//! **Invariant.** Tokens never appear in messages or debug output.
 
 use crate::APPROVAL_REASON_METADATA_KEY;
 use crate::security::{ClientSecurity, ReadFileError, read_text_file};
@@ -19,7 +20,7 @@ use tonic::transport::{Channel, Error};
 /// The environment variable that holds a token or the path of a token file.
 pub const TOKEN_VARIABLE: &str = "FEN_TOKEN";
 
-const RELOAD_INTERVAL: Duration = Duration::from_secs(30);
+const TOKEN_FILE_RELOAD_INTERVAL: Duration = Duration::from_secs(30);
 
 /// A bearer token from the bank's own issuer. A token file is reread every 30 seconds, and tokens are never
 /// printed. Cheap to clone.
@@ -39,7 +40,7 @@ impl fmt::Debug for Token {
 }
 
 /// Returns whether the text has the three parts of a JSON Web Token.
-fn is_token(text: &str) -> bool {
+fn has_jwt_format(text: &str) -> bool {
     let is_part = |part: &str| {
         !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_=".contains(&byte))
     };
@@ -49,7 +50,7 @@ fn is_token(text: &str) -> bool {
 fn build_bearer_header(text: &str) -> Option<HeaderValue> {
     let mut header = HeaderValue::try_from(format!("Bearer {}", text.trim())).ok()?;
     header.set_sensitive(true);
-    is_token(text.trim()).then_some(header)
+    has_jwt_format(text.trim()).then_some(header)
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -75,7 +76,7 @@ impl Token {
         Ok(Self(Arc::new(Mutex::new(TokenState { authorization_header, token_file_and_read_time: None }))))
     }
 
-    /// Loads a token from a file, and picks up renewals.
+    /// Loads a token from a file, which is reread every 30 seconds to pick up a renewed token.
     ///
     /// # Errors
     /// Returns an error if the file cannot be read or does not contain a token.
@@ -97,17 +98,18 @@ impl Token {
         let Some(value) = std::env::var_os(TOKEN_VARIABLE).filter(|value| !value.is_empty()) else {
             return Ok(None);
         };
-        let token = match value.to_str().filter(|text| is_token(text.trim()) && !Path::new(text).exists()) {
-            Some(text) => Self::new(text),
-            None => Self::in_file(Path::new(&value)),
-        };
+        let token =
+            match value.to_str().filter(|text| has_jwt_format(text.trim()) && !Path::new(text).exists()) {
+                Some(text) => Self::new(text),
+                None => Self::in_file(Path::new(&value)),
+            };
         token.map(Some).map_err(|reason| format!("{TOKEN_VARIABLE}: {reason}"))
     }
 
     fn current_bearer_header(&self) -> HeaderValue {
         let mut state = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some((file, read_at)) = state.token_file_and_read_time.take() {
-            if read_at.elapsed() < RELOAD_INTERVAL {
+            if read_at.elapsed() < TOKEN_FILE_RELOAD_INTERVAL {
                 state.token_file_and_read_time = Some((file, read_at));
             } else {
                 // Keep the previous token if the file is being rewritten.
@@ -130,7 +132,8 @@ impl ClientSecurity {
         Self::load(directory, server_name, true).map_err(|error| error.to_string())
     }
 
-    /// Loads the files like [`Self::for_token`] if the client has a token, and otherwise like [`Self::from_directory`].
+    /// Loads the TLS files in `directory`: like [`Self::for_token`] if `has_token`, and otherwise like
+    /// [`Self::from_directory`].
     ///
     /// # Errors
     /// See [`ClientSecurity::from_directory`].
@@ -148,18 +151,18 @@ impl ClientSecurity {
     }
 }
 
-/// A channel that attaches the caller's token and reason, if any, to each call.
+/// A gRPC channel that adds the caller's token, approval reason and request options, if any, to each call's metadata.
 #[derive(Clone)]
 pub(crate) struct AuthChannel {
     pub(crate) channel: Channel,
     pub(crate) token: Option<Token>,
-    /// See [`APPROVAL_REASON_METADATA_KEY`].
+    /// The reason shown to the approver of a call. See [`APPROVAL_REASON_METADATA_KEY`].
     pub(crate) approval_reason: Option<HeaderValue>,
-    /// See [`crate::READ_CONSISTENCY_METADATA_KEY`].
+    /// Whether account lookups show one point in time across shards. See [`crate::READ_CONSISTENCY_METADATA_KEY`].
     pub(crate) uses_snapshot_reads: bool,
-    /// See [`crate::PRIORITY_KEY`].
+    /// Whether transfers are sent with bulk priority. See [`crate::PRIORITY_KEY`].
     pub(crate) has_bulk_priority: bool,
-    /// See [`crate::TIMEOUT_METADATA_KEY`].
+    /// The timeout that the node should apply to the call. See [`crate::TIMEOUT_METADATA_KEY`].
     pub(crate) server_side_timeout: Option<std::time::Duration>,
 }
 

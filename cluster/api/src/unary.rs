@@ -1,7 +1,8 @@
 //! Unary gRPC calls for the generated clients and servers.
 //!
-//! Tonic compiles its request path again for each pair of message types. Here it only sees a boxed outgoing
-//! message and the bytes of an incoming one, so all methods share one copy. Nothing changes on the wire.
+//! Tonic's request handling is generic, so it is compiled again for each pair of message types. This module passes
+//! tonic only a boxed outgoing message and the bytes of an incoming one, so all methods share one copy of that code.
+//! The wire format is unchanged.
 
 use bytes::{Buf as _, Bytes};
 use futures_util::future::BoxFuture;
@@ -15,7 +16,7 @@ use tonic::codegen::{Body, StdError, http};
 use tonic::server::UnaryService;
 use tonic::{GrpcMethod, Request, Response, Status};
 
-/// The part of [`Message`] that a trait object can provide.
+/// The encoding part of [`Message`], as a trait that can be used as a trait object.
 trait EncodeMessage: Send + Sync {
     fn encode_to(&self, buffer: &mut EncodeBuf<'_>);
 }
@@ -28,7 +29,7 @@ impl<M: Message> EncodeMessage for M {
 
 type OutgoingMessage = Box<dyn EncodeMessage>;
 
-/// Encodes any message, and returns an incoming one undecoded.
+/// A gRPC codec that encodes outgoing messages of any type, and returns incoming messages as raw bytes.
 struct UntypedCodec;
 
 impl Codec for UntypedCodec {
@@ -61,12 +62,12 @@ impl Decoder for UntypedCodec {
     type Error = Status;
 
     fn decode(&mut self, buffer: &mut DecodeBuf<'_>) -> Result<Option<Bytes>, Status> {
-        // Splits the buffer without copying it.
+        // Despite its name, `copy_to_bytes` splits this buffer without copying it.
         Ok(Some(buffer.copy_to_bytes(buffer.remaining())))
     }
 }
 
-/// gRPC prescribes `INTERNAL` for a message that cannot be parsed.
+/// Decodes a protobuf message. A message that cannot be parsed gives the status `INTERNAL`, as gRPC prescribes.
 fn decode<M: Message + Default>(bytes: Bytes) -> Result<M, Status> {
     match M::decode(bytes) {
         Ok(message) => Ok(message),
@@ -74,7 +75,7 @@ fn decode<M: Message + Default>(bytes: Bytes) -> Result<M, Status> {
     }
 }
 
-/// Calls the method at `path`, which is `/SERVICE/METHOD`.
+/// Calls the unary gRPC method at `path`, which has the form `/SERVICE/METHOD`.
 pub(crate) async fn call<T, In, Out>(
     client: &mut tonic::client::Grpc<T>,
     path: &'static str,
@@ -112,7 +113,7 @@ where
     client.unary(request, PathAndQuery::from_static(path), UntypedCodec).await
 }
 
-/// The message settings of a generated server.
+/// The compression settings and message size limits of a generated gRPC server.
 #[derive(Clone, Copy)]
 pub(crate) struct ServerSettings {
     pub(crate) accepted_compression: EnabledCompressionEncodings,
@@ -124,8 +125,8 @@ pub(crate) struct ServerSettings {
 type HttpResponseFuture = BoxFuture<'static, Result<http::Response<tonic::body::Body>, Infallible>>;
 type UntypedResponseFuture = BoxFuture<'static, Result<Response<OutgoingMessage>, Status>>;
 
-/// A method of a service trait.
-type Method<S, In, Out> = fn(&S, Request<In>) -> BoxFuture<'_, Result<Response<Out>, Status>>;
+/// A pointer to a unary method of the generated gRPC service trait that `S` implements.
+type ServiceMethod<S, In, Out> = fn(&S, Request<In>) -> BoxFuture<'_, Result<Response<Out>, Status>>;
 
 struct UntypedMethod(Box<dyn FnMut(Request<Bytes>) -> UntypedResponseFuture + Send>);
 
@@ -138,12 +139,12 @@ impl UnaryService<Bytes> for UntypedMethod {
     }
 }
 
-/// Serves an HTTP request with one method of `server`.
+/// Serves an HTTP request by calling the unary gRPC `method` of `server`.
 pub(crate) fn serve<S, B, In, Out>(
     settings: ServerSettings,
     request: http::Request<B>,
     server: &Arc<S>,
-    method: Method<S, In, Out>,
+    method: ServiceMethod<S, In, Out>,
 ) -> HttpResponseFuture
 where
     S: Send + Sync + 'static,
@@ -188,9 +189,9 @@ mod tests {
     use tonic::Code;
     use tonic::client::Grpc;
 
-    const PATH: &str = "/test.Service/Echo";
+    const ECHO_METHOD_PATH: &str = "/test.Service/Echo";
 
-    /// Returns the request and its metadata.
+    /// A test server that responds with the request's own message and metadata.
     struct EchoServer;
 
     impl tonic::codegen::Service<http::Request<tonic::body::Body>> for EchoServer {
@@ -217,17 +218,18 @@ mod tests {
     }
 
     async fn echo<Out: Message + Default>(message: impl Message + 'static) -> Result<Out, Code> {
-        let response = call(&mut Grpc::new(EchoServer), PATH, Request::new(message)).await;
+        let response = call(&mut Grpc::new(EchoServer), ECHO_METHOD_PATH, Request::new(message)).await;
         response.map(Response::into_inner).map_err(|status| status.code())
     }
 
     #[tokio::test]
-    async fn tonics_own_client_gets_its_message_and_metadata_back() {
+    async fn standard_tonic_client_round_trips_message_and_metadata() {
         for from in ["", "position"] {
             let message = LostRecordsRequest { from: from.to_owned() };
             let mut request = Request::new(message.clone());
             request.metadata_mut().insert("key", "value".parse().unwrap());
-            let (path, codec) = (PathAndQuery::from_static(PATH), tonic_prost::ProstCodec::default());
+            let (path, codec) =
+                (PathAndQuery::from_static(ECHO_METHOD_PATH), tonic_prost::ProstCodec::default());
             let response: Response<LostRecordsRequest> =
                 Grpc::new(EchoServer).unary(request, path, codec).await.unwrap();
             assert_eq!(response.metadata().get("key").unwrap(), "value");
@@ -238,7 +240,8 @@ mod tests {
 
     #[tokio::test]
     async fn malformed_and_oversized_messages_are_rejected() {
-        // A `u64` is a message whose first field is a number, and a `String` one whose first field is text.
+        // Prost encodes a `u64` as a message whose first field is a number, and a `String` as one whose first field is
+        // text, so neither decodes as the other.
         assert_eq!(echo::<String>(7_u64).await, Err(Code::Internal));
         assert_eq!(echo::<u64>("text".to_owned()).await, Err(Code::Internal));
         assert_eq!(echo::<String>("x".repeat(100)).await, Err(Code::OutOfRange));

@@ -13,8 +13,8 @@ use futures_util::future::join_all;
 use std::time::Duration;
 use tonic::{Response, Status};
 
-/// Timeout for verification. Replicas read their entire history, which takes a few minutes for a few hundred
-/// million transfers, regardless of retries.
+/// Timeout for verifying the cluster's ledgers. Replicas read their entire history, which takes a few minutes for a few
+/// hundred million transfers, regardless of retries.
 const VERIFY_TIMEOUT: Duration = Duration::from_hours(2);
 
 impl Client {
@@ -23,28 +23,29 @@ impl Client {
         call!(self.call_with_retry, new_cluster_client.status(wire::StatusRequest {})).await
     }
 
-    /// Returns whether each group can currently commit, as seen by the first node that responds.
+    /// Returns whether each Raft group can currently commit, as seen by the first node that responds.
     pub async fn health(&self) -> Result<wire::HealthReply, ClientError> {
         call!(self.call_with_retry, new_cluster_client.health(wire::HealthRequest {})).await
     }
 
-    /// Like [`Self::health`], and also returns the entries of `refusals` and `refused` with their codes.
+    /// Like [`Self::health`], and also returns the problems listed in the reply's `refusals` and `refused` fields, each
+    /// with its stable code.
     pub async fn health_with_findings(&self) -> Result<(wire::HealthReply, Vec<Finding>), ClientError> {
         let call = |channel| async move {
             new_cluster_client(channel)
                 .health(wire::HealthRequest {})
                 .await
-                .map(findings::attach_metadata_items)
+                .map(findings::pair_reply_with_finding_codes)
         };
         let (reply, items): (wire::HealthReply, String) = self.call_with_retry(call).await?;
-        let findings = findings::from_health_reply(&reply, &items);
+        let findings = findings::findings_from_health_reply(&reply, &items);
         Ok((reply, findings))
     }
 
-    /// Reports a backup to the first node that responds, for its metrics.
+    /// Reports a completed backup to the first node that responds, so that the node's metrics show the backup's age.
     pub fn report_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
         let message = wire::ReportBackupRequest { at_ms, is_checked };
-        call!(move self.admin_call, new_cluster_client.note_backup(message))
+        call!(move self.send_admin_command, new_cluster_client.note_backup(message))
     }
 
     /// Initialises the cluster.
@@ -61,72 +62,73 @@ impl Client {
         replicas: u32,
     ) -> ClientFuture<'_, ()> {
         let message = wire::InitRequest { nodes, shards, replicas };
-        call!(move self.admin_call, new_cluster_client.init(message))
+        call!(move self.send_admin_command, new_cluster_client.init(message))
     }
 
-    /// Transfers the leadership of a group.
+    /// Transfers the leadership of a Raft group to the node `to`.
     pub fn transfer_leader(&self, group: u32, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::TransferLeaderRequest { group, to };
-        call!(move self.admin_call, new_cluster_client.transfer_leader(message))
+        call!(move self.send_admin_command, new_cluster_client.transfer_leader(message))
     }
 
     /// Adds a node to the cluster.
     pub fn add_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.admin_call, new_cluster_client.add_node(node))
+        call!(move self.send_admin_command, new_cluster_client.add_node(node))
     }
 
     /// Replaces a lost node with a new one.
     pub fn replace_node(&self, lost: u64, node: wire::Node) -> ClientFuture<'_, ()> {
         let message = wire::ReplaceNodeRequest { lost, node: Some(node) };
-        call!(move self.admin_call, new_cluster_client.replace_node(message))
+        call!(move self.send_admin_command, new_cluster_client.replace_node(message))
     }
 
-    /// Moves a running node's replicas to other nodes and removes it permanently.
+    /// Moves a running node's replicas to other nodes and permanently removes the node from the cluster.
     pub fn remove_node(&self, node: u64) -> ClientFuture<'_, ()> {
         let message = wire::RemoveNodeRequest { node };
-        call!(move self.admin_call, new_cluster_client.remove_node(message))
+        call!(move self.send_admin_command, new_cluster_client.remove_node(message))
     }
 
     /// Changes a node's addresses.
     pub fn move_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
-        call!(move self.admin_call, new_cluster_client.move_node(node))
+        call!(move self.send_admin_command, new_cluster_client.move_node(node))
     }
 
-    /// Moves a group's replica to another node.
+    /// Moves a Raft group's replica from the node `from` to the node `to`.
     pub fn move_replica(&self, group: u32, from: u64, to: u64) -> ClientFuture<'_, ()> {
         let message = wire::MoveReplicaRequest { group, from, to };
-        call!(move self.admin_call, new_cluster_client.move_replica(message))
+        call!(move self.send_admin_command, new_cluster_client.move_replica(message))
     }
 
-    /// Adds a shard with the next number on these nodes. It takes over half of the customers of `from` or, if
-    /// `from` is 0, of the shard with the most customers.
+    /// Adds a shard on `nodes`; `group` is the next shard number. The new shard takes over half of the customers of the
+    /// shard `from` or, if `from` is 0, of the shard with the most customers.
     pub fn add_shard(&self, group: u32, nodes: Vec<u64>, from: u32) -> ClientFuture<'_, ()> {
         let message = wire::AddShardRequest { group, nodes, from };
-        call!(move self.admin_call, new_cluster_client.add_shard(message))
+        call!(move self.send_admin_command, new_cluster_client.add_shard(message))
     }
 
-    /// Returns the steps that remain until the cluster reaches its desired state. Empty once it has.
+    /// Returns the steps that remain until the cluster reaches its desired configuration; empty if there are none.
     pub async fn pending_cluster_changes(&self) -> Result<Vec<String>, ClientError> {
         Ok(call!(self.call_with_retry, new_cluster_client.get_plan(wire::PendingClusterChangesRequest {}))
             .await?
             .steps)
     }
 
-    /// Returns the versions that each node supports.
+    /// Returns each node's release, and the behaviour and protocol versions that it supports.
     pub async fn node_versions(&self) -> Result<Vec<wire::NodeVersionInfo>, ClientError> {
         Ok(call!(self.call_with_retry, new_cluster_client.releases(wire::NodeVersionsRequest {}))
             .await?
             .nodes)
     }
 
-    /// Raises the cluster's behaviour version to the given one, or to the newest that its nodes support.
+    /// Raises the cluster's behaviour version (the version of the rules that it applies) to `behaviour` or, if `None`,
+    /// to the newest that its nodes support.
     pub fn upgrade(&self, behaviour: Option<u16>) -> ClientFuture<'_, ()> {
         let message = wire::UpgradeRequest { behaviour: behaviour.map_or(0, u32::from) };
-        call!(move self.admin_call, new_cluster_client.upgrade(message))
+        call!(move self.send_admin_command, new_cluster_client.upgrade(message))
     }
 
-    /// Has every replica of every shard recalculate its totals and check every loan. Loans are checked in
-    /// chunks, and `on_progress` receives the size of each.
+    /// Makes every replica of every shard recalculate its totals and check every loan. Loans are checked in chunks, and
+    /// `on_progress` receives the number of loans in each chunk.
     pub async fn verify(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<wire::VerifyReply, ClientError> {
         Ok(self.verify_with_notes(on_progress).await?.0)
     }
@@ -147,7 +149,7 @@ impl Client {
     ) -> Result<(wire::VerifyReply, Vec<String>, Vec<Finding>), ClientError> {
         let call = |channel| async move {
             let mut node = new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            node.verify(wire::VerifyRequest {}).await.map(findings::attach_metadata_items)
+            node.verify(wire::VerifyRequest {}).await.map(findings::pair_reply_with_finding_codes)
         };
         let (mut reply, items): (wire::VerifyReply, String) =
             self.call_with_timeouts(VERIFY_TIMEOUT, SLOW_CALL_ATTEMPT_TIMEOUT, call).await?;
@@ -170,7 +172,7 @@ impl Client {
                 }
             }
         }
-        let mut findings = findings::from_verify_reply(&reply, &items);
+        let mut findings = findings::findings_from_verify_reply(&reply, &items);
         for replica in &mut reply.members {
             let location = (Some(replica.node), Some(replica.group));
             let own = incomplete.iter().filter(|finding| (finding.node, finding.shard) == location);
@@ -203,7 +205,7 @@ impl Client {
         Ok(found)
     }
 
-    /// Has every replica of every shard move old journal segments to its archive. Use a long timeout.
+    /// Makes every replica of every shard move old journal segments (history files) to its archive. Use a long timeout.
     pub async fn archive(
         &self,
         before: BusinessDate,
@@ -212,8 +214,8 @@ impl Client {
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive(message)).await?.members)
     }
 
-    /// Sends an administrative command.
-    fn admin_call<'a, T, F, A>(&'a self, call: F) -> ClientFuture<'a, ()>
+    /// Sends an administrative command with retries, and discards the reply.
+    fn send_admin_command<'a, T, F, A>(&'a self, call: F) -> ClientFuture<'a, ()>
     where
         T: Send + 'static,
         F: FnMut(AuthChannel) -> A + Send + 'a,

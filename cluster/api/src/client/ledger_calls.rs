@@ -1,4 +1,4 @@
-//! Client calls for accounts and transfers, and the sending of merged batches.
+//! Client calls for accounts and transfers, including the requests that merge concurrent transfer calls.
 
 use super::{Client, call};
 use crate::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedRequestOutcome, SubmissionResults};
@@ -18,8 +18,8 @@ use tokio::time::Instant;
 use tonic::Request;
 use tonic::metadata::MetadataValue;
 
-/// The timeout of a merged request if the cluster may have several shards, one of which could be down. At
-/// most a third of the client's timeout.
+/// Timeout of a request that merges several calls, if the cluster may have several shards, one of which could be down.
+/// Capped at a third of the client's timeout.
 const MERGED_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Client {
@@ -39,7 +39,7 @@ impl Client {
                 let ids: Vec<AccountId> = events.into_iter().map(|event| event.id).collect();
                 self.lookup_accounts(&ids).await
             };
-            Box::pin(retried_chains::correct_retried_outcomes(accounts, &mut outcomes, look_up)).await;
+            Box::pin(retried_chains::correct_retried_chain_outcomes(accounts, &mut outcomes, look_up)).await;
         }
         Ok(outcomes)
     }
@@ -59,12 +59,12 @@ impl Client {
                 let ids: Vec<TransferId> = events.into_iter().map(|event| event.id).collect();
                 self.lookup_transfers(&ids).await
             };
-            Box::pin(retried_chains::correct_retried_outcomes(transfers, &mut outcomes, look_up)).await;
+            Box::pin(retried_chains::correct_retried_chain_outcomes(transfers, &mut outcomes, look_up)).await;
         }
         Ok(outcomes)
     }
 
-    /// Sends one call, merged with concurrent ones if that cannot change its result.
+    /// Submits transfers, in one request with those of concurrent calls if merging cannot change the results.
     async fn submit_with_merging(&self, transfers: &[Transfer]) -> Result<SubmissionResults, ClientError> {
         let started = Instant::now();
         let (in_flight, was_sent) = match batching::dispatch(self, transfers).await {
@@ -73,7 +73,7 @@ impl Client {
             DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
         };
         let packed = records::pack_transfers(transfers);
-        // Boxed, because the retry loop's future is large and would be part of every caller's.
+        // Box the retry loop's future, which is large and would otherwise be embedded in every caller's future.
         let submitted =
             Box::pin(self.submit_with_remaining_timeout(started, wire::RecordKind::Transfers, packed))
                 .await?;
@@ -83,7 +83,7 @@ impl Client {
         Ok(SubmissionResults { was_retried: submitted.was_retried || was_sent, ..submitted })
     }
 
-    /// Sends packed records, at most 8,189.
+    /// Submits at most 8,189 accounts or transfers that are already packed as binary records.
     pub async fn submit(
         &self,
         kind: wire::RecordKind,
@@ -92,7 +92,7 @@ impl Client {
         Ok(self.submit_with_remaining_timeout(Instant::now(), kind, records).await?.results)
     }
 
-    /// Sends packed records within the timeout that began at `started`.
+    /// Submits packed accounts or transfers, counting the client's timeout from `started`.
     async fn submit_with_remaining_timeout(
         &self,
         started: Instant,
@@ -120,7 +120,7 @@ impl Client {
 
     /// Returns the current state of the accounts.
     pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let found = call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?.found;
         found
             .iter()
@@ -131,17 +131,20 @@ impl Client {
 
     /// Returns the transfers with these ids.
     pub async fn lookup_transfers(&self, ids: &[TransferId]) -> Result<Vec<Option<Transfer>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
-        decode_transfers(&call!(self.call_with_retry, new_ledger_client.lookup_transfers(message)).await?)
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        decode_found_transfers(
+            &call!(self.call_with_retry, new_ledger_client.lookup_transfers(message)).await?,
+        )
     }
 
-    /// Returns the transfers with these ids, which must be between two accounts that every shard holds a part of. The id
-    /// determines the shard of such a transfer, so the other shards need not be available.
+    /// Returns the transfers with these ids, each of which must be between two bank-owned accounts (accounts that have
+    /// a part on every shard). The id determines the shard of such a transfer, so the other shards need not be
+    /// available.
     pub async fn lookup_internal_transfers(
         &self,
         ids: &[TransferId],
     ) -> Result<Vec<Option<Transfer>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| encode_ids(id.get())).collect() };
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let send = |connection| {
             let mut request = Request::new(message.clone());
             request
@@ -149,13 +152,13 @@ impl Client {
                 .insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static("internal"));
             async move { new_ledger_client(connection).lookup_transfers(request).await }
         };
-        decode_transfers(&self.call_with_retry(send).await?)
+        decode_found_transfers(&self.call_with_retry(send).await?)
     }
 
     /// Returns an account's transfers.
     pub async fn account_transfers(&self, filter: &AccountFilter) -> Result<Vec<Transfer>, ClientError> {
         let message = records::encode_account_filter(filter);
-        Ok(decode_transfers(
+        Ok(decode_found_transfers(
             &call!(self.call_with_retry, new_ledger_client.get_account_transfers(message)).await?,
         )?
         .into_iter()
@@ -192,7 +195,8 @@ impl BatchSender for Client {
 
     async fn send_merged(&self, transfers: &[Transfer]) -> MergedRequestOutcome {
         let (index, connection) = self.preferred_node();
-        // Without an identity there are no approval requests, so a node of any release will do.
+        // A client without a token or certificate causes no approval requests, so it can send merged batches to a node
+        // of any release.
         let shared = &self.shared;
         let is_anonymous =
             shared.follows_leader_hints && shared.token.is_none() && shared.options.security.is_none();
@@ -211,7 +215,7 @@ impl BatchSender for Client {
         let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
             return MergedRequestOutcome::MaybeApplied;
         };
-        shared.first_contact_timeout.record_outcome(Some(&Ok(())));
+        shared.first_contact_timeout.record_if_node_responded(Some(&Ok(())));
         self.record_response(index, response.metadata());
         let was_retried = response.metadata().contains_key(RETRIED_METADATA_KEY);
         records::unpack_results(&response.get_ref().results)
@@ -221,11 +225,13 @@ impl BatchSender for Client {
     }
 }
 
-pub(crate) fn encode_ids(id: u128) -> wire::Uint128 {
+pub(crate) fn id_to_wire(id: u128) -> wire::Uint128 {
     records::u128_to_wire(id).unwrap_or_default()
 }
 
-pub(crate) fn decode_transfers(message: &wire::Transfers) -> Result<Vec<Option<Transfer>>, ClientError> {
+pub(crate) fn decode_found_transfers(
+    message: &wire::Transfers,
+) -> Result<Vec<Option<Transfer>>, ClientError> {
     let decode =
         |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::decode_transfer).transpose();
     let transfers: Result<_, String> = message.found.iter().map(decode).collect();

@@ -1,10 +1,10 @@
-//! The retry loop behind every call: it chooses a node, follows leader hints, backs off, and reports why a
-//! call timed out.
+//! The retry loop behind every call: it chooses a node, switches to the leader that a response names, backs off, and
+//! reports why a call timed out.
 
 use super::Client;
-use crate::error::{ClientError, ErrorCode, error_cause_of, error_code_of};
+use crate::error::{ClientError, ErrorCode, error_cause_from_status, error_code_from_status};
 use crate::liveness::{
-    PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, detect_hang, format_status_with_causes, responds_to_probe,
+    PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, format_status_with_causes, responds_to_probe, wait_until_node_hangs,
 };
 use crate::nodes::NodePool;
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
@@ -23,12 +23,12 @@ use tonic::{Code, Response, Status};
 /// Attempt timeout for calls that total or copy an entire ledger. A node itself times out after one minute.
 pub(super) const SLOW_CALL_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
 const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
-const BACKOFF_INITIAL: Duration = Duration::from_millis(5);
-const BACKOFF_MAX: Duration = Duration::from_millis(200);
+const RETRY_BACKOFF_INITIAL: Duration = Duration::from_millis(5);
+const RETRY_BACKOFF_MAX: Duration = Duration::from_millis(200);
 
-/// The reply of any call. The retry loop does not know its type, so it is compiled once.
+/// A type-erased reply, which lets the retry loop be compiled once for all reply types.
 type AnyReply = Box<dyn Any + Send>;
-type Attempt<'a> = BoxFuture<'a, Result<Response<AnyReply>, Status>>;
+type AttemptFuture<'a> = BoxFuture<'a, Result<Response<AnyReply>, Status>>;
 
 impl Client {
     /// Like [`Client::call_with_retry`], with longer timeouts for slow calls, where a retry would only double the
@@ -71,41 +71,41 @@ impl Client {
         F: FnMut(AuthChannel) -> A + Send,
         A: Future<Output = Result<Response<T>, Status>> + Send,
     {
-        let mut call = |connection| -> Attempt<'_> {
+        let mut call = |connection| -> AttemptFuture<'_> {
             let response = call(connection);
             Box::pin(async move { Ok(response.await?.map(|reply| Box::new(reply) as AnyReply)) })
         };
-        let reply = self.retry_boxed(timeout, attempt_timeout, &mut call).await?;
+        let reply = self.run_boxed_retry_loop(timeout, attempt_timeout, &mut call).await?;
         Ok(*reply.downcast().expect("the reply has the type of the call"))
     }
 
-    /// Hides the future's type, which keeps callers' futures small and quick to compile.
-    fn retry_boxed<'a, 'call>(
+    /// Runs the retry loop as a boxed future, which keeps callers' futures small and quick to compile.
+    fn run_boxed_retry_loop<'a, 'call>(
         &'a self,
         timeout: Duration,
         attempt_timeout: Duration,
-        call: &'a mut (dyn FnMut(AuthChannel) -> Attempt<'call> + Send),
+        call: &'a mut (dyn FnMut(AuthChannel) -> AttemptFuture<'call> + Send),
     ) -> BoxFuture<'a, Result<AnyReply, ClientError>> {
-        Box::pin(self.retry(timeout, attempt_timeout, call))
+        Box::pin(self.run_retry_loop(timeout, attempt_timeout, call))
     }
 
-    async fn retry<'call>(
+    async fn run_retry_loop<'call>(
         &self,
         timeout: Duration,
         mut attempt_timeout: Duration,
-        call: &mut (dyn FnMut(AuthChannel) -> Attempt<'call> + Send),
+        call: &mut (dyn FnMut(AuthChannel) -> AttemptFuture<'call> + Send),
     ) -> Result<AnyReply, ClientError> {
         let started = Instant::now();
         let deadline = started + timeout;
-        let (mut backoff, mut probe_timeout) = (BACKOFF_INITIAL, PROBE_TIMEOUT);
+        let (mut backoff, mut probe_timeout) = (RETRY_BACKOFF_INITIAL, PROBE_TIMEOUT);
         let mut unavailable_shard = None;
         loop {
             let (index, mut connection) = self.preferred_node();
             let remaining = deadline.saturating_duration_since(Instant::now());
             connection.server_side_timeout = server_side_timeout(remaining);
             let attempt_future = async {
-                // A repeated request may get a different response, so first probe a node that has not
-                // responded yet.
+                // Probe a node that has not responded yet before sending it the request: if the request had to be
+                // repeated, the response could differ.
                 if !self.with_node_pool(|nodes| nodes.is_responsive(index))
                     && !responds_to_probe(connection.clone(), probe_timeout).await
                 {
@@ -113,13 +113,13 @@ impl Client {
                 }
                 self.with_node_pool(|nodes| nodes.mark_responsive(index));
                 let other = AuthChannel {
-                    channel: self.with_node_pool(|nodes| nodes.channel_after(index)),
+                    channel: self.with_node_pool(|nodes| nodes.next_node_channel(index)),
                     ..connection.clone()
                 };
                 let has_other = self.with_node_pool(|nodes| nodes.addresses().len() > 1);
                 tokio::select! {
                     result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
-                    () = detect_hang(connection.clone(), other), if has_other => None,
+                    () = wait_until_node_hangs(connection.clone(), other), if has_other => None,
                 }
             };
             let result = tokio::select! {
@@ -127,20 +127,20 @@ impl Client {
                 result = attempt_future => result,
                 () = self.shared.first_contact_timeout.wait_for_timeout(&connection, started) => None,
             };
-            self.shared.first_contact_timeout.record_outcome(result.as_ref());
+            self.shared.first_contact_timeout.record_if_node_responded(result.as_ref());
             let (code, cause, last_error) = match result {
                 Some(Ok(response)) => {
                     self.record_response(index, response.metadata());
-                    self.report_staleness(response.metadata());
+                    self.notify_stale_response_callback(response.metadata());
                     return Ok(response.into_inner());
                 }
                 Some(Err(status)) => {
                     if status.code() == Code::FailedPrecondition {
                         return Err(ClientError::NoRoom(status.message().to_owned())
-                            .record_error_code(ErrorCode::DiskFull, error_cause_of(&status)));
+                            .record_error_code(ErrorCode::DiskFull, error_cause_from_status(&status)));
                     }
                     if !is_retryable(status.code()) {
-                        return Err(ClientError::from_rejection(&status));
+                        return Err(ClientError::from_non_retryable_status(&status));
                     }
                     let hint = self.apply_leader_and_retry_hints(status.metadata());
                     if status.code() == Code::ResourceExhausted {
@@ -150,19 +150,23 @@ impl Client {
                         if std::error::Error::source(&status).is_some() {
                             self.with_node_pool(|nodes| nodes.mark_unreachable(index));
                         }
-                        self.with_node_pool(|nodes| nodes.mark_failed(index));
+                        self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
                     }
-                    let error =
-                        (error_code_of(&status), error_cause_of(&status), format_status_with_causes(&status));
+                    let error = (
+                        error_code_from_status(&status),
+                        error_cause_from_status(&status),
+                        format_status_with_causes(&status),
+                    );
                     unavailable_shard = error.0.shard().map(|_| error.clone());
                     error
                 }
                 None => {
                     self.with_node_pool(|nodes| nodes.mark_unreachable(index));
-                    self.with_node_pool(|nodes| nodes.mark_failed(index));
+                    self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
-                    // The deadline usually cuts the last attempt short, which must not hide the known cause.
+                    // The deadline usually cuts the last attempt short. If an earlier attempt found a shard
+                    // unavailable, report that error instead of the timeout.
                     unavailable_shard
                         .clone()
                         .unwrap_or_else(|| (ErrorCode::Unavailable, None, "timed out".to_owned()))
@@ -181,7 +185,7 @@ impl Client {
                     .record_error_code(code, cause));
             }
             tokio::time::sleep(backoff).await;
-            backoff = (backoff * 2).min(BACKOFF_MAX);
+            backoff = (backoff * 2).min(RETRY_BACKOFF_MAX);
         }
     }
 
@@ -224,7 +228,7 @@ impl Client {
         self.apply_leader_and_retry_hints(metadata);
     }
 
-    fn report_staleness(&self, metadata: &tonic::metadata::MetadataMap) {
+    fn notify_stale_response_callback(&self, metadata: &tonic::metadata::MetadataMap) {
         if let Some(on_stale_response) = self.shared.on_stale_response
             && let Some(age_ms) =
                 metadata.get(RESPONSE_AGE_METADATA_KEY).and_then(|value| value.to_str().ok()?.parse().ok())
@@ -233,8 +237,8 @@ impl Client {
         }
     }
 
-    /// Directs the next attempt to the leader if the node named one. Returns the retry delay that the node
-    /// requested.
+    /// Directs the next attempt to the leader, if the response metadata names one. Returns the retry delay that the
+    /// responding node requested, if any.
     fn apply_leader_and_retry_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
         let leader = metadata.get(LEADER_ADDRESS_METADATA_KEY).filter(|_| self.shared.follows_leader_hints);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
@@ -245,8 +249,8 @@ impl Client {
     }
 }
 
-/// Returns the timeout for the node: slightly less than the client has left, so that the node's error, which
-/// names the cause, arrives in time. The last moments of a call are not shortened further.
+/// Returns the timeout that the node should apply: slightly less than the client has left, so that the node's error,
+/// which names the cause, arrives in time. Returns `None` if less than a second remains.
 fn server_side_timeout(remaining: Duration) -> Option<Duration> {
     (remaining >= Duration::from_secs(1)).then(|| remaining.mul_f64(0.95))
 }
