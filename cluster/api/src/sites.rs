@@ -27,8 +27,8 @@ pub fn accepts_data_loss(request: &Request<wire::PromoteRequest>) -> bool {
 }
 
 impl Client {
-    /// Promotes the standby site with this name, so that it takes over from the site that it follows. If access control
-    /// is enforced, the call is rejected until a second user requests the same promotion.
+    /// Promotes the standby site with this name, so that it takes over from the site that it follows. If access grants
+    /// are enforced, the call is rejected until a second user requests the same promotion.
     pub fn promote(&self, site: &str) -> ClientFuture<'_, ()> {
         self.send_promote_request(site, false)
     }
