@@ -6,7 +6,7 @@
 use crate::error::{ErrorDetail, ServeError};
 use fen_access::check::NEEDS_APPROVAL_SUFFIX;
 use fen_api::ErrorCode;
-use fen_api::compat_0_2_0_3::rejection_code;
+use fen_api::compat_0_2_0_3::infer_error_code_from_message;
 use fen_net::{NodeId, data_dir_mismatch_message};
 
 /// Encodes a denial so that it ends with the suffix if and only if approval can overcome it.
@@ -37,7 +37,7 @@ pub(crate) fn decode_directory_rejection(reason: &str) -> ServeError {
         let detail = detail.clone().with_message(message.to_owned());
         if needs_approval { ServeError::NeedsApproval(detail) } else { ServeError::Forbidden(detail) }
     } else if detail.cause().is_none()
-        && rejection_code(reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied
+        && infer_error_code_from_message(reason, ErrorCode::InvalidRequest) == ErrorCode::PermissionDenied
     {
         ServeError::Forbidden(detail)
     } else {
@@ -74,7 +74,7 @@ mod tests {
             assert_eq!(decode(true), ServeError::NeedsApproval(ErrorDetail::from_text(message)));
         }
         // Released peers look for these phrases in the whole response.
-        let released = |encoded: String| rejection_code(&encoded, ErrorCode::InvalidRequest);
+        let released = |encoded: String| infer_error_code_from_message(&encoded, ErrorCode::InvalidRequest);
         assert_eq!(released(encode("grant: person/li lacks the role", false)), ErrorCode::PermissionDenied);
         assert_eq!(released(encode(LEGACY_DENIAL_MESSAGE, true)), ErrorCode::ApprovalRequired);
     }
@@ -83,7 +83,7 @@ mod tests {
     fn released_clients_recognise_current_denials() {
         use fen_access::{AccessDenial, Operation};
         let (principal, operation): (fen_access::Principal, _) = ("li".parse().unwrap(), Operation::Grant);
-        let decode = |message: &str| rejection_code(message, ErrorCode::InvalidRequest);
+        let decode = |message: &str| infer_error_code_from_message(message, ErrorCode::InvalidRequest);
         let missing = AccessDenial::MissingRole { principal: principal.clone(), operation };
         let out_of_scope = AccessDenial::OutOfScope { principal, operation, subject: String::new() };
         for denial in [missing, out_of_scope] {

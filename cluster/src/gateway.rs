@@ -67,7 +67,7 @@ use crate::error::{ServeError, client_message, error_code_headers, malformed_res
 use crate::node::NodeContext;
 use crate::peer_request::Priority;
 use fen_api::{
-    ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_KEY, READ_CONSISTENCY_METADATA_KEY,
+    ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY,
     RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
 };
 use fen_net::NodeId;
@@ -128,14 +128,15 @@ impl CallContext {
         }
     }
 
-    /// Creates a call with this timeout and the [`READ_CONSISTENCY_METADATA_KEY`] and [`PRIORITY_KEY`] that
+    /// Creates a call with this timeout and the [`READ_CONSISTENCY_METADATA_KEY`] and [`PRIORITY_METADATA_KEY`] that
     /// `header` returns.
     fn with_headers<'a>(
         requested_timeout: Option<Duration>,
         header: impl Fn(&str) -> Option<&'a str>,
     ) -> Self {
         let read = header(READ_CONSISTENCY_METADATA_KEY);
-        let priority = if header(PRIORITY_KEY) == Some("bulk") { Priority::Bulk } else { Priority::Normal };
+        let priority =
+            if header(PRIORITY_METADATA_KEY) == Some("bulk") { Priority::Bulk } else { Priority::Normal };
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
         Self {
             wants_consistent_snapshot: read == Some("snapshot"),

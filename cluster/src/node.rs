@@ -118,7 +118,7 @@ impl NodeContext {
             .shard_router
             .directory_group()
             .map(|group| group_status_to_wire(group.id(), &group.status()));
-        let mut groups: Vec<wire::GroupStatus> = directory_status.into_iter().chain(shards).collect();
+        let mut groups: Vec<wire::RaftGroupStatus> = directory_status.into_iter().chain(shards).collect();
         groups.sort_by_key(|group| group.group);
         for group in &mut groups {
             let shard = directory.shard_entry(GroupId(group.group));
@@ -158,7 +158,7 @@ impl NodeContext {
                 .latest()
                 .max(self.shard_router.clocks().system_time()),
             standbys: self.standby_reports(),
-            split: directory.split_in_progress.as_ref().map(|split| wire::SplitStatus {
+            split: directory.split_in_progress.as_ref().map(|split| wire::ShardSplitStatus {
                 shard: split.new_shard.group,
                 parent: split.parent_shard,
                 blocks_customers: split.parent_release_log_index.is_some(),
@@ -173,7 +173,11 @@ impl NodeContext {
 
     /// Bootstraps the cluster: forms the directory group from all nodes, then writes the directory's initial
     /// state.
-    pub async fn bootstrap(&self, request: wire::InitRequest, deadline: Instant) -> Result<(), ServeError> {
+    pub async fn bootstrap(
+        &self,
+        request: wire::InitClusterRequest,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
         let reject =
             |field: &str, reason: &str| Err(ServeError::invalid(ErrorCause::for_field_path(field), reason));
         if !request.nodes.iter().any(|node| node.id == self.node_id.0) {

@@ -86,7 +86,7 @@ pub enum PeerRequest {
     FollowerRead(ShardQuery),
 }
 
-/// How long the cross-shard transfers of a request may wait for others; see [`fen_api::PRIORITY_KEY`].
+/// How long the cross-shard transfers of a request may wait for others; see [`fen_api::PRIORITY_METADATA_KEY`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub enum Priority {
     /// Latency matters most.
@@ -128,7 +128,7 @@ pub struct CallerContext {
 /// A request about a group's membership.
 #[derive(Clone, PartialEq, Debug)]
 pub enum MembershipRequest {
-    /// Requests the group's status. The response is a [`wire::GroupStatus`].
+    /// Requests the group's status. The response is a [`wire::RaftGroupStatus`].
     Status,
     /// Adds a non-voting replica, which catches up in the background.
     AddLearner(wire::Node),
@@ -543,7 +543,7 @@ mod tests {
                 older: 2,
                 newer: 3,
             })),
-            PeerRequest::StaleRead(ShardQuery::Archive(wire::ArchiveRequest { before: -7 })),
+            PeerRequest::StaleRead(ShardQuery::Archive(wire::ArchiveJournalRequest { before: -7 })),
         ];
         for request in all {
             for protocol in [NAMED_QUERIES_SINCE_PROTOCOL - 1, NAMED_QUERIES_SINCE_PROTOCOL] {

@@ -153,7 +153,7 @@ async fn pending_transfer_expires_and_invalid_requests_are_rejected() {
     assert_eq!(post(&test_cluster.client, lasting).await, CreateTransferStatus::Created);
     let expired = async {
         loop {
-            let (_account, pendings) = test_cluster.client.position(anna).await.unwrap().unwrap();
+            let (_account, pendings) = test_cluster.client.lookup_position(anna).await.unwrap().unwrap();
             if pendings.iter().map(|open| open.id).eq([lasting.id]) {
                 return;
             }
@@ -161,7 +161,7 @@ async fn pending_transfer_expires_and_invalid_requests_are_rejected() {
         }
     };
     tokio::time::timeout(TIMEOUT, expired).await.unwrap();
-    let malformed = test_cluster.client.submit(wire::RecordKind::Transfers, vec![0; 127].into()).await;
+    let malformed = test_cluster.client.submit(wire::PackedRecordKind::Transfers, vec![0; 127].into()).await;
     assert!(matches!(malformed, Err(ClientError::Refused(reason)) if reason.contains("127 bytes")));
     let unknown_supplier = format!(
         r#"{{"op":"confirm_receivable","id":1,"debtor_account_id":"{anna}","supplier_account_id":77,"amount":1,"due_on":"2090-01-01"}}"#
@@ -261,7 +261,8 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     assert!(matches!(&full_error, ClientError::NoRoom(reason) if reason.contains("is full")), "{full_error}");
     let balance = test_cluster.balance(anna).await;
     assert!(balance == full * 8_000 || balance == (full + 1) * 8_000, "{balance} after {full} batches");
-    let more = fen_api::with_code(test_cluster.client.create_transfers(&batch(full + 1))).await.unwrap_err();
+    let more =
+        fen_api::with_error_code(test_cluster.client.create_transfers(&batch(full + 1))).await.unwrap_err();
     assert!(matches!(more.error, ClientError::NoRoom(_)), "the write must be rejected immediately");
     assert_eq!(more.code, fen_api::ErrorCode::DiskFull);
     for disk in &test_cluster.disks {

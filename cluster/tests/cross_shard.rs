@@ -413,7 +413,7 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     let (post_flag, void) = (TransferFlags::POST_PENDING_TRANSFER, TransferFlags::VOID_PENDING_TRANSFER);
     let before = (test_cluster.balance(anna).await, test_cluster.balance(bea).await);
     assert_eq!(post(client, pending(100)).await, Status::Created);
-    let (account, pendings) = client.position(bea).await.unwrap().unwrap();
+    let (account, pendings) = client.lookup_position(bea).await.unwrap().unwrap();
     assert_eq!((account.credits_pending.get(), pendings.len()), (40, 1));
     // The payee's shard holds its own leg, which cannot be posted or voided directly: the money would move on
     // one side only.

@@ -16,7 +16,7 @@ async fn submit_concurrently(
 ) -> Vec<(Vec<Status>, u64)> {
     let gateway = test_cluster.nodes[node].as_ref().unwrap().gateway();
     let calls = requests.iter().enumerate().map(|(number, transfers)| async move {
-        let kind = wire::RecordKind::Transfers.into();
+        let kind = wire::PackedRecordKind::Transfers.into();
         let batch = wire::PackedBatch { kind, records: records::pack_transfers(transfers) };
         let call = gateway.submit(tonic::Request::new(batch));
         let response = gateway.run_as_principal(&caller(number), call).await.unwrap().into_inner();
@@ -65,7 +65,7 @@ async fn merged_requests_keep_their_results_and_callers() {
         let runs = posting_order.chunk_by(|one, other| caller(*one) == caller(*other));
         assert_eq!(runs.count(), 2, "each caller's requests share one command");
         let ids: Vec<TransferId> = deposits.iter().map(|deposit| deposit.id).collect();
-        let recorded = test_cluster.client.requested_by(&ids).await.unwrap();
+        let recorded = test_cluster.client.lookup_transfer_requesters(&ids).await.unwrap();
         assert_eq!(
             recorded,
             (0..ids.len()).map(|number| Some(caller(number).to_string())).collect::<Vec<_>>()

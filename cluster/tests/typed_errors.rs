@@ -10,14 +10,14 @@ use std::path::Path;
 
 /// The functions that keep a string error for released programs, by crate and module. See `compat/README.md`.
 const RELEASED: &[(&str, &[&str])] = &[
-    ("cluster/api::export", &["export_line"]),
-    ("cluster/api::feed", &["change", "feed_request"]),
+    ("cluster/api::export", &["decode_export_line"]),
+    ("cluster/api::feed", &["decode_feed_change", "decode_feed_request"]),
     // A macro that generates the converters of `records` and `reports`.
     ("cluster/api::mapping", &["$"]),
-    ("cluster/api::records", &["position"]),
-    ("cluster/api::search", &["account_search", "read_turnover_request", "transfer_search"]),
-    ("cluster/api::statements", &["loan_postings", "statement", "statement_line"]),
-    ("cluster/api::token", &["for_token", "from_environment", "in_file", "new"]),
+    ("cluster/api::records", &["decode_account_position"]),
+    ("cluster/api::search", &["decode_account_search", "decode_transfer_search", "decode_turnover_request"]),
+    ("cluster/api::statements", &["decode_loan_postings", "decode_statement", "decode_statement_line"]),
+    ("cluster/api::token", &["from_environment", "new"]),
     ("ledger/core/book::agreement::command", &["decode"]),
     ("ledger/core/book::command", &["decode", "decode_log_entry"]),
     ("ledger/core/book::loan::command", &["check", "decode"]),

@@ -16,7 +16,7 @@ use crate::run_dir::RunDir;
 use crate::target::{ClusterTarget, Target as _};
 use crate::workload::{CNY_LEDGER, account_id, uuid_v7};
 use affinity::CpuAffinityGuard;
-use fen_api::error::default_code;
+use fen_api::error::error_code_for_grpc_code;
 use fen_api::wire::ledger_client::LedgerClient;
 use fen_api::{ErrorCode, records, wire};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment};
@@ -181,7 +181,7 @@ async fn connect_to_leader_without_retries(address: &str, batch: u32) -> LoadRes
             sequence += 1;
             transfer.id = TransferId::new(uuid_v7(sequence, 1));
         }
-        let kind = wire::RecordKind::Transfers.into();
+        let kind = wire::PackedRecordKind::Transfers.into();
         let message = wire::PackedBatch { kind, records: records::pack_transfers(&transfers) };
         clients.rotate_left(1);
         let mut client = clients[0].clone();
@@ -190,7 +190,7 @@ async fn connect_to_leader_without_retries(address: &str, batch: u32) -> LoadRes
                 Ok(Ok(reply)) if !are_all_created(reply.get_ref()) => CommandOutcome::Unknown,
                 Ok(Ok(_)) if due.elapsed() <= GOODPUT_DEADLINE => CommandOutcome::WithinDeadline,
                 Ok(Ok(_)) => CommandOutcome::Late,
-                Ok(Err(status)) if default_code(status.code()) == ErrorCode::Overloaded => {
+                Ok(Err(status)) if error_code_for_grpc_code(status.code()) == ErrorCode::Overloaded => {
                     CommandOutcome::Shed
                 }
                 Ok(Err(_)) | Err(_) => CommandOutcome::Unknown,

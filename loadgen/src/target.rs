@@ -281,7 +281,7 @@ impl ClusterTarget {
 
     /// Verifies the ledger on all replicas. The reply has no findings if everything is correct and all
     /// replicas of each shard have the same digest. Waits for lagging replicas.
-    pub(crate) fn verify(&self) -> LoadResult<wire::VerifyReply> {
+    pub(crate) fn verify(&self) -> LoadResult<wire::VerifyLedgerReply> {
         let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
         loop {
             let mut reply = self.block_on(self.next_client().verify(&|_loans| ()))?;

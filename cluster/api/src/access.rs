@@ -9,7 +9,7 @@ use fen_book::{AccountId, TransferId};
 impl Client {
     /// Sends an access-control command in the JSON format of `fen_access::request` and returns the JSON response.
     pub fn send_access_command<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
-        let message = wire::AccessRequest { json: command.to_owned() };
+        let message = wire::AccessCommandRequest { json: command.to_owned() };
         let call = move |channel| {
             let message = message.clone();
             async move {
@@ -21,12 +21,18 @@ impl Client {
 
     /// Returns the requester and approver of each transfer, as recorded in history. An entry is empty if no
     /// principal was named, and `None` if it was not recorded.
-    pub async fn requested_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
+    pub async fn lookup_transfer_requesters(
+        &self,
+        ids: &[TransferId],
+    ) -> Result<Vec<Option<String>>, ClientError> {
         self.fetch_requester_names("asked_by", ids.iter().map(ToString::to_string).collect()).await
     }
 
-    /// Returns the principal that opened each account, in the same format as [`Client::requested_by`].
-    pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientError> {
+    /// Returns the principal that opened each account, in the same format as [`Client::lookup_transfer_requesters`].
+    pub async fn lookup_account_openers(
+        &self,
+        ids: &[AccountId],
+    ) -> Result<Vec<Option<String>>, ClientError> {
         self.fetch_requester_names("opened_by", ids.iter().map(ToString::to_string).collect()).await
     }
 

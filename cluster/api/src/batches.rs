@@ -118,9 +118,9 @@ pub fn decode_standing_instruction(message: wire::StandingInstruction) -> Option
 }
 
 /// Encodes a command that registers or updates payment files or standing instructions.
-pub fn encode_batch_command(order: &BatchOrder) -> wire::PaymentFileCommand {
+pub fn encode_payment_file_command(order: &BatchOrder) -> wire::PaymentFileCommand {
     let action =
-        |key: &u128, by: &String| wire::PaymentFileUserRequest { key: u128_to_wire(*key), by: by.clone() };
+        |key: &u128, by: &String| wire::PaymentFileUserAction { key: u128_to_wire(*key), by: by.clone() };
     let order = match order {
         BatchOrder::Enter(file) => Order::Enter(file.to_wire()),
         BatchOrder::Release { key, by } => Order::Release(action(key, by)),
@@ -148,7 +148,7 @@ pub fn encode_batch_command(order: &BatchOrder) -> wire::PaymentFileCommand {
 }
 
 /// Decodes a command for the payment file registry. Returns `None` if the message is invalid.
-pub fn decode_batch_command(message: wire::PaymentFileCommand) -> Option<BatchOrder> {
+pub fn decode_payment_file_command(message: wire::PaymentFileCommand) -> Option<BatchOrder> {
     Some(match message.order? {
         Order::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
         Order::Release(action) => BatchOrder::Release { key: u128_from_wire(action.key), by: action.by },
@@ -208,7 +208,7 @@ impl Client {
     /// Sends a command to the payment file registry. A retry after a lost response returns `exists` or the
     /// file's current state.
     pub async fn submit_payment_file_command(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
-        let message = encode_batch_command(order);
+        let message = encode_payment_file_command(order);
         decode_payment_file_reply(call!(self.call_with_retry, new_payment_files_client.order(message)).await?)
             .ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)
     }
@@ -283,9 +283,9 @@ impl Client {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    LoanEventAmounts as Moved, decode_batch_command as order, decode_payment_file_entry as entry,
+    LoanEventAmounts as Moved, decode_payment_file_command as order, decode_payment_file_entry as entry,
     decode_payment_file_reply as reply, decode_standing_instruction as instruction,
-    encode_batch_command as order_message, encode_payment_file_entry as entry_message,
+    encode_payment_file_command as order_message, encode_payment_file_entry as entry_message,
     encode_payment_file_reply as reply_message, encode_standing_instruction as instruction_message,
 };
 
@@ -334,9 +334,9 @@ mod tests {
             BatchOrder::Withdraw { name: "RENT".to_owned(), by: by() },
             BatchOrder::Begin { day: BusinessDate::new(20_001) },
         ] {
-            assert_eq!(decode_batch_command(encode_batch_command(&command)), Some(command));
+            assert_eq!(decode_payment_file_command(encode_payment_file_command(&command)), Some(command));
         }
-        assert_eq!(decode_batch_command(wire::PaymentFileCommand { order: None }), None);
+        assert_eq!(decode_payment_file_command(wire::PaymentFileCommand { order: None }), None);
         let stored_entry = BatchEntry {
             file,
             state: BatchState::Voids,
@@ -360,7 +360,7 @@ mod tests {
         let invalid =
             wire::PaymentFileMetadata { content: vec![1; 31], ..wire::PaymentFileMetadata::default() };
         assert_eq!(
-            decode_batch_command(wire::PaymentFileCommand { order: Some(Order::Enter(invalid)) }),
+            decode_payment_file_command(wire::PaymentFileCommand { order: Some(Order::Enter(invalid)) }),
             None
         );
     }

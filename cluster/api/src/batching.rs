@@ -80,7 +80,7 @@ struct QueuedCall {
     outcome_sender: oneshot::Sender<DispatchOutcome>,
 }
 
-/// The outcome of [`dispatch`]: the call's results, or an instruction to the caller to send the call itself.
+/// The outcome of [`merge_with_concurrent_calls`]: the call's results, or an instruction to the caller to send the call itself.
 pub enum DispatchOutcome {
     /// The call was part of a merged request.
     Merged(SubmissionResults),
@@ -130,7 +130,7 @@ impl CallQueue {
 
     /// Predicts the number of calls in the next request. Must run before the previous request's calls return.
     fn predict_next_call_count(&mut self) {
-        self.predicted_call_count = self.batching_delay.expected(self.calls.len());
+        self.predicted_call_count = self.batching_delay.predict_next_batch_size(self.calls.len());
     }
 
     fn has_predicted_call_count(&self) -> bool {
@@ -163,7 +163,10 @@ fn can_merge_call(transfers: &[Transfer]) -> bool {
 
 /// Sends a call's transfers in one request with those of concurrent calls, if merging cannot change the results.
 /// Otherwise the returned outcome directs the caller to send the transfers itself.
-pub async fn dispatch(sender: &impl BatchSender, transfers: &[Transfer]) -> DispatchOutcome {
+pub async fn merge_with_concurrent_calls(
+    sender: &impl BatchSender,
+    transfers: &[Transfer],
+) -> DispatchOutcome {
     if can_merge_call(transfers) && !sender.batcher().is_merging_paused() {
         enqueue_call(sender, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
     } else {

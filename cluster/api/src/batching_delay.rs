@@ -26,7 +26,7 @@ pub struct BatchingDelay {
 impl BatchingDelay {
     /// Returns how many commands the next batch should wait for; 0 means no wait. `waiting` is the number of commands
     /// that arrived before the previous batch completed.
-    pub fn expected(&mut self, waiting: usize) -> usize {
+    pub fn predict_next_batch_size(&mut self, waiting: usize) -> usize {
         if self.waits_to_skip > 0 {
             self.waits_to_skip -= 1;
             return 0;
@@ -53,16 +53,16 @@ mod tests {
     #[test]
     fn batch_waits_for_repeat_senders_and_backs_off_if_none_arrive() {
         let mut batching_delay = BatchingDelay::default();
-        assert_eq!(batching_delay.expected(0), 0, "no batch has been sent yet");
+        assert_eq!(batching_delay.predict_next_batch_size(0), 0, "no batch has been sent yet");
         batching_delay.record_sent(20, 0);
-        assert_eq!(batching_delay.expected(12), 32);
+        assert_eq!(batching_delay.predict_next_batch_size(12), 32);
         batching_delay.record_sent(32, 32);
-        assert_eq!(batching_delay.expected(0), 32);
+        assert_eq!(batching_delay.predict_next_batch_size(0), 32);
         let mut waits = 0;
         for _round in 0..2_000 {
             // Simulate occasional traffic: each batch has two commands, from clients that do not send again.
             batching_delay.record_sent(2, 0);
-            let expected = batching_delay.expected(1);
+            let expected = batching_delay.predict_next_batch_size(1);
             waits += u32::from(expected > 0);
             batching_delay.record_sent(2, expected);
         }

@@ -32,7 +32,7 @@ impl Client {
         before: BusinessDate,
         to: &str,
     ) -> Result<Vec<wire::ReplicaArchiveResult>, ClientError> {
-        let message = wire::ArchiveToRequest { before: before.get(), to: to.to_owned() };
+        let message = wire::ArchiveJournalToPathRequest { before: before.get(), to: to.to_owned() };
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive_to(message)).await?.members)
     }
 
@@ -80,7 +80,8 @@ impl Client {
         &self,
         changes: &[LimitChange],
     ) -> Result<Vec<Outcome<SetLimitStatus>>, ClientError> {
-        let message = wire::SetLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
+        let message =
+            wire::SetOverdraftLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
         require_one_result_per_event(
             call!(self.call_with_retry, new_ledger_client.set_limits(message))
                 .await?
@@ -93,9 +94,10 @@ impl Client {
     }
 
     /// Posts or voids entire linked chains of pending transfers.
-    pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
-        let message =
-            wire::EndChainsRequest { ends: ends.iter().map(records::encode_chain_resolution).collect() };
+    pub async fn resolve_pending_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
+        let message = wire::ResolvePendingChainsRequest {
+            ends: ends.iter().map(records::encode_chain_resolution).collect(),
+        };
         require_one_result_per_event(
             call!(self.call_with_retry, new_ledger_client.end_chains(message))
                 .await?
@@ -147,8 +149,11 @@ impl Client {
 
     /// Submits a loan product, loan events or an end-of-day step. An event that was already accepted returns
     /// `exists`.
-    pub async fn submit_loan_command(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
-        let message = wire::LoanBatch { command: command.encode() };
+    pub async fn submit_loan_command(
+        &self,
+        command: &LoanCommand,
+    ) -> Result<wire::LoanCommandReply, ClientError> {
+        let message = wire::PackedLoanCommand { command: command.encode() };
         call!(self.call_with_retry, new_ledger_client.loans(message)).await
     }
 
@@ -157,7 +162,7 @@ impl Client {
         &self,
         command: &AgreementCommand,
     ) -> Result<Vec<Outcome<AgreementStatus>>, ClientError> {
-        let message = wire::LoanBatch { command: command.encode() };
+        let message = wire::PackedLoanCommand { command: command.encode() };
         let outcomes = call!(self.call_with_retry, new_ledger_client.loans(message))
             .await?
             .results
@@ -199,7 +204,7 @@ impl Client {
 
     /// Executes any `fen exec` command given as JSON, and returns the line that `fen exec` would print.
     pub async fn execute(&self, command: &str) -> Result<String, ClientError> {
-        let message = wire::Command { json: command.to_owned() };
+        let message = wire::JsonCommandRequest { json: command.to_owned() };
         Ok(call!(self.call_with_retry, new_ledger_client.execute(message)).await?.json)
     }
 

@@ -161,7 +161,7 @@ impl Client {
     ///
     /// # Errors
     /// Returns an error if the text contains a line break or another control character.
-    pub fn with_reason(mut self, reason: &str) -> Result<Self, ClientError> {
+    pub fn with_approval_reason(mut self, reason: &str) -> Result<Self, ClientError> {
         let reason = HeaderValue::from_bytes(reason.as_bytes())
             .map_err(|_| ClientError::Setup("the reason must be a single line of text".to_owned()))?;
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
@@ -180,7 +180,7 @@ impl Client {
         self
     }
 
-    /// Sends all transfers with [bulk priority](crate::PRIORITY_KEY). Keep several batches in flight, because each
+    /// Sends all transfers with [bulk priority](crate::PRIORITY_METADATA_KEY). Keep several batches in flight, because each
     /// can take a second. Must be called before the client is cloned.
     #[must_use]
     pub fn with_bulk_priority(mut self) -> Self {

@@ -18,7 +18,7 @@ pub struct ClusterStatus {
     /// One node's view of the whole cluster.
     pub reply: wire::StatusReply,
     /// The status of each Raft group: the cluster directory, which stores the cluster's metadata, and the shards.
-    pub groups: Vec<wire::GroupStatus>,
+    pub groups: Vec<wire::RaftGroupStatus>,
     /// The steps that remain until the cluster reaches its desired configuration.
     pub plan: Vec<String>,
     /// Each node's release, and the behaviour and protocol versions that it supports.
@@ -43,7 +43,7 @@ pub fn replica_stopped_prefix(group: u32) -> String {
 }
 
 /// Returns the message in a node's health reply that says why its replica of a Raft group has stopped, if any.
-pub fn stop_reason(health: &wire::HealthReply, group: u32) -> Option<&String> {
+pub fn replica_stop_reason(health: &wire::HealthReply, group: u32) -> Option<&String> {
     health.refusals.iter().find(|entry| compat_0_2_0_3::is_stopped_replica_message(entry, group))
 }
 
@@ -62,12 +62,12 @@ impl ClusterStatus {
             standby.fault = error.cloned().unwrap_or_default();
         }
         let (mut healths, mut unresponsive) = (Vec::new(), Vec::new());
-        let mut groups: BTreeMap<u32, wire::GroupStatus> = BTreeMap::new();
-        let mut merge_group = |node: u64, status: wire::GroupStatus| {
+        let mut groups: BTreeMap<u32, wire::RaftGroupStatus> = BTreeMap::new();
+        let mut merge_group = |node: u64, status: wire::RaftGroupStatus| {
             let existing = groups.get(&status.group);
             // Use the report with the latest Raft term. Within a term prefer the leader's, because only the leader
             // reports replication lag.
-            let rank = |status: &wire::GroupStatus, node: u64| (status.term, status.leader == node);
+            let rank = |status: &wire::RaftGroupStatus, node: u64| (status.term, status.leader == node);
             if existing
                 .is_none_or(|existing| rank(&status, node) > (existing.term, !existing.lags.is_empty()))
             {
@@ -120,7 +120,7 @@ impl ClusterStatus {
 
     /// Returns whether a Raft group can commit writes, which is true if any node's latest probe of the group succeeded.
     /// Nodes of earlier releases do not probe; without probes, returns whether the group has a leader.
-    pub fn can_commit(&self, group: &wire::GroupStatus) -> bool {
+    pub fn can_commit(&self, group: &wire::RaftGroupStatus) -> bool {
         let probes = self.healths.iter().flat_map(|health| &health.groups);
         let mut probes = probes.filter(|probes| probes.group == group.group).peekable();
         if probes.peek().is_none() { group.leader != 0 } else { probes.any(|probes| probes.fault.is_empty()) }
@@ -134,26 +134,26 @@ impl ClusterStatus {
     }
 
     /// Counts a Raft group's voters that are unresponsive, rejected by peers, stopped, or unreachable from the leader.
-    pub(crate) fn unavailable_voter_count(&self, group: &wire::GroupStatus) -> usize {
+    pub(crate) fn unavailable_voter_count(&self, group: &wire::RaftGroupStatus) -> usize {
         let mut lost = self.unresponsive_or_rejected_nodes();
         lost.extend(group.lags.iter().filter(|lag| lag.is_silent).map(|lag| lag.node));
         lost.extend(
             self.healths
                 .iter()
-                .filter(|health| stop_reason(health, group.group).is_some())
+                .filter(|health| replica_stop_reason(health, group.group).is_some())
                 .map(|health| health.node),
         );
         group.voters.iter().filter(|node| lost.contains(node)).count()
     }
 
     /// Counts a Raft group's voting replicas that are running and reachable from its leader.
-    pub fn healthy_voters(&self, group: &wire::GroupStatus) -> usize {
+    pub fn healthy_voter_count(&self, group: &wire::RaftGroupStatus) -> usize {
         group.voters.len() - self.unavailable_voter_count(group)
     }
 
     /// Returns how many more nodes can fail before any Raft group stops, or `None` if a group has already stopped.
     pub fn tolerated_node_failures(&self) -> Option<usize> {
-        let spare = |group: &wire::GroupStatus| {
+        let spare = |group: &wire::RaftGroupStatus| {
             let spare = (group.voters.len().saturating_sub(1) / 2)
                 .checked_sub(self.unavailable_voter_count(group))?;
             self.can_commit(group).then_some(spare)
@@ -189,7 +189,7 @@ pub use self::{
 };
 
 #[doc(hidden)]
-pub use self::stop_reason as stop_of;
+pub use self::replica_stop_reason as stop_of;
 
 #[cfg(test)]
 mod tests {
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn tolerated_node_failures_follow_the_weakest_raft_group_as_its_leader_reports_it() {
-        let group = |group, leader, lags: &[u64]| wire::GroupStatus {
+        let group = |group, leader, lags: &[u64]| wire::RaftGroupStatus {
             group,
             leader,
             term: 3,
@@ -206,7 +206,7 @@ mod tests {
                 .iter()
                 .map(|node| wire::ReplicationLag { node: *node, ..wire::ReplicationLag::default() })
                 .collect(),
-            ..wire::GroupStatus::default()
+            ..wire::RaftGroupStatus::default()
         };
         let response = |node, groups| wire::StatusReply { node, groups, ..wire::StatusReply::default() };
         let first = response(1, vec![group(1, 2, &[])]);
@@ -223,10 +223,14 @@ mod tests {
     #[test]
     fn unresponsive_node_is_shown_as_leader_only_if_its_raft_group_commits() {
         let leader_with = |fault: &str| {
-            let groups = vec![wire::GroupStatus { group: 1, leader: 5, ..wire::GroupStatus::default() }];
+            let groups =
+                vec![wire::RaftGroupStatus { group: 1, leader: 5, ..wire::RaftGroupStatus::default() }];
             let reply = wire::StatusReply { node: 1, groups, ..wire::StatusReply::default() };
-            let probe =
-                wire::GroupHealth { group: 1, fault: fault.to_owned(), ..wire::GroupHealth::default() };
+            let probe = wire::RaftGroupHealth {
+                group: 1,
+                fault: fault.to_owned(),
+                ..wire::RaftGroupHealth::default()
+            };
             let health = wire::HealthReply { groups: vec![probe], ..wire::HealthReply::default() };
             let response = vec![(1, Ok((reply.clone(), Some(health)))), (5, Err("refused".to_owned()))];
             ClusterStatus::from_node_responses(reply, response).groups[0].leader

@@ -15,7 +15,7 @@ const CLEARING_ERROR_PREFIX: &str = "clearing account ";
 
 /// Infers the code of a rejection from its message, for nodes that send no codes. Returns `default` if the message
 /// contains none of the known phrases.
-pub fn rejection_code(message: &str, default: ErrorCode) -> ErrorCode {
+pub fn infer_error_code_from_message(message: &str, default: ErrorCode) -> ErrorCode {
     let proposal = message
         .split_once(PENDING_PROPOSAL_PHRASE)
         .and_then(|(_, rest)| rest.split(':').next()?.parse().ok());

@@ -5,7 +5,7 @@
 
 use crate::error::with_error_code_scope_blocking;
 use crate::texts::BlockingRemittanceTextClient;
-use crate::{Client, ClientError, CodedError, export, replies, with_code};
+use crate::{Client, ClientError, CodedError, export, replies, with_error_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::payment_files::BatchOrder;
@@ -195,13 +195,13 @@ impl ClusterConnection {
             Query::RequestedBy { ids } => {
                 QueryResponse::RequestedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
-                    async move { client.requested_by(&ids).await }
+                    async move { client.lookup_transfer_requesters(&ids).await }
                 })?)
             }
             Query::OpenedBy { ids } => {
                 QueryResponse::OpenedBy(self.query_in_chunks(&ids, EVENTS_MAX, |client, ids| {
                     let client = client.clone();
-                    async move { client.opened_by(&ids).await }
+                    async move { client.lookup_account_openers(&ids).await }
                 })?)
             }
             Query::FindTransfers { search, period, after } => {
@@ -289,7 +289,7 @@ impl Connection for ClusterConnection {
                 drop(previous.await);
             }
             sender.send_reply(
-                with_code(Box::pin(send_ledger_command(&client, &command)))
+                with_error_code(Box::pin(send_ledger_command(&client, &command)))
                     .await
                     .map_err(ConnectionError::from),
             );
@@ -304,7 +304,7 @@ impl Connection for ClusterConnection {
     }
 
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
-        Ok(self.block_on(with_code(self.client().execute(line)))?)
+        Ok(self.block_on(with_error_code(self.client().execute(line)))?)
     }
 
     fn shard_count(&self) -> Option<usize> {
@@ -342,7 +342,7 @@ async fn send_ledger_command(client: &Client, command: &Body) -> Result<Reply, C
         }
         Body::Openings(events) => Reply::Openings(client.open_accounts(events).await?),
         Body::Limits(events) => Reply::Limits(client.set_limits(events).await?),
-        Body::ChainEnds(events) => Reply::ChainEnds(client.end_chains(events).await?),
+        Body::ChainEnds(events) => Reply::ChainEnds(client.resolve_pending_chains(events).await?),
         Body::Loans(packed) => {
             let command = LoanCommand::decode(packed).map_err(ClientError::Setup)?;
             Reply::Loans(send_loan_command(client, &command).await?)

@@ -20,7 +20,7 @@ fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
 impl ClusterConnection {
     fn send_customer_file_request(&self, request: &Value) -> Result<Value, ConnectionError> {
         let command = json!({ "customers": request }).to_string();
-        let reply = self.block_on(crate::with_code(self.client().send_access_command(&command)))?;
+        let reply = self.block_on(crate::with_error_code(self.client().send_access_command(&command)))?;
         let mut reply: Value = serde_json::from_str(&reply).map_err(malformed_json_error)?;
         Ok(reply["customers"].take())
     }

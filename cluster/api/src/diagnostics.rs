@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 impl Client {
     /// Returns the node's recent log, configuration and metrics, without secrets or customer data:
     /// `{"log": [...], "config": {...}, "metrics": "..."}`.
-    pub async fn diagnostics(&self) -> Result<Value, ClientError> {
+    pub async fn node_debug_bundle(&self) -> Result<Value, ClientError> {
         let reply = self.send_access_command(&json!({"diagnostics": {}}).to_string()).await?;
         serde_json::from_str(&reply).map_err(|_| ClientError::Garbled("expected JSON"))
     }

@@ -18,7 +18,7 @@ impl Client {
     ///
     /// # Errors
     /// Returns an error if a call fails or no other replica can lead a group.
-    pub fn drain<'a>(&'a self, node_status: &'a wire::StatusReply) -> ClientFuture<'a, Vec<u32>> {
+    pub fn drain_leadership<'a>(&'a self, node_status: &'a wire::StatusReply) -> ClientFuture<'a, Vec<u32>> {
         Box::pin(async move {
             let mut groups = Vec::new();
             for group in node_status.groups.iter().filter(|group| group.leader == node_status.node) {
@@ -40,7 +40,7 @@ impl Client {
     /// Transfers a Raft group's leadership to the voter with the least lag, and waits for the leader to change.
     async fn transfer_leadership_and_wait(
         &self,
-        group: &wire::GroupStatus,
+        group: &wire::RaftGroupStatus,
         node: u64,
     ) -> Result<(), ClientError> {
         let group_id = group.group;

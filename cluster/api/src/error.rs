@@ -1,7 +1,7 @@
 //! Errors returned by the client, and their stable codes.
 //!
 //! Programs match [`ClientError`] exhaustively, so its variants cannot gain a field for the code. The client
-//! records the code in a task-local scope instead, and [`with_code`] returns it together with the error.
+//! records the code in a task-local scope instead, and [`with_error_code`] returns it together with the error.
 
 use crate::{
     ERROR_CAUSE_METADATA_KEY, ERROR_CODE_METADATA_KEY, PROPOSAL_ID_METADATA_KEY,
@@ -71,7 +71,7 @@ tokio::task_local! {
 ///
 /// # Errors
 /// Returns the call's error.
-pub fn with_code<T>(
+pub fn with_error_code<T>(
     call: impl Future<Output = Result<T, ClientError>>,
 ) -> impl Future<Output = Result<T, CodedError>> {
     with_error_code_scope(futures_util::TryFutureExt::map_err(call, CodedError::from))
@@ -101,7 +101,7 @@ impl From<ClientError> for CodedError {
         }
         let code = match &error {
             ClientError::Refused(message) => {
-                compat_0_2_0_3::rejection_code(message, ErrorCode::InvalidRequest)
+                compat_0_2_0_3::infer_error_code_from_message(message, ErrorCode::InvalidRequest)
             }
             ClientError::NoRoom(_) => ErrorCode::DiskFull,
             ClientError::Setup(_) => ErrorCode::InvalidRequest,
@@ -146,11 +146,11 @@ pub(crate) fn error_code_from_status(status: &Status) -> ErrorCode {
     let text = |key: &str| status.metadata().get(key).and_then(|value| value.to_str().ok());
     let proposal = text(PROPOSAL_ID_METADATA_KEY).and_then(|id| id.parse().ok());
     let shard = text(UNAVAILABLE_SHARD_METADATA_KEY).and_then(|shard| shard.parse().ok());
-    let by_status = default_code(status.code());
+    let by_status = error_code_for_grpc_code(status.code());
     match text(ERROR_CODE_METADATA_KEY) {
         Some(name) => ErrorCode::from_parts(name, proposal, shard).unwrap_or(by_status),
         None if matches!(by_status, ErrorCode::InvalidRequest | ErrorCode::PermissionDenied) => {
-            compat_0_2_0_3::rejection_code(status.message(), by_status)
+            compat_0_2_0_3::infer_error_code_from_message(status.message(), by_status)
         }
         None => by_status,
     }
@@ -162,7 +162,7 @@ pub(crate) fn error_cause_from_status(status: &Status) -> Option<Box<ErrorCause>
 }
 
 /// Maps a gRPC status code to the Fen error code that applies if the node sent none.
-pub const fn default_code(status: tonic::Code) -> ErrorCode {
+pub const fn error_code_for_grpc_code(status: tonic::Code) -> ErrorCode {
     use tonic::Code;
     match status {
         Code::InvalidArgument | Code::AlreadyExists | Code::OutOfRange => ErrorCode::InvalidRequest,

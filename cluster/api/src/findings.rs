@@ -155,7 +155,7 @@ pub fn finding_from_status(status: &Status) -> Option<Finding> {
 }
 
 /// Returns the problems that a verification response reports, with their codes.
-pub fn findings_from_verify_response(response: &Response<wire::VerifyReply>) -> Vec<Finding> {
+pub fn findings_from_verify_response(response: &Response<wire::VerifyLedgerReply>) -> Vec<Finding> {
     findings_from_verify_reply(
         response.get_ref(),
         read_findings_metadata(response.metadata()).unwrap_or_default(),
@@ -196,7 +196,7 @@ pub(crate) fn findings_from_health_reply(reply: &wire::HealthReply, items: &str)
 }
 
 /// Returns the problems in a verification reply: those in its `faults` field, followed by those of each replica.
-pub(crate) fn findings_from_verify_reply(reply: &wire::VerifyReply, items: &str) -> Vec<Finding> {
+pub(crate) fn findings_from_verify_reply(reply: &wire::VerifyLedgerReply, items: &str) -> Vec<Finding> {
     let shared = reply.faults.iter().map(|entry| {
         let is_clearing = compat_0_2_0_3::is_clearing_error(entry);
         let code = if is_clearing { FindingCode::ClearingUnbalanced } else { FindingCode::Other };
@@ -230,8 +230,10 @@ mod tests {
             let finding = |(code, _): &(FindingCode, &str)| Finding::new(*code, message.to_owned());
             let mut sent: Vec<Finding> = FINDING_CODE_NAMES.iter().map(finding).collect();
             sent[2] = sent[2].clone().on_node(3).in_shard(0);
-            let reply =
-                wire::VerifyReply { faults: vec![message.to_owned(); sent.len()], ..Default::default() };
+            let reply = wire::VerifyLedgerReply {
+                faults: vec![message.to_owned(); sent.len()],
+                ..Default::default()
+            };
             let (reply, items) =
                 pair_reply_with_finding_codes(response_with_findings(reply, &sent)).into_inner();
             assert_eq!(findings_from_verify_reply(&reply, &items), sent);
@@ -242,7 +244,7 @@ mod tests {
     fn findings_of_earlier_releases_are_decoded_from_text() {
         let reply = wire::HealthReply {
             node: 2,
-            groups: vec![wire::GroupHealth { group: 1, ..Default::default() }],
+            groups: vec![wire::RaftGroupHealth { group: 1, ..Default::default() }],
             refusals: vec!["shard 1 has stopped there: why".to_owned(), "anything".to_owned()],
             refused: vec!["node 3 was replaced".to_owned()],
             ..Default::default()

@@ -79,7 +79,7 @@ const _: () = assert!(
 );
 
 /// The protocol as an encoded `FileDescriptorSet`, for gRPC reflection.
-pub const DESCRIPTORS: &[u8] = include_bytes!("descriptors.bin");
+pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!("descriptors.bin");
 
 pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 pub use client::{Client, ClientFuture, ClientOptions};
@@ -87,11 +87,11 @@ pub use cluster_status::ClusterStatus;
 pub use connection::ClusterConnection;
 #[allow(deprecated, reason = "programs written for earlier releases use these names")]
 pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
-pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_code};
+pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_error_code};
 pub use feed::Feed;
 pub use security::{ClientSecurity, ReadFileError};
 pub use sites::{accepts_data_loss, promote_request};
-pub use token::{TOKEN_VARIABLE, Token};
+pub use token::{TOKEN_VARIABLE, Token, TokenFileError};
 
 /// Maximum message size in either direction: a full batch of records plus framing.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;
@@ -140,7 +140,7 @@ pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
 
 /// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a second
 /// for more transfers, so that they share requests and log entries. Other requests do not wait for bulk transfers.
-pub const PRIORITY_KEY: &str = "fen-priority";
+pub const PRIORITY_METADATA_KEY: &str = "fen-priority";
 
 /// The metadata key under which a replica returns how stale its response may be, in milliseconds.
 pub const RESPONSE_AGE_METADATA_KEY: &str = "fen-age-ms";
@@ -150,7 +150,8 @@ pub const RESPONSE_AGE_METADATA_KEY: &str = "fen-age-ms";
 pub use self::{
     APPROVAL_REASON_METADATA_KEY as REASON_KEY, BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE,
     ClientError as ClientFault, ClusterConnection as Network, ClusterStatus as Standing,
-    LEADER_ADDRESS_METADATA_KEY as LEADER_KEY, READ_CONSISTENCY_METADATA_KEY as READ_KEY,
-    RESPONSE_AGE_METADATA_KEY as AGE_KEY, RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing,
-    error as fault, problems as troubles, replies as answers,
+    FILE_DESCRIPTOR_SET as DESCRIPTORS, LEADER_ADDRESS_METADATA_KEY as LEADER_KEY,
+    READ_CONSISTENCY_METADATA_KEY as READ_KEY, RESPONSE_AGE_METADATA_KEY as AGE_KEY,
+    RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing, error as fault, problems as troubles,
+    replies as answers,
 };

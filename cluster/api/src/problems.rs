@@ -240,9 +240,9 @@ fn future_timestamp_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
 }
 
 /// Reports a Raft group that cannot commit. One successful probe, from any node, shows that the group can commit.
-fn cannot_commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
+fn cannot_commit_problem(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Option<Diagnosis> {
     let probes = status.healths.iter().flat_map(|health| &health.groups);
-    let probes: Vec<&wire::GroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
+    let probes: Vec<&wire::RaftGroupHealth> = probes.filter(|probes| probes.group == group.group).collect();
     let name = group_display_name(group.group);
     let impact = if group.group == 0 {
         "the cluster configuration cannot be changed"
@@ -263,7 +263,7 @@ fn cannot_commit_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> O
 
 /// Reports nodes that cannot reach a Raft group that other nodes can reach. Payments in that group fail if they are
 /// sent through those nodes.
-fn network_partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) -> Option<Diagnosis> {
+fn network_partition_problem(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Option<Diagnosis> {
     let probe = |health: &wire::HealthReply| {
         let probe = health.groups.iter().find(|probe| probe.group == group.group)?;
         Some((health.node, probe.fault.clone()))
@@ -283,7 +283,7 @@ fn network_partition_problem(status: &ClusterStatus, group: &wire::GroupStatus) 
 
 /// Reports stalled log archives, using the smallest lag that any replica reports.
 fn append_log_archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
-    let mut all: BTreeMap<u32, &wire::ArchiveHealth> = BTreeMap::new();
+    let mut all: BTreeMap<u32, &wire::LogArchiveHealth> = BTreeMap::new();
     for archive in status.healths.iter().flat_map(|health| &health.archives) {
         let existing = all.entry(archive.group).or_insert(archive);
         if (!archive.is_diverged, archive.behind_ms) < (!existing.is_diverged, existing.behind_ms) {
@@ -316,7 +316,7 @@ fn append_log_archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagno
 }
 
 /// Reports a Raft group that one more node failure would stop, and the group's lagging replicas.
-fn replica_problems(status: &ClusterStatus, group: &wire::GroupStatus) -> Vec<Diagnosis> {
+fn replica_problems(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Vec<Diagnosis> {
     let name = group_display_name(group.group);
     let (lost, voters) = (status.unavailable_voter_count(group), group.voters.len());
     let mut problems = Vec::new();
@@ -408,17 +408,22 @@ mod tests {
     use super::*;
     use crate::cluster_status::replica_stopped_prefix;
 
-    fn sample_group_status(number: u32, leader: u64) -> wire::GroupStatus {
-        wire::GroupStatus { group: number, leader, voters: vec![1, 2, 3], ..wire::GroupStatus::default() }
+    fn sample_group_status(number: u32, leader: u64) -> wire::RaftGroupStatus {
+        wire::RaftGroupStatus {
+            group: number,
+            leader,
+            voters: vec![1, 2, 3],
+            ..wire::RaftGroupStatus::default()
+        }
     }
 
     fn sample_health_reply(node: u64, error: &str) -> wire::HealthReply {
-        let groups = vec![wire::GroupHealth { group: 1, fault: error.to_owned(), time_ahead_ms: 0 }];
+        let groups = vec![wire::RaftGroupHealth { group: 1, fault: error.to_owned(), time_ahead_ms: 0 }];
         wire::HealthReply { node, groups, ..wire::HealthReply::default() }
     }
 
     fn problem_descriptions(
-        groups: &[wire::GroupStatus],
+        groups: &[wire::RaftGroupStatus],
         unresponsive: &[(u64, String)],
         healths: &[wire::HealthReply],
     ) -> Vec<String> {
@@ -477,7 +482,7 @@ mod tests {
     fn quorum_at_risk_is_reported_for_every_voter_count() {
         let at_risk = |voters: u64, unresponsive: u64| {
             let group =
-                wire::GroupStatus { voters: (1..=voters).collect(), ..sample_group_status(1, voters) };
+                wire::RaftGroupStatus { voters: (1..=voters).collect(), ..sample_group_status(1, voters) };
             let unresponsive: Vec<(u64, String)> =
                 (1..=unresponsive).map(|node| (node, "gone".to_owned())).collect();
             problem_descriptions(&[group], &unresponsive, &[sample_health_reply(voters, "")])
@@ -516,7 +521,7 @@ mod tests {
     #[test]
     fn node_unreachable_from_leader_counts_as_lost() {
         let lags = vec![wire::ReplicationLag { node: 3, entries: 24, is_unheard: false, is_silent: true }];
-        let groups = [wire::GroupStatus { lags, ..sample_group_status(1, 1) }];
+        let groups = [wire::RaftGroupStatus { lags, ..sample_group_status(1, 1) }];
         let at_risk = "shard 1: one more node failure will stop it";
         let found =
             problem_descriptions(&groups, &[], &[sample_health_reply(1, ""), sample_health_reply(3, "")]);
@@ -549,7 +554,7 @@ mod tests {
     #[test]
     fn timestamps_ahead_of_the_clock_are_reported() {
         let ahead = |node, time_ahead_ms| {
-            let groups = vec![wire::GroupHealth { group: 1, fault: String::new(), time_ahead_ms }];
+            let groups = vec![wire::RaftGroupHealth { group: 1, fault: String::new(), time_ahead_ms }];
             wire::HealthReply { node, groups, ..wire::HealthReply::default() }
         };
         assert!(
@@ -569,7 +574,7 @@ mod tests {
     fn archive_lag_is_reported_only_if_all_replicas_agree() {
         let archived = |node, behind_ms, error: &str| {
             let archive =
-                wire::ArchiveHealth { group: 1, behind_ms, fault: error.to_owned(), is_diverged: false };
+                wire::LogArchiveHealth { group: 1, behind_ms, fault: error.to_owned(), is_diverged: false };
             wire::HealthReply { archives: vec![archive], ..sample_health_reply(node, "") }
         };
         let groups = [sample_group_status(1, 1)];

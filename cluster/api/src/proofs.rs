@@ -68,7 +68,8 @@ pub fn decode_merkle_path(hashes: &[Vec<u8>]) -> Option<Vec<TreeHash>> {
     hashes.iter().map(|bytes| decode_tree_hash(bytes)).collect()
 }
 
-const MALFORMED_PROOF_ERROR: ClientError = ClientError::Garbled("invalid hash, total or record");
+const MALFORMED_PROOF_ERROR: ClientError =
+    ClientError::Garbled("the proof has an invalid hash, total or record");
 
 impl Client {
     /// Returns the Merkle tree head, as recorded in a signed digest, of one shard or, if `shard` is `0`, of every

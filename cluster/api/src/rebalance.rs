@@ -25,7 +25,7 @@ impl Client {
 
     /// Cancels the shard split that is creating `shard`. The call is rejected once the split has taken effect.
     pub fn cancel_split(&self, shard: u32) -> ClientFuture<'_, ()> {
-        let message = wire::CancelSplitRequest { shard };
+        let message = wire::CancelShardSplitRequest { shard };
         Box::pin(async move {
             call!(self.call_with_retry, new_cluster_client.cancel_split(message)).await.map(drop)
         })

@@ -61,7 +61,7 @@ message_mappings! {
     /// Encodes a request to post or void a linked chain of pending transfers.
     encode_chain_resolution: ChainEnd as PendingChainResolution { id, pending_id, flags } ..ChainEnd::default();
 
-    LimitChange as LimitChange { account_id, limit };
+    LimitChange as OverdraftLimitChange { account_id, limit };
     Balances as Balances { debits_pending, debits_posted, credits_pending, credits_posted };
 }
 
@@ -108,8 +108,8 @@ pub fn decode_open_pending_transfer(message: &wire::OpenPendingTransfer) -> Open
 }
 
 /// Encodes an account with its overdraft limit and open pending transfers.
-pub fn encode_account_position(position: &Position) -> wire::AccountPosition {
-    wire::AccountPosition {
+pub fn encode_account_position(position: &Position) -> wire::AccountWithPendingTransfers {
+    wire::AccountWithPendingTransfers {
         account: Some(encode_account(&position.account)),
         pendings: position.pendings.iter().map(encode_open_pending_transfer).collect(),
         limit: u128_to_wire(position.limit.get()),
@@ -118,7 +118,9 @@ pub fn encode_account_position(position: &Position) -> wire::AccountPosition {
 
 /// Decodes an account with its overdraft limit and open pending transfers. Returns `None` if the account does not
 /// exist.
-pub fn decode_account_position(message: &wire::AccountPosition) -> Result<Option<Position>, String> {
+pub fn decode_account_position(
+    message: &wire::AccountWithPendingTransfers,
+) -> Result<Option<Position>, String> {
     let Some(found) = &message.account else { return Ok(None) };
     let pendings = message.pendings.iter().map(decode_open_pending_transfer).collect();
     Ok(Some(Position {
@@ -129,7 +131,7 @@ pub fn decode_account_position(message: &wire::AccountPosition) -> Result<Option
 }
 
 /// Decodes a change to an account's overdraft limit.
-pub fn decode_limit_change(message: &wire::LimitChange) -> LimitChange {
+pub fn decode_limit_change(message: &wire::OverdraftLimitChange) -> LimitChange {
     LimitChange::from_wire(message).unwrap_or_default()
 }
 

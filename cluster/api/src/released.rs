@@ -13,7 +13,10 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanId;
 use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, InstructionFilter, Instructions};
-use fen_book::{AccountId, BusinessDate, Outcome, TransferId};
+use fen_book::{
+    Account, AccountFilter, AccountId, BalanceLine, BusinessDate, ChainEnd, ChainOutcome, OpenPending,
+    Outcome, TransferId,
+};
 use fen_connection::{LoanEventAmounts, Report};
 use fen_ledger::proof::HistoryHead;
 use std::path::Path;
@@ -23,6 +26,47 @@ use tonic::transport::Channel;
 
 #[doc(hidden)]
 impl Client {
+    pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientError> {
+        self.lookup_account_openers(ids).await
+    }
+
+    pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
+        self.lookup_position(id).await
+    }
+
+    pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
+        self.account_balance_history(filter).await
+    }
+
+    pub async fn read_texts(
+        &self,
+        key: u128,
+        offset: u64,
+        length: u64,
+    ) -> Result<(Vec<u8>, u64), ClientError> {
+        self.read_remittance_texts(key, offset, length).await
+    }
+
+    pub async fn list_texts(&self, loans_only: bool) -> Result<Vec<u128>, ClientError> {
+        self.list_remittance_texts(loans_only).await
+    }
+
+    pub async fn erase_texts(
+        &self,
+        key: u128,
+        range: (u64, u64),
+    ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
+        self.erase_remittance_texts(key, range).await
+    }
+
+    pub async fn end_chains(&self, ends: &[ChainEnd]) -> Result<Vec<ChainOutcome>, ClientError> {
+        self.resolve_pending_chains(ends).await
+    }
+
+    pub fn drain<'a>(&'a self, node_status: &'a wire::StatusReply) -> ClientFuture<'a, Vec<u32>> {
+        self.drain_leadership(node_status)
+    }
+
     pub async fn plan(&self) -> Result<Vec<String>, ClientError> {
         self.pending_cluster_changes().await
     }
@@ -62,7 +106,7 @@ impl Client {
         self.consistency_proof(shard, older, newer).await
     }
 
-    pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, ClientError> {
+    pub async fn loans(&self, command: &LoanCommand) -> Result<wire::LoanCommandReply, ClientError> {
         self.submit_loan_command(command).await
     }
 
@@ -106,10 +150,10 @@ impl Client {
     }
 
     pub async fn asked_by(&self, ids: &[TransferId]) -> Result<Vec<Option<String>>, ClientError> {
-        self.requested_by(ids).await
+        self.lookup_transfer_requesters(ids).await
     }
 
-    pub async fn lost(&self, from: &str) -> Result<wire::LostRecordsPage, ClientError> {
+    pub async fn lost(&self, from: &str) -> Result<wire::FailoverLossPage, ClientError> {
         self.list_lost_records(from).await
     }
 
@@ -126,7 +170,7 @@ impl Client {
     }
 
     pub fn giving_reason(self, reason: &str) -> Result<Self, ClientError> {
-        self.with_reason(reason)
+        self.with_approval_reason(reason)
     }
 
     pub fn reaching_somebody_within(self, timeout: Duration) -> Self {
@@ -145,7 +189,7 @@ impl Client {
         &self,
         chunk: &wire::RemittanceTextChunk,
     ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
-        self.store_texts(chunk).await
+        self.store_remittance_texts(chunk).await
     }
 
     pub async fn inclusion_of_order(
@@ -180,6 +224,10 @@ impl crate::ClusterConnection {
 
 #[doc(hidden)]
 impl BatchingDelay {
+    pub fn expected(&mut self, waiting: usize) -> usize {
+        self.predict_next_batch_size(waiting)
+    }
+
     pub fn sets_out(&mut self, count: usize, expected: usize) {
         self.record_sent(count, expected);
     }
@@ -207,13 +255,17 @@ impl ClusterStatus {
         self.tolerated_node_failures()
     }
 
-    pub fn commits(&self, group: &wire::GroupStatus) -> bool {
+    pub fn commits(&self, group: &wire::RaftGroupStatus) -> bool {
         self.can_commit(group)
     }
 }
 
 #[doc(hidden)]
 impl ClientSecurity {
+    pub fn for_token(directory: &Path, server_name: &str) -> Result<Self, String> {
+        Self::from_tls_directory(directory, server_name, true).map_err(|error| error.to_string())
+    }
+
     pub fn in_folder(directory: &Path, server_name: &str) -> Result<Self, String> {
         Self::from_directory(directory, server_name).map_err(|error| error.to_string())
     }
@@ -223,5 +275,12 @@ impl ClientSecurity {
 impl crate::Feed {
     pub async fn page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
         self.next_page().await
+    }
+}
+
+#[doc(hidden)]
+impl crate::Token {
+    pub fn in_file(file: &Path) -> Result<Self, String> {
+        Self::from_file(file).map_err(|error| error.to_string())
     }
 }

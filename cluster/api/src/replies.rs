@@ -37,7 +37,7 @@ pub fn encode_reply(reply: &Reply) -> Bytes {
         Reply::Limits(outcomes) => {
             encode_outcomes_as_protobuf(outcomes, |status: &SetLimitStatus| (status.number(), status.name()))
         }
-        Reply::ChainEnds(outcomes) => encode_message(&wire::ChainResults {
+        Reply::ChainEnds(outcomes) => encode_message(&wire::PendingChainResults {
             results: outcomes.iter().map(encode_chain_result).collect(),
         }),
         Reply::Loans(reply) => encode_loan_reply(reply),
@@ -62,7 +62,7 @@ fn pack_outcomes<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) ->
     packed.freeze()
 }
 
-/// Encodes outcomes as [`wire::Results`], which is also a valid [`wire::LoanReply`] to loan commands. Each
+/// Encodes outcomes as [`wire::Results`], which is also a valid [`wire::LoanCommandReply`] to loan commands. Each
 /// result is encoded directly, because building a list with an allocated name per result would dominate the
 /// cost.
 fn encode_outcomes_as_protobuf<S>(
@@ -118,9 +118,9 @@ fn encode_account_opening_result(outcome: &Outcome<OpeningStatus>) -> wire::Acco
     }
 }
 
-fn encode_chain_result(chain_outcome: &ChainOutcome) -> wire::ChainResult {
+fn encode_chain_result(chain_outcome: &ChainOutcome) -> wire::PendingChainResult {
     let Outcome { timestamp, status } = chain_outcome.outcome;
-    wire::ChainResult {
+    wire::PendingChainResult {
         timestamp: timestamp.get(),
         status: u32::from(status.number()),
         name: status.name().to_owned(),
@@ -134,7 +134,7 @@ fn encode_loan_reply(reply: &LoanReply) -> Bytes {
         LoanReply::Product(outcome) => {
             let name = outcome.status.name();
             let number = u16::from(name != "created");
-            encode_message(&wire::LoanReply {
+            encode_message(&wire::LoanCommandReply {
                 results: vec![to_wire_result(outcome.timestamp, number, name)],
                 day_end: None,
             })
@@ -144,13 +144,13 @@ fn encode_loan_reply(reply: &LoanReply) -> Bytes {
         }
         LoanReply::DayEnd(step) => {
             let Outcome { timestamp, status } = step.outcome;
-            let day_end = wire::DayEnd {
+            let day_end = wire::DayEndStepResult {
                 result: Some(to_wire_result(timestamp, status.number(), status.name())),
                 business_date: step.business_date.get(),
                 loans: u64::from(step.loans),
                 is_done: step.is_done,
             };
-            encode_message(&wire::LoanReply { results: Vec::new(), day_end: Some(day_end) })
+            encode_message(&wire::LoanCommandReply { results: Vec::new(), day_end: Some(day_end) })
         }
     }
 }
@@ -196,7 +196,7 @@ pub fn decode_limit_change_result(message: &wire::Result) -> Option<Outcome<SetL
 
 /// Decodes the reply to a loan command. Returns `None` if it does not match the command or has a status that
 /// this release does not know.
-pub fn decode_loan_reply(command: &LoanCommand, reply: &wire::LoanReply) -> Option<LoanReply> {
+pub fn decode_loan_reply(command: &LoanCommand, reply: &wire::LoanCommandReply) -> Option<LoanReply> {
     match command {
         LoanCommand::PutProduct(_) => {
             reply.results.first().and_then(decode_loan_product_outcome).map(LoanReply::Product)
@@ -223,7 +223,7 @@ fn decode_loan_product_outcome(message: &wire::Result) -> Option<Outcome<Product
 }
 
 /// Decodes the result of one step of day-end, the process that closes a business date.
-fn decode_day_end_reply(message: &wire::DayEnd) -> Option<DayEndReply> {
+fn decode_day_end_reply(message: &wire::DayEndStepResult) -> Option<DayEndReply> {
     Some(DayEndReply {
         outcome: decode_loan_outcome(message.result.as_ref()?)?,
         is_done: message.is_done,
@@ -240,7 +240,7 @@ pub fn decode_agreement_result(message: &wire::Result) -> Option<Outcome<Agreeme
 
 /// Decodes the result of posting or voiding a linked chain of pending transfers. Returns `None` if this release does
 /// not know its status.
-pub fn decode_chain_result(message: &wire::ChainResult) -> Option<ChainOutcome> {
+pub fn decode_chain_result(message: &wire::PendingChainResult) -> Option<ChainOutcome> {
     let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
     Some(ChainOutcome { outcome, members: message.members })
 }
@@ -292,9 +292,10 @@ mod tests {
         let loan_outcomes = [LoanStatus::Created, LoanStatus::ExceedsCredits];
         let loan_outcomes =
             loan_outcomes.map(|status| Outcome { timestamp: Timestamp::new(8), status }).to_vec();
-        let decoded =
-            wire::LoanReply::decode(encode_reply(&Reply::Loans(LoanReply::Orders(loan_outcomes.clone()))))
-                .unwrap();
+        let decoded = wire::LoanCommandReply::decode(encode_reply(&Reply::Loans(LoanReply::Orders(
+            loan_outcomes.clone(),
+        ))))
+        .unwrap();
         assert_eq!(
             decoded.results.iter().map(decode_loan_outcome).collect::<Option<Vec<_>>>(),
             Some(loan_outcomes)
@@ -307,7 +308,8 @@ mod tests {
         let chain_outcomes =
             vec![ChainOutcome { outcome: outcome(CreateTransferStatus::Created), members: 3 }];
         let decoded =
-            wire::ChainResults::decode(encode_reply(&Reply::ChainEnds(chain_outcomes.clone()))).unwrap();
+            wire::PendingChainResults::decode(encode_reply(&Reply::ChainEnds(chain_outcomes.clone())))
+                .unwrap();
         assert_eq!(
             decoded.results.iter().map(decode_chain_result).collect::<Option<Vec<_>>>(),
             Some(chain_outcomes)

@@ -24,9 +24,9 @@ message_mappings! {
     };
 
     Slice as PortfolioSegment { loans, principal, provision };
-    Vintage as Vintage {
+    Vintage as LoanVintage {
         loans, drawn, principal, principal_past_due_30, principal_past_due_90, written_off,
-    }, ..wire::Vintage::default();
+    }, ..wire::LoanVintage::default();
     ProductPortfolio as ProductPortfolio {
         product_id, ledger, approved, open, borrowers, closed, given_up, recovered, sold, drawn_loans, drawn, first_time_loans,
         first_time_drawn, classes, stages, ageing, non_accrual, vintages, funders, subsidy_billed, compensation_billed,
@@ -64,19 +64,19 @@ impl<const N: usize> MessageField<Vec<wire::PortfolioSegment>> for [Slice; N] {
     }
 }
 
-impl MessageField<wire::Funder> for (u128, Money) {
-    fn to_wire(&self) -> wire::Funder {
-        wire::Funder { id: self.0.to_wire(), at_stake: self.1.to_wire() }
+impl MessageField<wire::FunderExposure> for (u128, Money) {
+    fn to_wire(&self) -> wire::FunderExposure {
+        wire::FunderExposure { id: self.0.to_wire(), at_stake: self.1.to_wire() }
     }
 
-    fn from_wire(message: &wire::Funder) -> Result<Self, FieldError> {
+    fn from_wire(message: &wire::FunderExposure) -> Result<Self, FieldError> {
         Ok((decode_field("id", &message.id)?, decode_field("at_stake", &message.at_stake)?))
     }
 }
 
-impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
-    fn to_wire(&self) -> Vec<wire::Vintage> {
-        let message = |((year, month), vintage): (&(i32, u32), &Vintage)| wire::Vintage {
+impl MessageField<Vec<wire::LoanVintage>> for BTreeMap<(i32, u32), Vintage> {
+    fn to_wire(&self) -> Vec<wire::LoanVintage> {
+        let message = |((year, month), vintage): (&(i32, u32), &Vintage)| wire::LoanVintage {
             year: *year,
             month: *month,
             ..vintage.to_wire()
@@ -84,7 +84,7 @@ impl MessageField<Vec<wire::Vintage>> for BTreeMap<(i32, u32), Vintage> {
         self.iter().map(message).collect()
     }
 
-    fn from_wire(message: &Vec<wire::Vintage>) -> Result<Self, FieldError> {
+    fn from_wire(message: &Vec<wire::LoanVintage>) -> Result<Self, FieldError> {
         message
             .iter()
             .map(|message| Ok(((message.year, message.month), Vintage::from_wire(message)?)))

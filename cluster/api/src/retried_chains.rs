@@ -25,7 +25,7 @@ pub(crate) trait LinkedChainEvent: Copy + Send + Sync {
     fn is_linked(&self) -> bool;
 
     /// Returns the timestamp of `stored` if that record matches this event, and `None` otherwise.
-    fn created(&self, stored: &Self) -> Option<Timestamp>;
+    fn timestamp_if_matches(&self, stored: &Self) -> Option<Timestamp>;
 }
 
 impl LinkedChainEvent for Account {
@@ -37,7 +37,7 @@ impl LinkedChainEvent for Account {
         self.flags.contains(AccountFlags::LINKED)
     }
 
-    fn created(&self, stored: &Self) -> Option<Timestamp> {
+    fn timestamp_if_matches(&self, stored: &Self) -> Option<Timestamp> {
         let fields =
             |of: &Self| (of.user_data_128, of.user_data_64, of.user_data_32, of.ledger, of.code, of.flags);
         (fields(self) == fields(stored)).then_some(stored.timestamp)
@@ -53,7 +53,7 @@ impl LinkedChainEvent for Transfer {
         self.flags.contains(TransferFlags::LINKED)
     }
 
-    fn created(&self, stored: &Self) -> Option<Timestamp> {
+    fn timestamp_if_matches(&self, stored: &Self) -> Option<Timestamp> {
         fen_book::first_difference(self, stored).is_none().then_some(stored.timestamp)
     }
 }
@@ -106,7 +106,7 @@ pub(crate) async fn correct_retried_chain_outcomes<E, F>(
         let stored: Vec<Option<E>> = found.by_ref().take(tail.len()).collect();
         let pairs = events[tail.clone()].iter().zip(&stored);
         let timestamps: Vec<Timestamp> =
-            pairs.filter_map(|(event, stored)| event.created(stored.as_ref()?)).collect();
+            pairs.filter_map(|(event, stored)| event.timestamp_if_matches(stored.as_ref()?)).collect();
         if timestamps.len() == tail.len() {
             for (outcome, timestamp) in outcomes[tail].iter_mut().zip(timestamps) {
                 *outcome = Outcome { timestamp, status: E::EXISTS };

@@ -25,8 +25,8 @@ message_mappings! {
         flags, flags_without,
     } ..AccountSearch::default(), ..wire::AccountSearch::default();
 
-    Turnover as Turnover { date, ledger, code, posted_count, posted, reserved_count, reserved };
-    Turnovers as Turnovers { lines, faults };
+    Turnover as TurnoverLine { date, ledger, code, posted_count, posted, reserved_count, reserved };
+    Turnovers as TurnoverReport { lines, faults };
 }
 
 impl<T: MessageField<Option<wire::Uint128>> + PartialOrd + Copy> MessageField<Option<wire::Uint128Range>>
@@ -150,7 +150,7 @@ pub fn encode_turnover_request(request: &TurnoverQuery) -> wire::TurnoverRequest
 }
 
 /// Converts a message to a request for turnover (transfer sums and counts).
-pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
+pub fn decode_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
     Ok(TurnoverQuery {
         account_id: decode_field("account_id", &message.account_id).map_err(|error| error.to_string())?,
         ledger: message.ledger,
@@ -161,12 +161,12 @@ pub fn read_turnover_request(message: &wire::TurnoverRequest) -> Result<Turnover
 }
 
 /// Converts turnover results to their message.
-pub fn encode_turnover_totals(found: &Turnovers) -> wire::Turnovers {
+pub fn encode_turnover_totals(found: &Turnovers) -> wire::TurnoverReport {
     found.to_wire()
 }
 
 /// Converts a message to turnover results, or returns `None` if it is invalid.
-pub fn decode_turnover_totals(message: &wire::Turnovers) -> Option<Turnovers> {
+pub fn decode_turnover_totals(message: &wire::TurnoverReport) -> Option<Turnovers> {
     Turnovers::from_wire(message).ok()
 }
 
@@ -217,9 +217,9 @@ impl Client {
 #[doc(hidden)]
 pub use self::{
     decode_account_search as account_search, decode_transfer_search as transfer_search,
-    decode_turnover_totals as turnovers, encode_account_search as account_search_message,
-    encode_transfer_search as transfer_search_message, encode_turnover_request as turnover_message,
-    encode_turnover_totals as turnovers_message, read_turnover_request as turnover_asked,
+    decode_turnover_request as turnover_asked, decode_turnover_totals as turnovers,
+    encode_account_search as account_search_message, encode_transfer_search as transfer_search_message,
+    encode_turnover_request as turnover_message, encode_turnover_totals as turnovers_message,
 };
 
 #[cfg(test)]
@@ -278,7 +278,7 @@ mod tests {
             period: Period::All,
             split: TurnoverGranularity::Days,
         };
-        assert_eq!(read_turnover_request(&encode_turnover_request(&request)), Ok(request));
+        assert_eq!(decode_turnover_request(&encode_turnover_request(&request)), Ok(request));
         let mut line = Turnover { date: Some(BusinessDate::new(-1)), code: 9, ..Turnover::default() };
         line.posted.add(Amount::new(u128::MAX));
         line.posted.add(Amount::new(u128::MAX));

@@ -7,13 +7,13 @@ use tonic::Request;
 use tonic::metadata::MetadataValue;
 
 /// The metadata key that lets a standby site be promoted despite data loss. It is not a field of
-/// [`wire::PromoteRequest`], because released programs construct that message with a struct literal.
+/// [`wire::PromoteStandbyRequest`], because released programs construct that message with a struct literal.
 const ACCEPT_DATA_LOSS_METADATA_KEY: &str = "fen-accept-data-loss";
 
 /// Builds the request that promotes the standby `site`, so that it takes over from the site that it follows.
 #[doc(hidden)]
-pub fn promote_request(site: &str, accept_data_loss: bool) -> Request<wire::PromoteRequest> {
-    let mut request = Request::new(wire::PromoteRequest { site: site.to_owned() });
+pub fn promote_request(site: &str, accept_data_loss: bool) -> Request<wire::PromoteStandbyRequest> {
+    let mut request = Request::new(wire::PromoteStandbyRequest { site: site.to_owned() });
     if accept_data_loss {
         request.metadata_mut().insert(ACCEPT_DATA_LOSS_METADATA_KEY, MetadataValue::from_static("1"));
     }
@@ -22,7 +22,7 @@ pub fn promote_request(site: &str, accept_data_loss: bool) -> Request<wire::Prom
 
 /// Returns whether a request to promote a standby site accepts data loss.
 #[doc(hidden)]
-pub fn accepts_data_loss(request: &Request<wire::PromoteRequest>) -> bool {
+pub fn accepts_data_loss(request: &Request<wire::PromoteStandbyRequest>) -> bool {
     request.metadata().get(ACCEPT_DATA_LOSS_METADATA_KEY).is_some_and(|value| value == "1")
 }
 
@@ -53,7 +53,7 @@ impl Client {
     /// Fences the cluster with this id so that it stops serving clients. `site` and `term` identify the site that
     /// replaces the cluster, if known.
     pub fn fence(&self, id: &str, site: &str, term: u64) -> ClientFuture<'_, ()> {
-        let message = wire::FenceRequest { cluster: id.to_owned(), site: site.to_owned(), term };
+        let message = wire::FenceSiteRequest { cluster: id.to_owned(), site: site.to_owned(), term };
         Box::pin(async move {
             let request = |channel| {
                 let message = message.clone();
@@ -65,9 +65,9 @@ impl Client {
 
     /// Returns a page of the records that a fenced cluster committed after the change feed position `from`. These
     /// identify the payments lost in a failover.
-    pub async fn list_lost_records(&self, from: &str) -> Result<wire::LostRecordsPage, ClientError> {
+    pub async fn list_lost_records(&self, from: &str) -> Result<wire::FailoverLossPage, ClientError> {
         let request = |channel| {
-            let message = wire::LostRecordsRequest { from: from.to_owned() };
+            let message = wire::FailoverLossRequest { from: from.to_owned() };
             async move {
                 new_cluster_client(channel)
                     .max_decoding_message_size(MESSAGE_BYTES_MAX)

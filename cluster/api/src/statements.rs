@@ -14,7 +14,7 @@ message_mappings! {
 }
 
 /// Converts a query's time period to its message. Returns `None` for all time.
-pub fn encode_period(period: &Period) -> Option<wire::Period> {
+pub fn encode_period(period: &Period) -> Option<wire::HistoryPeriod> {
     use wire::period::Of;
     let days =
         |first: BusinessDate, last: BusinessDate| wire::DateRange { first: first.get(), last: last.get() };
@@ -24,11 +24,11 @@ pub fn encode_period(period: &Period) -> Option<wire::Period> {
         Period::Booked { first, last } => Of::Booked(days(first, last)),
         Period::Valued { first, last } => Of::Valued(days(first, last)),
     };
-    Some(wire::Period { of: Some(kind) })
+    Some(wire::HistoryPeriod { of: Some(kind) })
 }
 
 /// Converts a message to a query's time period. An absent message means all time.
-pub fn decode_period(message: Option<&wire::Period>) -> Period {
+pub fn decode_period(message: Option<&wire::HistoryPeriod>) -> Period {
     use wire::period::Of;
     let days = |days: &wire::DateRange| (BusinessDate::new(days.first), BusinessDate::new(days.last));
     match message.and_then(|period| period.of.as_ref()) {
@@ -58,7 +58,7 @@ fn effective_line_limit(limit: u32) -> u32 {
 
 /// Converts a message to the statement query for one shard, without the page cursor. The node's gateway parses the
 /// cursor, because only the gateway knows how many shards the cursor covers.
-pub fn read_statement_request(message: &wire::StatementRequest) -> StatementQuery {
+pub fn decode_statement_request(message: &wire::StatementRequest) -> StatementQuery {
     StatementQuery {
         account_id: AccountId::new(records::u128_from_wire(message.account_id)),
         period: decode_period(message.period.as_ref()),
@@ -115,7 +115,7 @@ pub fn decode_statement(message: &wire::Statement) -> Result<Option<(Statement, 
 }
 
 /// Converts a message to the parameters of a loan statement request.
-pub fn read_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
+pub fn decode_loan_statement_request(message: &wire::LoanStatementRequest) -> (LoanId, Direction, u32) {
     (
         records::u128_from_wire(message.loan_id),
         sort_direction(message.newest_first),
@@ -165,10 +165,10 @@ impl Client {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    decode_loan_postings as loan_postings, decode_period as period, decode_statement as statement,
-    decode_statement_line as statement_line, encode_period as period_message,
+    decode_loan_postings as loan_postings, decode_loan_statement_request as loan_statement_asked,
+    decode_period as period, decode_statement as statement, decode_statement_line as statement_line,
+    decode_statement_request as statement_asked, encode_period as period_message,
     encode_statement as statement_message, encode_statement_request as statement_request,
-    read_loan_statement_request as loan_statement_asked, read_statement_request as statement_asked,
 };
 
 #[cfg(test)]
@@ -192,10 +192,10 @@ mod tests {
                 after: None,
                 limit: 20,
             };
-            assert_eq!(read_statement_request(&encode_statement_request(&request, "")), request);
+            assert_eq!(decode_statement_request(&encode_statement_request(&request, "")), request);
         }
         let all = wire::StatementRequest::default();
-        assert_eq!(read_statement_request(&all).limit, LINES_MAX);
+        assert_eq!(decode_statement_request(&all).limit, LINES_MAX);
         assert_eq!(decode_statement(&wire::Statement::default()), Ok(None));
     }
 }

@@ -17,7 +17,7 @@ pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
 impl Client {
     /// Stores a chunk of a payment file's remittance texts on every node. The response lists each node that failed,
     /// with the reason.
-    pub async fn store_texts(
+    pub async fn store_remittance_texts(
         &self,
         chunk: &wire::RemittanceTextChunk,
     ) -> Result<wire::RemittanceTextWriteResult, ClientError> {
@@ -26,7 +26,7 @@ impl Client {
 
     /// Reads `length` bytes of a payment file's remittance texts from `offset`, and returns them with the texts' total
     /// size. The size is zero if no node has the texts.
-    pub async fn read_texts(
+    pub async fn read_remittance_texts(
         &self,
         key: u128,
         offset: u64,
@@ -39,7 +39,7 @@ impl Client {
 
     /// Returns the keys of all payment files with stored remittance texts or, with `loans_only`, of those that disburse
     /// or repay loans.
-    pub async fn list_texts(&self, loans_only: bool) -> Result<Vec<u128>, ClientError> {
+    pub async fn list_remittance_texts(&self, loans_only: bool) -> Result<Vec<u128>, ClientError> {
         let mut keys = Vec::new();
         loop {
             let after = keys.last().copied().unwrap_or_default();
@@ -58,7 +58,7 @@ impl Client {
     }
 
     /// Erases a payment file's remittance texts on every node: the given byte range, or everything if `length` is zero.
-    pub async fn erase_texts(
+    pub async fn erase_remittance_texts(
         &self,
         key: u128,
         (offset, length): (u64, u64),
@@ -78,7 +78,7 @@ pub(crate) struct BlockingRemittanceTextClient {
 
 impl fmt::Debug for BlockingRemittanceTextClient {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Keepers")
+        f.write_str("BlockingRemittanceTextClient")
     }
 }
 
@@ -97,21 +97,25 @@ impl RemittanceNodes for BlockingRemittanceTextClient {
             content,
             size,
         };
-        Ok(self.runtime.block_on(crate::with_code(self.client.store_texts(&chunk)))?.missing)
+        Ok(self.runtime.block_on(crate::with_error_code(self.client.store_remittance_texts(&chunk)))?.missing)
     }
 
     fn read(&self, key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError> {
-        Ok(self.runtime.block_on(crate::with_code(self.client.read_texts(key, offset, length)))?)
+        Ok(self
+            .runtime
+            .block_on(crate::with_error_code(self.client.read_remittance_texts(key, offset, length)))?)
     }
 
     fn list_file_keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
-        Ok(self.runtime.block_on(crate::with_code(self.client.list_texts(loans_only)))?)
+        Ok(self.runtime.block_on(crate::with_error_code(self.client.list_remittance_texts(loans_only)))?)
     }
 
     fn erase(&self, key: u128, part: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError> {
         Ok(self
             .runtime
-            .block_on(crate::with_code(self.client.erase_texts(key, part.unwrap_or_default())))?
+            .block_on(crate::with_error_code(
+                self.client.erase_remittance_texts(key, part.unwrap_or_default()),
+            ))?
             .missing)
     }
 }

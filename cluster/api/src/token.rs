@@ -53,10 +53,14 @@ fn build_bearer_header(text: &str) -> Option<HeaderValue> {
     has_jwt_format(text.trim()).then_some(header)
 }
 
+/// An error from loading a bearer token from a file.
 #[derive(Debug, thiserror::Error)]
-enum TokenFileError {
+#[non_exhaustive]
+pub enum TokenFileError {
+    /// The file cannot be read.
     #[error(transparent)]
     Read(#[from] ReadFileError),
+    /// The file at this path does not contain a JSON Web Token.
     #[error("{}: the file does not contain a token (three parts separated by dots)", .0.display())]
     NotAToken(PathBuf),
 }
@@ -80,8 +84,8 @@ impl Token {
     ///
     /// # Errors
     /// Returns an error if the file cannot be read or does not contain a token.
-    pub fn in_file(file: &Path) -> Result<Self, String> {
-        let authorization_header = read_bearer_header(file).map_err(|error| error.to_string())?;
+    pub fn from_file(file: &Path) -> Result<Self, TokenFileError> {
+        let authorization_header = read_bearer_header(file)?;
         let state = TokenState {
             authorization_header,
             token_file_and_read_time: Some((file.to_owned(), Instant::now())),
@@ -101,7 +105,7 @@ impl Token {
         let token =
             match value.to_str().filter(|text| has_jwt_format(text.trim()) && !Path::new(text).exists()) {
                 Some(text) => Self::new(text),
-                None => Self::in_file(Path::new(&value)),
+                None => Self::from_file(Path::new(&value)).map_err(|error| error.to_string()),
             };
         token.map(Some).map_err(|reason| format!("{TOKEN_VARIABLE}: {reason}"))
     }
@@ -123,21 +127,16 @@ impl Token {
 }
 
 impl ClientSecurity {
-    /// Loads `authority.pem` from a directory, for a client that authenticates with a token. The client's
-    /// certificate and key are also loaded if present.
+    /// Loads the TLS files in `directory`, like [`Self::from_directory`]. A client that has a token needs only
+    /// `authority.pem`; its certificate and key are loaded if present.
     ///
     /// # Errors
     /// See [`ClientSecurity::from_directory`].
-    pub fn for_token(directory: &Path, server_name: &str) -> Result<Self, String> {
-        Self::load(directory, server_name, true).map_err(|error| error.to_string())
-    }
-
-    /// Loads the TLS files in `directory`: like [`Self::for_token`] if `has_token`, and otherwise like
-    /// [`Self::from_directory`].
-    ///
-    /// # Errors
-    /// See [`ClientSecurity::from_directory`].
-    pub fn load(directory: &Path, server_name: &str, has_token: bool) -> Result<Self, ReadFileError> {
+    pub fn from_tls_directory(
+        directory: &Path,
+        server_name: &str,
+        has_token: bool,
+    ) -> Result<Self, ReadFileError> {
         if !has_token || directory.join("client.pem").exists() {
             return Self::from_directory(directory, server_name);
         }
@@ -160,7 +159,7 @@ pub(crate) struct AuthChannel {
     pub(crate) approval_reason: Option<HeaderValue>,
     /// Whether account lookups show one point in time across shards. See [`crate::READ_CONSISTENCY_METADATA_KEY`].
     pub(crate) uses_snapshot_reads: bool,
-    /// Whether transfers are sent with bulk priority. See [`crate::PRIORITY_KEY`].
+    /// Whether transfers are sent with bulk priority. See [`crate::PRIORITY_METADATA_KEY`].
     pub(crate) has_bulk_priority: bool,
     /// The timeout that the node should apply to the call. See [`crate::TIMEOUT_METADATA_KEY`].
     pub(crate) server_side_timeout: Option<std::time::Duration>,
@@ -188,7 +187,7 @@ impl Service<Request<Body>> for AuthChannel {
                 .insert(crate::READ_CONSISTENCY_METADATA_KEY, HeaderValue::from_static("snapshot"));
         }
         if self.has_bulk_priority {
-            request.headers_mut().insert(crate::PRIORITY_KEY, HeaderValue::from_static("bulk"));
+            request.headers_mut().insert(crate::PRIORITY_METADATA_KEY, HeaderValue::from_static("bulk"));
         }
         if let Some(timeout_ms) =
             self.server_side_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())
@@ -211,6 +210,8 @@ mod tests {
         for invalid in ["", "a.b", "a.b.c.d", "a..c", "a b.c.d", "token.txt"] {
             assert!(Token::new(invalid).is_err(), "{invalid}");
         }
-        assert!(Token::in_file(Path::new("no/such/file")).unwrap_err().contains("no/such/file"));
+        assert!(
+            Token::from_file(Path::new("no/such/file")).unwrap_err().to_string().contains("no/such/file")
+        );
     }
 }

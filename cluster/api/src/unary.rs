@@ -184,7 +184,7 @@ where
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::wire::LostRecordsRequest;
+    use crate::wire::FailoverLossRequest;
     use std::task::{Context, Poll};
     use tonic::Code;
     use tonic::client::Grpc;
@@ -210,7 +210,7 @@ mod tests {
                 request_bytes_max: Some(100),
                 response_bytes_max: None,
             };
-            serve(settings, request, &Arc::new(()), |(), request: Request<LostRecordsRequest>| {
+            serve(settings, request, &Arc::new(()), |(), request: Request<FailoverLossRequest>| {
                 let (metadata, extensions, message) = request.into_parts();
                 Box::pin(async { Ok(Response::from_parts(metadata, message, extensions)) })
             })
@@ -225,12 +225,12 @@ mod tests {
     #[tokio::test]
     async fn standard_tonic_client_round_trips_message_and_metadata() {
         for from in ["", "position"] {
-            let message = LostRecordsRequest { from: from.to_owned() };
+            let message = FailoverLossRequest { from: from.to_owned() };
             let mut request = Request::new(message.clone());
             request.metadata_mut().insert("key", "value".parse().unwrap());
             let (path, codec) =
                 (PathAndQuery::from_static(ECHO_METHOD_PATH), tonic_prost::ProstCodec::default());
-            let response: Response<LostRecordsRequest> =
+            let response: Response<FailoverLossRequest> =
                 Grpc::new(EchoServer).unary(request, path, codec).await.unwrap();
             assert_eq!(response.metadata().get("key").unwrap(), "value");
             assert_eq!(response.into_inner(), message);

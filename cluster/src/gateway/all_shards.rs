@@ -205,11 +205,12 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
         call: &CallContext,
-    ) -> Result<wire::AccountPositions, ServeError> {
+    ) -> Result<wire::AccountsWithPendingTransfers, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
-        let mut found = vec![wire::AccountPosition::default(); ids.ids.len()];
-        for (indexes, part) in
-            self.query_home_shards::<wire::AccountPositions>(ids, ShardQuery::Positions, call).await?
+        let mut found = vec![wire::AccountWithPendingTransfers::default(); ids.ids.len()];
+        for (indexes, part) in self
+            .query_home_shards::<wire::AccountsWithPendingTransfers>(ids, ShardQuery::Positions, call)
+            .await?
         {
             if part.found.len() != indexes.len() {
                 return Err(malformed_response());
@@ -226,15 +227,15 @@ impl Gateway {
         }
         self.restore_payer_reservation_ids(ids, &mut found, call).await?;
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
-            let is_out_of_scope = |found: &&mut wire::AccountPosition| {
+            let is_out_of_scope = |found: &&mut wire::AccountWithPendingTransfers| {
                 found.account.is_some_and(|account| !scope.allows_ledger_and_product(account.ledger, 0))
             };
             found
                 .iter_mut()
                 .filter(is_out_of_scope)
-                .for_each(|found| *found = wire::AccountPosition::default());
+                .for_each(|found| *found = wire::AccountWithPendingTransfers::default());
         }
-        Ok(wire::AccountPositions { found })
+        Ok(wire::AccountsWithPendingTransfers { found })
     }
 
     /// Replaces the payee-side ids of incoming cross-shard reservations with the payer's ids, which clients
@@ -242,11 +243,11 @@ impl Gateway {
     async fn restore_payer_reservation_ids(
         &self,
         ids: &wire::Ids,
-        found: &mut [wire::AccountPosition],
+        found: &mut [wire::AccountWithPendingTransfers],
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let mut open: Vec<(wire::Uint128, &mut wire::AccountPosition)> = ids
+        let mut open: Vec<(wire::Uint128, &mut wire::AccountWithPendingTransfers)> = ids
             .ids
             .iter()
             .copied()
@@ -270,7 +271,7 @@ impl Gateway {
         }
         let query = ShardQuery::ReservedFor(wire::Ids { ids: open.iter().map(|(id, _)| *id).collect() });
         for (_group, response) in self.query_reachable_shards(&query, call).await? {
-            let part: wire::AccountPositions = peer_request::decode_message(response)?;
+            let part: wire::AccountsWithPendingTransfers = peer_request::decode_message(response)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
                 for reserved in shard_result.pendings {
                     let payer_id = TransferId::new(records::u128_from_wire(reserved.id));
@@ -288,7 +289,7 @@ impl Gateway {
     async fn may_have_remote_payer(
         &self,
         account: wire::Uint128,
-        position: &wire::AccountPosition,
+        position: &wire::AccountWithPendingTransfers,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
         if position.account.is_none_or(|account| records::u128_from_wire(account.credits_pending) == 0) {

@@ -55,8 +55,9 @@ pub async fn open_snapshot_in_memory(
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
-            pages
-                .extend_from_slice(&reader.read_chunk(What::Pages(wire::BackupPages { ids })).await?.content);
+            pages.extend_from_slice(
+                &reader.read_chunk(What::Pages(wire::BackupPageIds { ids })).await?.content,
+            );
         }
         let mut segments = Vec::new();
         for segment in &contents.segments {

@@ -64,7 +64,7 @@ async_service! {
     impl Batches for Gateway {
         async fn order(&self, request: Request<wire::PaymentFileCommand>) -> RpcReply<wire::PaymentFileReply> {
             let call = CallContext::from_metadata(request.metadata());
-            let command = batches::decode_batch_command(request.into_inner()).ok_or_else(|| {
+            let command = batches::decode_payment_file_command(request.into_inner()).ok_or_else(|| {
                 to_grpc_status(ServeError::invalid_field("order", "missing, or not supported by this release"))
             })?;
             if !self.node_context.shard_router.directory().is_initialised() {

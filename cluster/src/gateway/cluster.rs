@@ -29,22 +29,22 @@ async_service! {
             Ok(fen_api::findings::response_with_findings(reply, &findings))
         }
 
-        async fn init(&self, request: Request<wire::InitRequest>) -> RpcReply<wire::InitReply> {
+        async fn init(&self, request: Request<wire::InitClusterRequest>) -> RpcReply<wire::InitClusterReply> {
             let call = CallContext::from_metadata(request.metadata());
             self.node_context.bootstrap(request.into_inner(), call.deadline).await.map_err(to_grpc_status)?;
-            Ok(Response::new(wire::InitReply {}))
+            Ok(Response::new(wire::InitClusterReply {}))
         }
 
         async fn transfer_leader(
             &self,
-            request: Request<wire::TransferLeaderRequest>,
-        ) -> RpcReply<wire::TransferLeaderReply> {
+            request: Request<wire::TransferLeadershipRequest>,
+        ) -> RpcReply<wire::TransferLeadershipReply> {
             let call = CallContext::from_metadata(request.metadata());
             let message = request.into_inner();
             let (group, to) = (GroupId(message.group), NodeId(message.to));
             self.node_context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action(&format!("{}: leadership transfer to node {}", group_display_name(group.0), to.0));
-            Ok(Response::new(wire::TransferLeaderReply {}))
+            Ok(Response::new(wire::TransferLeadershipReply {}))
         }
 
         async fn add_node(&self, request: Request<wire::Node>) -> RpcReply<wire::ClusterChangeReply> {
@@ -95,7 +95,7 @@ async_service! {
 
         async fn cancel_split(
             &self,
-            request: Request<wire::CancelSplitRequest>,
+            request: Request<wire::CancelShardSplitRequest>,
         ) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let group = request.into_inner().shard;
@@ -128,7 +128,7 @@ async_service! {
             Ok(Response::new(self.node_context.remaining_plan_steps(call.deadline).await.map_err(to_grpc_status)?))
         }
 
-        async fn verify(&self, _request: Request<wire::VerifyRequest>) -> RpcReply<wire::VerifyReply> {
+        async fn verify(&self, _request: Request<wire::VerifyLedgerRequest>) -> RpcReply<wire::VerifyLedgerReply> {
             // Auditing a large book is slow, so ignore the caller's usual timeout.
             let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
             let (reply, findings) = Self::verify(self, &call).await.map_err(to_grpc_status)?;
@@ -144,7 +144,7 @@ async_service! {
             Ok(Response::new(reply.map_err(to_grpc_status)?))
         }
 
-        async fn archive(&self, request: Request<wire::ArchiveRequest>) -> RpcReply<wire::ArchiveReply> {
+        async fn archive(&self, request: Request<wire::ArchiveJournalRequest>) -> RpcReply<wire::ArchiveJournalReply> {
             // Copying is slow. Work that does not finish within this call continues, and the next call reports
             // it.
             let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
@@ -152,7 +152,7 @@ async_service! {
             Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
         }
 
-        async fn archive_to(&self, request: Request<wire::ArchiveToRequest>) -> RpcReply<wire::ArchiveReply> {
+        async fn archive_to(&self, request: Request<wire::ArchiveJournalToPathRequest>) -> RpcReply<wire::ArchiveJournalReply> {
             let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
             let query = ShardQuery::ArchiveTo(request.into_inner());
             Ok(Response::new(Self::archive_old_segments(self, &query, &call).await))
@@ -189,30 +189,30 @@ async_service! {
             Ok(Response::new(wire::RestartReply {}))
         }
 
-        async fn promote(&self, request: Request<wire::PromoteRequest>) -> RpcReply<wire::ClusterChangeReply> {
+        async fn promote(&self, request: Request<wire::PromoteStandbyRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let accept_data_loss = fen_api::accepts_data_loss(&request);
             Self::promote_standby(self, request.into_inner(), accept_data_loss, &call).await?;
             Ok(Response::new(wire::ClusterChangeReply {}))
         }
 
-        async fn fence(&self, request: Request<wire::FenceRequest>) -> RpcReply<wire::ClusterChangeReply> {
+        async fn fence(&self, request: Request<wire::FenceSiteRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             Self::fence_site(self, request.into_inner(), &call).await?;
             Ok(Response::new(wire::ClusterChangeReply {}))
         }
 
-        async fn list_lost(&self, request: Request<wire::LostRecordsRequest>) -> RpcReply<wire::LostRecordsPage> {
+        async fn list_lost(&self, request: Request<wire::FailoverLossRequest>) -> RpcReply<wire::FailoverLossPage> {
             let call = CallContext::from_metadata(request.metadata());
             Ok(Response::new(self.list_changes_lost_in_failover(request.into_inner(), &call).await.map_err(to_grpc_status)?))
         }
 
-        async fn access(&self, request: Request<wire::AccessRequest>) -> RpcReply<wire::AccessReply> {
+        async fn access(&self, request: Request<wire::AccessCommandRequest>) -> RpcReply<wire::AccessCommandReply> {
             let call = CallContext::from_metadata(request.metadata());
             let json = request.into_inner().json;
             if let Ok(request) = serde_json::from_slice(json.as_bytes()) {
                 let json = Box::pin(self.run_diagnostics(request)).await.map_err(to_grpc_status)?;
-                return Ok(Response::new(wire::AccessReply { json }));
+                return Ok(Response::new(wire::AccessCommandReply { json }));
             }
             Box::pin(Self::execute_access_command(self, &json, &call)).await
         }
@@ -235,10 +235,10 @@ async_service! {
 
         async fn note_backup(
             &self,
-            request: Request<wire::ReportBackupRequest>,
-        ) -> RpcReply<wire::ReportBackupReply> {
+            request: Request<wire::BackupCompletedRequest>,
+        ) -> RpcReply<wire::BackupCompletedReply> {
             self.node_context.health_probe.record_backup(request.into_inner()).await.map_err(to_grpc_status)?;
-            Ok(Response::new(wire::ReportBackupReply {}))
+            Ok(Response::new(wire::BackupCompletedReply {}))
         }
     }
 }

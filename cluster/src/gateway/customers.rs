@@ -292,7 +292,7 @@ impl Gateway {
             // All accounts of a customer are on one shard.
             for home in self.home_shards(u128::from(*customer) << 64)? {
                 let response = self.read_shard(home, &query, call).await?;
-                let part: wire::ShardAccounts = peer_request::decode_message(response)?;
+                let part: wire::ShardAccountSearchResult = peer_request::decode_message(response)?;
                 for account in part.accounts {
                     found =
                         Some(found.unwrap_or(false) || scope.allows_ledger_and_product(account.ledger, 0));

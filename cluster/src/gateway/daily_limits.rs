@@ -257,7 +257,7 @@ impl Gateway {
         user: &Principal,
         call: &CallContext,
     ) -> Result<Vec<DailyTotal>, ServeError> {
-        let request = ShardQuery::AllowedToday(wire::Command { json: user.to_string() });
+        let request = ShardQuery::AllowedToday(wire::JsonCommandRequest { json: user.to_string() });
         let call = call.with_leader_only_reads();
         collect_json_responses(self.query_shards(vec![totals_shard], &request, &call))
             .await?
@@ -348,7 +348,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let command = LoanCommand::Orders(orders.to_vec()).encode();
-        let request = ShardQuery::Details(wire::LoanBatch { command });
+        let request = ShardQuery::Details(wire::PackedLoanCommand { command });
         let shards = self.shards_for_loan_events(orders, call).await?;
         let parts: Vec<Vec<LoanEventDetails>> =
             collect_json_responses(self.query_shards(shards, &request, &call.with_leader_only_reads()))

@@ -378,7 +378,7 @@ impl Gateway {
             let request = super::execute::to_wire_ids(account_ids.iter().copied());
             self.lookup_positions(&request, call).await.map(|found| found.found).unwrap_or_default()
         };
-        let to_entry = |(id, position): (u128, wire::AccountPosition)| {
+        let to_entry = |(id, position): (u128, wire::AccountWithPendingTransfers)| {
             Some((id, (position.account?, packed::u128_from_wire(position.limit))))
         };
         let accounts: BTreeMap<u128, _> = account_ids.into_iter().zip(found).filter_map(to_entry).collect();

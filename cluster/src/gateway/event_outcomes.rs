@@ -71,7 +71,7 @@ impl EventOutcomes for wire::Results {
     }
 }
 
-impl EventOutcomes for wire::ChainResults {
+impl EventOutcomes for wire::PendingChainResults {
     fn outcomes(&self) -> Vec<EventOutcome> {
         outcomes_from_status_names(self.results.iter().map(|result| result.name.as_str()))
     }

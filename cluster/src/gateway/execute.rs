@@ -40,7 +40,7 @@ impl From<FieldError> for ExecuteError {
 
 /// A result that includes its status name.
 struct ResultWithStatusName(wire::Result);
-struct DayEndJsonResponse(wire::DayEnd);
+struct DayEndJsonResponse(wire::DayEndStepResult);
 
 impl JsonResponse for ResultWithStatusName {
     fn append_json(&self, out: &mut String) {
@@ -52,7 +52,7 @@ impl JsonResponse for ResultWithStatusName {
 
 impl JsonResponse for DayEndJsonResponse {
     fn append_json(&self, out: &mut String) {
-        let wire::DayEnd { result, business_date, loans, .. } = &self.0;
+        let wire::DayEndStepResult { result, business_date, loans, .. } = &self.0;
         let wire::Result { timestamp, name, .. } = result.clone().unwrap_or_default();
         let date =
             Day::from_number(*business_date).map_or_else(|| "null".to_owned(), |day| format!("\"{day}\""));

@@ -237,7 +237,7 @@ impl Gateway {
         // The highest customer number is also that of the bank, whose accounts are on every shard.
         let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
         for (shard, response) in self.query_each_shard(customer_shard, &query_for_shard, call).await? {
-            let part: wire::ShardAccounts = peer_request::decode_message(response)?;
+            let part: wire::ShardAccountSearchResult = peer_request::decode_message(response)?;
             let with_position =
                 |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
             found.extend(part.accounts.into_iter().map(with_position));
@@ -443,7 +443,7 @@ impl Gateway {
         &self,
         query: &ShardQuery,
         call: &CallContext,
-    ) -> wire::ArchiveReply {
+    ) -> wire::ArchiveJournalReply {
         let directory = self.context().shard_router.directory();
         let replicas = directory.shards.iter().flat_map(|shard| {
             shard.replica_nodes.iter().map(|node| (GroupId(shard.group), fen_net::NodeId(*node)))
@@ -457,7 +457,7 @@ impl Gateway {
             };
             wire::ReplicaArchiveResult { group: group.0, node: node.0, ..archived.unwrap_or_else(error) }
         });
-        wire::ArchiveReply { members: join_all(queries).await }
+        wire::ArchiveJournalReply { members: join_all(queries).await }
     }
 }
 

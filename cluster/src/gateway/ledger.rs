@@ -86,9 +86,9 @@ service! {
         let call = CallContext::from_metadata(request.metadata());
         let batch = request.into_inner();
         let kind_number = match batch.kind() {
-            wire::RecordKind::Accounts => kind::CREATE_ACCOUNTS,
-            wire::RecordKind::Transfers => kind::CREATE_TRANSFERS,
-            wire::RecordKind::Unspecified => {
+            wire::PackedRecordKind::Accounts => kind::CREATE_ACCOUNTS,
+            wire::PackedRecordKind::Transfers => kind::CREATE_TRANSFERS,
+            wire::PackedRecordKind::Unspecified => {
                 return Err(to_grpc_status(ServeError::invalid_field("kind", "must be accounts or transfers")));
             }
         };
@@ -114,38 +114,38 @@ service! {
         Ok(Response::new(openings))
     }
 
-    async fn set_limits(&self, request: Request<wire::SetLimitsRequest>) -> RpcReply<wire::Results> {
+    async fn set_limits(&self, request: Request<wire::SetOverdraftLimitsRequest>) -> RpcReply<wire::Results> {
         let call = CallContext::from_metadata(request.metadata());
-        let change = |change: &wire::LimitChange| Ok::<_, Infallible>(records::decode_limit_change(change));
+        let change = |change: &wire::OverdraftLimitChange| Ok::<_, Infallible>(records::decode_limit_change(change));
         let records = pack_messages(&request.into_inner().changes, "changes", change)?;
         let results = self.submit_limit_changes(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
     }
 
-    async fn end_chains(&self, request: Request<wire::EndChainsRequest>) -> RpcReply<wire::ChainResults> {
+    async fn end_chains(&self, request: Request<wire::ResolvePendingChainsRequest>) -> RpcReply<wire::PendingChainResults> {
         let call = CallContext::from_metadata(request.metadata());
         let records = pack_messages(&request.into_inner().ends, "ends", records::decode_chain_resolution)?;
         let results = self.submit_chain_ends(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
     }
 
-    async fn get_position(&self, request: Request<wire::AccountPositionRequest>) -> RpcReply<wire::AccountPosition> {
+    async fn get_position(&self, request: Request<wire::AccountWithPendingTransfersRequest>) -> RpcReply<wire::AccountWithPendingTransfers> {
         let call = CallContext::from_metadata(request.metadata());
         let ids = wire::Ids { ids: vec![request.into_inner().account_id.unwrap_or_default()] };
         let positions = Self::lookup_positions(self, &ids, &call).await.map_err(to_grpc_status)?;
         Ok(Self::build_read_response(positions.found.into_iter().next().unwrap_or_default(), &call))
     }
 
-    async fn loans(&self, request: Request<wire::LoanBatch>) -> RpcReply<wire::LoanReply> {
+    async fn loans(&self, request: Request<wire::PackedLoanCommand>) -> RpcReply<wire::LoanCommandReply> {
         let call = CallContext::from_metadata(request.metadata());
         let reply = Self::execute_loan_command(self, &request.into_inner().command, &call).await.map_err(to_grpc_status)?;
         Ok(self.build_write_response(reply, &call))
     }
 
-    async fn execute(&self, request: Request<wire::Command>) -> RpcReply<wire::CommandReply> {
+    async fn execute(&self, request: Request<wire::JsonCommandRequest>) -> RpcReply<wire::JsonCommandReply> {
         let call = CallContext::from_metadata(request.metadata());
         match Self::execute(self, &request.into_inner().json, &call).await {
-            Ok(json) => Ok(self.build_write_response(wire::CommandReply { json }, &call)),
+            Ok(json) => Ok(self.build_write_response(wire::JsonCommandReply { json }, &call)),
             Err(ExecuteError::Invalid(invalid)) => {
                 Err(to_grpc_status(ServeError::invalid_field(&invalid.field, &invalid.reason)))
             }

@@ -215,7 +215,7 @@ async fn redirect_to_console(headers: HeaderMap) -> Response {
 fn add_grpc_reflection(grpc: Routes) -> Routes {
     let builder = || {
         tonic_reflection::server::Builder::configure()
-            .register_encoded_file_descriptor_set(fen_api::DESCRIPTORS)
+            .register_encoded_file_descriptor_set(fen_api::FILE_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     let expect_message = "the generated descriptors are valid";
@@ -277,7 +277,7 @@ fn add_default_error_code(mut response: Response) -> Response {
     {
         response
             .headers_mut()
-            .extend(crate::error::error_code_headers(fen_api::error::default_code(status), None));
+            .extend(crate::error::error_code_headers(fen_api::error::error_code_for_grpc_code(status), None));
     }
     response
 }

@@ -43,24 +43,24 @@ impl Gateway {
         &self,
         command: &[u8],
         call: &CallContext,
-    ) -> Result<wire::LoanReply, ServeError> {
+    ) -> Result<wire::LoanCommandReply, ServeError> {
         if AgreementCommand::is_agreement_command(command) {
             let results = self.execute_agreement_command(command, call).await?;
-            return Ok(wire::LoanReply { results, day_end: None });
+            return Ok(wire::LoanCommandReply { results, day_end: None });
         }
         match LoanCommand::decode(command).map_err(ServeError::invalid_input)? {
             LoanCommand::PutProduct(product) => {
                 let result = self.put_product(&product, call).await?;
-                Ok(wire::LoanReply { results: vec![result], day_end: None })
+                Ok(wire::LoanCommandReply { results: vec![result], day_end: None })
             }
             LoanCommand::Orders(orders) => {
                 let results = self.submit_loan_commands(orders, call).await?;
-                Ok(wire::LoanReply { results, day_end: None })
+                Ok(wire::LoanCommandReply { results, day_end: None })
             }
             LoanCommand::DayEnd { through, loans_max } => {
                 self.authorize_current_caller(Operation::CloseDay)?;
                 let day_end = self.day_end_step(through, loans_max, call).await?;
-                Ok(wire::LoanReply { results: Vec::new(), day_end: Some(day_end) })
+                Ok(wire::LoanCommandReply { results: Vec::new(), day_end: Some(day_end) })
             }
         }
     }
@@ -343,7 +343,7 @@ impl Gateway {
         through: BusinessDate,
         loans_max: u32,
         call: &CallContext,
-    ) -> Result<wire::DayEnd, ServeError> {
+    ) -> Result<wire::DayEndStepResult, ServeError> {
         let mut directory = self.node_context.shard_router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
@@ -356,7 +356,7 @@ impl Gateway {
                 .await?;
         }
         let body = Bytes::from(LoanCommand::DayEnd { through, loans_max }.encode());
-        let mut steps: Vec<wire::DayEnd> = Vec::new();
+        let mut steps: Vec<wire::DayEndStepResult> = Vec::new();
         // Shards are never merged, so any shard that this node did not know about comes after those already
         // called.
         while steps.len() < directory.shards.len() {
@@ -365,11 +365,11 @@ impl Gateway {
                 async move {
                     let (response, _leader) =
                         self.submit_to_shard(GroupId(shard.group), kind::LOANS, body, call).await?;
-                    let reply: wire::LoanReply = peer_request::decode_message(response)?;
+                    let reply: wire::LoanCommandReply = peer_request::decode_message(response)?;
                     reply.day_end.ok_or_else(malformed_response)
                 }
             });
-            let outcome: Result<Vec<wire::DayEnd>, ServeError> =
+            let outcome: Result<Vec<wire::DayEndStepResult>, ServeError> =
                 join_all(requests).await.into_iter().collect();
             steps.extend(outcome?);
             directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
@@ -377,7 +377,7 @@ impl Gateway {
         // A shard ends its chunk after ordering payments, because the next day must see their effect.
         self.pay_for_receivables(call).await?;
         let is_created =
-            |step: &&wire::DayEnd| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
+            |step: &&wire::DayEndStepResult| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
         // One shard finishing before the others does not mean that the day was already closed.
         let outcome = steps.iter().find(is_created).or(steps.first()).ok_or_else(malformed_response)?;
         let mut result = outcome.result.clone();
@@ -388,7 +388,7 @@ impl Gateway {
             outcome.status = u32::from(LoanStatus::Created.number());
             LoanStatus::Created.name().clone_into(&mut outcome.name);
         }
-        Ok(wire::DayEnd {
+        Ok(wire::DayEndStepResult {
             result,
             business_date: steps.iter().map(|step| step.business_date).min().unwrap_or_default(),
             loans: steps.iter().map(|step| step.loans).sum(),
@@ -401,7 +401,7 @@ impl Gateway {
         &self,
         through: BusinessDate,
         call: &CallContext,
-    ) -> Result<wire::DayEnd, ServeError> {
+    ) -> Result<wire::DayEndStepResult, ServeError> {
         let mut first: Option<wire::Result> = None;
         let mut loans = 0;
         loop {
@@ -413,7 +413,7 @@ impl Gateway {
                 // that other callers have finished the day.
                 let last = step.result.unwrap_or_default();
                 let result = first.map(|first| wire::Result { timestamp: last.timestamp, ..first });
-                return Ok(wire::DayEnd { result, loans, ..step });
+                return Ok(wire::DayEndStepResult { result, loans, ..step });
             }
         }
     }

@@ -74,7 +74,7 @@ impl ShardCursors {
         let timestamps = wire::TimestampRange { min: 0, max: cursor.timestamp().get() };
         Some(wire::StatementRequest {
             account_id: request.account_id,
-            period: Some(wire::Period { of: Some(wire::period::Of::Stamps(timestamps)) }),
+            period: Some(wire::HistoryPeriod { of: Some(wire::period::Of::Stamps(timestamps)) }),
             newest_first: true,
             after: String::new(),
             limit: 1,
@@ -91,7 +91,7 @@ pub(super) fn to_booking_date_request(
     let of = request.period.as_ref().and_then(|period| period.of);
     let Some(wire::period::Of::Valued(days)) = of else { return (request, None) };
     let booked = wire::period::Of::Booked(wire::DateRange { first: days.first, last: i32::MAX });
-    let period = Some(wire::Period { of: Some(booked) });
+    let period = Some(wire::HistoryPeriod { of: Some(booked) });
     (wire::StatementRequest { period, limit: LINES_MAX, ..request }, Some(days.first..=days.last))
 }
 
@@ -223,7 +223,7 @@ fn cursor_after(
     request: &wire::StatementRequest,
     line: &wire::StatementLine,
 ) -> Result<String, StatementError> {
-    let request = statements::read_statement_request(request);
+    let request = statements::decode_statement_request(request);
     let line = statements::decode_statement_line(line)
         .map_err(|error| StatementError::MalformedLine(error.into()))?;
     Ok(Cursor::after(request.account_id, request.direction, &line).to_string())

@@ -134,7 +134,7 @@ pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
 /// Writes the gauges of this node's replicas.
 fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let wire::StatusReply { node, groups, .. } = context.status();
-    let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::GroupStatus) -> u64| {
+    let mut put_each = |name: &str, help: &str, value: &dyn Fn(&wire::RaftGroupStatus) -> u64| {
         gauges.write_gauge(
             name,
             help,

@@ -81,7 +81,7 @@ impl Gateway {
     /// Promotes the standby site, or records the request until a second operator approves it.
     pub(super) async fn promote_standby(
         &self,
-        request: wire::PromoteRequest,
+        request: wire::PromoteStandbyRequest,
         accept_data_loss: bool,
         call: &CallContext,
     ) -> Result<(), Status> {
@@ -130,7 +130,7 @@ impl Gateway {
     /// Fences this site, so that it stops serving clients.
     pub(super) async fn fence_site(
         &self,
-        request: wire::FenceRequest,
+        request: wire::FenceSiteRequest,
         call: &CallContext,
     ) -> Result<(), Status> {
         let cluster_id = self.node_context.cluster_id();
@@ -150,16 +150,16 @@ impl Gateway {
     /// Returns a page of the changes that this site made after a feed position.
     pub(super) async fn list_changes_lost_in_failover(
         &self,
-        request: wire::LostRecordsRequest,
+        request: wire::FailoverLossRequest,
         call: &CallContext,
-    ) -> Result<wire::LostRecordsPage, ServeError> {
+    ) -> Result<wire::FailoverLossPage, ServeError> {
         if self.node_context.shard_router.site_fence().is_none() {
             let reason = "this site is not fenced, so no changes were lost with it (see fen cluster fence)";
             return Err(ServeError::conflict(reason));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
         let mut pages = self.start_change_feed(&request)?;
-        let mut reply = wire::LostRecordsPage::default();
+        let mut reply = wire::FailoverLossPage::default();
         let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
         while !reply.is_end
             && records.len() + reply.accounts.len() + reply.expired.len() < LOST_CHANGES_PER_PAGE_MAX

@@ -118,7 +118,7 @@ impl Gateway {
         let mut previews = Vec::new();
         for (group, body) in parts {
             let command = encode_access_preview_query(&identity, kind_number, body);
-            let query = ShardQuery::Authorisation(wire::LoanBatch { command });
+            let query = ShardQuery::Authorisation(wire::PackedLoanCommand { command });
             previews.push(async move { self.read_shard(group, &query, call).await });
         }
         let mut rejections = Vec::new();

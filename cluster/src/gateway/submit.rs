@@ -263,7 +263,7 @@ impl Gateway {
         &self,
         records: Bytes,
         call: &CallContext,
-    ) -> Result<wire::ChainResults, ServeError> {
+    ) -> Result<wire::PendingChainResults, ServeError> {
         let content = CommandContent::PackedRecords(kind::END_CHAINS, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_chain_ends(&records, call)).await
     }
@@ -333,7 +333,7 @@ fn encode_unrouted_receipts(unroutable: &UnroutedTransfers) -> Bytes {
 fn merge_loan_results(count: usize, parts: &[(Vec<usize>, Bytes)]) -> Result<Vec<wire::Result>, ServeError> {
     let mut merged = vec![wire::Result::default(); count];
     let largest = parts.iter().map(|(positions, _)| positions.len()).max().unwrap_or(0);
-    let mut part = wire::LoanReply { results: Vec::with_capacity(largest), day_end: None };
+    let mut part = wire::LoanCommandReply { results: Vec::with_capacity(largest), day_end: None };
     for (positions, response) in parts {
         if part.merge(&response[..]).is_err() || part.results.len() != positions.len() {
             return Err(malformed_response());

@@ -39,7 +39,7 @@ impl Gateway {
     pub(super) async fn verify(
         &self,
         call: &CallContext,
-    ) -> Result<(wire::VerifyReply, Vec<Finding>), ServeError> {
+    ) -> Result<(wire::VerifyLedgerReply, Vec<Finding>), ServeError> {
         let directory = self.node_context.shard_router.directory();
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
@@ -57,9 +57,9 @@ impl Gateway {
         if recalculated.contains(&false) {
             return Err(ServeError::not_ready("replicas are still recalculating their history"));
         }
-        let mut reply = wire::VerifyReply {
+        let mut reply = wire::VerifyLedgerReply {
             passed_over: directory.skipped_commands.iter().map(skipped_command_message).collect(),
-            ..wire::VerifyReply::default()
+            ..wire::VerifyLedgerReply::default()
         };
         let mut findings = Vec::new();
         for (position, shard) in directory.shards.iter().enumerate() {

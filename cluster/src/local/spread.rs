@@ -42,7 +42,9 @@ impl LocalCluster {
     ///
     /// # Errors
     /// Returns an error if a node does not respond.
-    pub async fn group_statuses_from_leaders(&self) -> Result<BTreeMap<u32, wire::GroupStatus>, LocalError> {
+    pub async fn group_statuses_from_leaders(
+        &self,
+    ) -> Result<BTreeMap<u32, wire::RaftGroupStatus>, LocalError> {
         let mut groups = BTreeMap::new();
         for index in 0..self.node_count() {
             let status = self.client_for_node(index)?.status().await?;
@@ -85,7 +87,7 @@ impl LocalCluster {
 async fn request_rebalancing_moves(
     client: &Client,
     nodes: &[u64],
-    shards: &BTreeMap<u32, wire::GroupStatus>,
+    shards: &BTreeMap<u32, wire::RaftGroupStatus>,
 ) -> bool {
     let mut replicas = shards.iter().map(|(group, status)| (*group, status.wanted.clone())).collect();
     let mut has_requested = false;

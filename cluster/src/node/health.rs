@@ -37,9 +37,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
 pub(crate) struct HealthProbeState {
-    cached_group_health: Mutex<Option<(Instant, Vec<wire::GroupHealth>)>>,
+    cached_group_health: Mutex<Option<(Instant, Vec<wire::RaftGroupHealth>)>>,
     /// The latest backup reported to this node.
-    latest_backup: Mutex<Option<wire::ReportBackupRequest>>,
+    latest_backup: Mutex<Option<wire::BackupCompletedRequest>>,
     host_resources: Option<HostResources>,
 }
 
@@ -66,13 +66,16 @@ impl HealthProbeState {
         });
         let backup = backup.as_deref().and_then(|text| {
             let (at_ms, is_checked) = text.trim().split_once(' ')?;
-            Some(wire::ReportBackupRequest { at_ms: at_ms.parse().ok()?, is_checked: is_checked == "right" })
+            Some(wire::BackupCompletedRequest {
+                at_ms: at_ms.parse().ok()?,
+                is_checked: is_checked == "right",
+            })
         });
         Self { cached_group_health: Mutex::default(), latest_backup: Mutex::new(backup), host_resources }
     }
 
     /// Records a backup for metrics and status.
-    pub(crate) async fn record_backup(&self, backup: wire::ReportBackupRequest) -> Result<(), ServeError> {
+    pub(crate) async fn record_backup(&self, backup: wire::BackupCompletedRequest) -> Result<(), ServeError> {
         let mut last = self.latest_backup.lock().await;
         if last.is_some_and(|last| last.at_ms > backup.at_ms) {
             return Ok(());
@@ -201,9 +204,9 @@ impl NodeContext {
     }
 
     /// Returns this node's view of the archive lag of each of its groups.
-    fn archive_health(&self) -> Vec<wire::ArchiveHealth> {
+    fn archive_health(&self) -> Vec<wire::LogArchiveHealth> {
         let status = self.log_archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
-        let health = |(group, status): (u32, ArchiveStatus)| wire::ArchiveHealth {
+        let health = |(group, status): (u32, ArchiveStatus)| wire::LogArchiveHealth {
             group,
             behind_ms: u64::try_from(status.lag().as_millis()).unwrap_or(u64::MAX),
             fault: status.last_error,
@@ -212,7 +215,7 @@ impl NodeContext {
         status.into_iter().map(health).collect()
     }
 
-    async fn probe_groups(&self) -> Vec<wire::GroupHealth> {
+    async fn probe_groups(&self) -> Vec<wire::RaftGroupHealth> {
         let directory = self.shard_router.directory();
         let deadline = Instant::now() + PROBE_TIMEOUT;
         let probes = directory.shards.iter().map(|shard| async move {
@@ -220,7 +223,7 @@ impl NodeContext {
             let result =
                 self.shard_router.request_from_leader(GroupId(shard.group), &request, deadline).await;
             let time_ahead_ms = self.time_ahead_ms(GroupId(shard.group), deadline).await;
-            wire::GroupHealth { time_ahead_ms, ..to_group_health(shard.group, result.map(|_| ())) }
+            wire::RaftGroupHealth { time_ahead_ms, ..to_group_health(shard.group, result.map(|_| ())) }
         });
         let directory_status = async {
             if !directory.is_initialised() {
@@ -255,7 +258,7 @@ impl NodeContext {
     }
 }
 
-fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::GroupHealth {
+fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::RaftGroupHealth {
     let error = match result {
         // A busy group is still making progress.
         Ok(()) | Err(ServeError::Busy) => String::new(),
@@ -270,5 +273,5 @@ fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::GroupHea
             | ServeError::Unavailable(_)),
         ) => error.to_string(),
     };
-    wire::GroupHealth { group, fault: error, time_ahead_ms: 0 }
+    wire::RaftGroupHealth { group, fault: error, time_ahead_ms: 0 }
 }

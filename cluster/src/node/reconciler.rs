@@ -234,7 +234,7 @@ impl ReconcilerRound<'_> {
         learners: &[u64],
     ) -> bool {
         let status = match self.send_membership_request(group, MembershipRequest::Status).await {
-            Ok(response) => peer_request::decode_message::<wire::GroupStatus>(response),
+            Ok(response) => peer_request::decode_message::<wire::RaftGroupStatus>(response),
             Err(error) => Err(error),
         };
         let status = match status {
@@ -299,7 +299,11 @@ impl ReconcilerRound<'_> {
 
     /// Returns a prospective voter that is unresponsive. It must not be promoted, because the group's quorum
     /// would then depend on it.
-    async fn unresponsive_new_voter(&self, step: &MembershipStep, status: &wire::GroupStatus) -> Option<u64> {
+    async fn unresponsive_new_voter(
+        &self,
+        step: &MembershipStep,
+        status: &wire::RaftGroupStatus,
+    ) -> Option<u64> {
         let MembershipStep::SetVoters(voters) = step else { return None };
         for node in voters.iter().filter(|node| !status.voters.contains(node)) {
             let address = self.cluster_directory.nodes.get(node).map_or("", |entry| &entry.peer_address);
@@ -330,7 +334,7 @@ impl ReconcilerRound<'_> {
         &self,
         group: GroupId,
         command: Vec<u8>,
-    ) -> Result<wire::LoanReply, ServeError> {
+    ) -> Result<wire::LoanCommandReply, ServeError> {
         let kind =
             if AgreementCommand::is_agreement_command(&command) { kind::AGREEMENTS } else { kind::LOANS };
         let request = PeerRequest::SubmitCommand(PackedCommand { kind, body: Bytes::from(command) });

@@ -43,17 +43,17 @@ impl<M: Message + Default> QueryMessage for M {
     }
 }
 
-/// A report request. Between nodes it is a [`wire::Command`] with the line that `fen exec` accepts.
+/// A report request. Between nodes it is a [`wire::JsonCommandRequest`] with the line that `fen exec` accepts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ShardReportRequest(pub Box<Report>);
 
 impl QueryMessage for ShardReportRequest {
     fn put(&self, bytes: &mut BytesMut) {
-        wire::Command { json: self.0.to_request_line() }.put(bytes);
+        wire::JsonCommandRequest { json: self.0.to_request_line() }.put(bytes);
     }
 
     fn parse(bytes: Bytes) -> Result<Self, PeerRequestError> {
-        let report = Report::from_line(&wire::Command::parse(bytes)?.json)
+        let report = Report::from_line(&wire::JsonCommandRequest::parse(bytes)?.json)
             .map_err(|error| PeerRequestError::InvalidReport { field: error.field, reason: error.reason })?;
         Ok(Self(Box::new(report)))
     }
@@ -129,10 +129,10 @@ queries! {
     Quick AccountTransfers(filter: wire::AccountFilter) = 66;
     /// Returns [`wire::BalanceHistory`].
     Quick Balances(filter: wire::AccountFilter) = 67;
-    /// Returns each account with its reservations, as [`wire::AccountPositions`].
+    /// Returns each account with its reservations, as [`wire::AccountsWithPendingTransfers`].
     Quick Positions(ids: wire::Ids) = 68;
     /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
-    /// [`wire::AccountPositions`] with only those amounts set.
+    /// [`wire::AccountsWithPendingTransfers`] with only those amounts set.
     Quick ReservedFor(ids: wire::Ids);
     /// Returns [`wire::Accounts`].
     Slow QueryAccounts(filter: wire::QueryFilter) = 69;
@@ -194,14 +194,14 @@ queries! {
     Slow OpenedBy(ids: wire::Ids);
     /// The amounts that a user was allowed to move without approval today across all shards; sent to the
     /// first shard. Returns [`DailyTotal`](fen_access::day_sums::DailyTotal)s as JSON.
-    Quick AllowedToday(person: wire::Command);
+    Quick AllowedToday(person: wire::JsonCommandRequest);
     /// The details that loan events leave for the ledger to determine. Returns JSON with an `LoanEventDetails`
     /// for each.
-    Quick Details(orders: wire::LoanBatch);
+    Quick Details(orders: wire::PackedLoanCommand);
     /// The amounts held by open reservations. Returns JSON with an optional `ReservationDetails` for each.
     Quick Reservations(ids: wire::Ids);
     /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
-    Quick Authorisation(preview: wire::LoanBatch);
+    Quick Authorisation(preview: wire::PackedLoanCommand);
     /// Returns [`wire::ShardGeneralLedger`].
     BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
     /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
@@ -223,10 +223,10 @@ queries! {
     Slow Clearing = 83;
     /// One page of this shard's matches. Returns [`wire::FoundTransfers`].
     Slow SearchTransfers(search: wire::TransferSearch) = 84;
-    /// Returns [`wire::ShardAccounts`].
+    /// Returns [`wire::ShardAccountSearchResult`].
     Slow SearchAccounts(search: wire::AccountSearch) = 85;
     /// This shard's turnover. A cross-shard transfer is counted by its source shard. Returns
-    /// [`wire::Turnovers`].
+    /// [`wire::TurnoverReport`].
     Slow Turnover(request: wire::TurnoverRequest) = 86;
     /// Returns [`wire::ShardExportPage`].
     Slow Export(request: wire::ShardExportRequest) = 87;
@@ -238,9 +238,9 @@ queries! {
     Slow Consistency(request: wire::ConsistencyProofRequest) = 90;
     /// Moves old segments of this replica's journal to its archive, which affects no query result. Returns
     /// [`wire::ReplicaArchiveResult`] without the node id, which the caller already knows.
-    Slow Archive(request: wire::ArchiveRequest) = 91;
+    Slow Archive(request: wire::ArchiveJournalRequest) = 91;
     /// Archives in the same way, and switches the archive to another directory from now on.
-    Slow ArchiveTo(request: wire::ArchiveToRequest);
+    Slow ArchiveTo(request: wire::ArchiveJournalToPathRequest);
     /// A chunk of one replica's snapshot; see `node/repair.rs`.
     Slow StateSnapshotPiece(request: wire::SnapshotChunkRequest) = 112;
     /// A chunk of one replica's journal segment.
@@ -311,7 +311,7 @@ mod tests {
             (ShardQuery::Accounts(ids.clone()), 64_u8, encoded_ids.clone()),
             (ShardQuery::Verdicts(ids), 76, encoded_ids),
             (ShardQuery::Totals, 73, Vec::new()),
-            (ShardQuery::Archive(wire::ArchiveRequest { before: 7 }), 91, vec![8, 14]),
+            (ShardQuery::Archive(wire::ArchiveJournalRequest { before: 7 }), 91, vec![8, 14]),
             (ShardQuery::AuditBehind(7), 75, vec![7, 0, 0, 0, 0, 0, 0, 0]),
         ] {
             let mut bytes = BytesMut::new();
@@ -333,7 +333,7 @@ mod tests {
     #[test]
     fn report_is_sent_as_the_line_that_released_nodes_expect() {
         let named_query = |line: &str| {
-            let message = wire::Command { json: line.to_owned() }.encode_to_vec();
+            let message = wire::JsonCommandRequest { json: line.to_owned() }.encode_to_vec();
             Bytes::from([b"\x06Report", &message[..]].concat())
         };
         let (query, expected) =

@@ -54,9 +54,9 @@ pub(crate) async fn serve_membership_request<M: StateMachine>(
 }
 
 /// Converts a group's status to its wire message.
-pub(crate) fn group_status_to_wire(id: GroupId, status: &GroupStatus) -> wire::GroupStatus {
+pub(crate) fn group_status_to_wire(id: GroupId, status: &GroupStatus) -> wire::RaftGroupStatus {
     let numbers = |nodes: &BTreeSet<NodeId>| nodes.iter().map(|node| node.0).collect();
-    wire::GroupStatus {
+    wire::RaftGroupStatus {
         group: id.0,
         leader: status.leader.map_or(0, |leader| leader.0),
         term: status.term,
@@ -104,7 +104,7 @@ pub(crate) enum MembershipStep {
 
 /// Returns the next step towards the desired voters and learners.
 pub(crate) fn next_membership_step(
-    current: &wire::GroupStatus,
+    current: &wire::RaftGroupStatus,
     desired: &[u64],
     learners: &[u64],
 ) -> MembershipStep {
@@ -170,12 +170,12 @@ mod tests {
     use super::*;
 
     /// Applies steps as a group would until none is left. Returns the voters after each change.
-    fn apply_steps_until_stable(current: wire::GroupStatus, desired: &[u64]) -> Vec<Vec<u64>> {
+    fn apply_steps_until_stable(current: wire::RaftGroupStatus, desired: &[u64]) -> Vec<Vec<u64>> {
         converge_with_learners(current, desired, &[])
     }
 
     fn converge_with_learners(
-        mut current: wire::GroupStatus,
+        mut current: wire::RaftGroupStatus,
         desired: &[u64],
         learners: &[u64],
     ) -> Vec<Vec<u64>> {
@@ -219,11 +219,11 @@ mod tests {
 
     #[test]
     fn changes_converge_and_add_voters_before_removing_any() {
-        let group = |leader, voters: &[u64]| wire::GroupStatus {
+        let group = |leader, voters: &[u64]| wire::RaftGroupStatus {
             group: 1,
             leader,
             voters: voters.to_vec(),
-            ..wire::GroupStatus::default()
+            ..wire::RaftGroupStatus::default()
         };
         assert_eq!(apply_steps_until_stable(group(1, &[1]), &[1, 2, 3]), [vec![1, 2, 3]]);
         assert_eq!(

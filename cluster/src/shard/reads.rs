@@ -217,7 +217,10 @@ impl ShardReader<'_> {
         self.read_encoded(move |shard| transfers_to_wire(&payments(shard.shard().book()))).await
     }
 
-    async fn read_principal_daily_totals(&self, person: wire::Command) -> Result<Bytes, ServeError> {
+    async fn read_principal_daily_totals(
+        &self,
+        person: wire::JsonCommandRequest,
+    ) -> Result<Bytes, ServeError> {
         let now = self.proposer.now();
         let sums = self.read_state(move |shard| {
             let (grants, day) = (shard.books().grants(), shard.books().day_for_daily_totals(now));
@@ -229,7 +232,7 @@ impl ShardReader<'_> {
         respond_with_json(sums.await?)
     }
 
-    async fn loan_event_details(&self, orders: wire::LoanBatch) -> Result<Bytes, ServeError> {
+    async fn loan_event_details(&self, orders: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {
         let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(&orders.command) else {
             return Err(ServeError::invalid_input("the command does not contain loan events"));
         };
@@ -241,7 +244,7 @@ impl ShardReader<'_> {
         respond_with_json(self.read_state(move |shard| shard.books().reservation_details(&ids)).await?)
     }
 
-    async fn preview_authorisation(&self, preview: wire::LoanBatch) -> Result<Bytes, ServeError> {
+    async fn preview_authorisation(&self, preview: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {
         let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
         response.map_err(ServeError::invalid_input)
     }
@@ -366,7 +369,9 @@ impl ShardReader<'_> {
         let message = |position: &Option<fen_book::Position>| {
             position.as_ref().map(records::encode_account_position).unwrap_or_default()
         };
-        Ok(encode_protobuf(&wire::AccountPositions { found: found.await?.iter().map(message).collect() }))
+        Ok(encode_protobuf(&wire::AccountsWithPendingTransfers {
+            found: found.await?.iter().map(message).collect(),
+        }))
     }
 
     async fn read_incoming_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
@@ -386,11 +391,11 @@ impl ShardReader<'_> {
                     },
                 );
             }
-            let position = |account: &AccountId| wire::AccountPosition {
+            let position = |account: &AccountId| wire::AccountWithPendingTransfers {
                 pendings: reserved.get(account).cloned().unwrap_or_default(),
-                ..wire::AccountPosition::default()
+                ..wire::AccountWithPendingTransfers::default()
             };
-            wire::AccountPositions { found: accounts.iter().map(position).collect() }
+            wire::AccountsWithPendingTransfers { found: accounts.iter().map(position).collect() }
         })
         .await
     }

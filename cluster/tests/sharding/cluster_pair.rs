@@ -136,7 +136,7 @@ impl SingleNodeCluster {
                 status_names(&client.set_limits(events).await?, |one| one.status.name())
             }
             Request::ChainEnds(events) => {
-                status_names(&client.end_chains(events).await?, |one| one.outcome.status.name())
+                status_names(&client.resolve_pending_chains(events).await?, |one| one.outcome.status.name())
             }
             Request::Loans(body) => {
                 let command = LoanCommand::decode(body).unwrap();
@@ -167,7 +167,7 @@ impl SingleNodeCluster {
             state.push(format!("{:?}", Account { timestamp: Timestamp::ZERO, ..account }));
             let account_id = records::u128_to_wire(account.id.get());
             let request = wire::StatementRequest { account_id, limit: 1_000, ..Default::default() };
-            let query = statements::read_statement_request(&request);
+            let query = statements::decode_statement_request(&request);
             let (statement, _next) = self.client.statement(&query, "").await.unwrap().unwrap();
             let mut lines = status_names(&statement.lines, |line| {
                 let Transfer { debit_account_id, amount, code, .. } = line.transfer;

@@ -220,7 +220,7 @@ impl TestCluster {
     }
 
     /// Returns the status of the first shard on a node.
-    pub fn shard_status(&self, index: usize) -> wire::GroupStatus {
+    pub fn shard_status(&self, index: usize) -> wire::RaftGroupStatus {
         let groups = self.nodes[index].as_ref().unwrap().context().status().groups;
         groups.into_iter().find(|status| status.group == 1).unwrap()
     }

@@ -172,7 +172,7 @@ async fn execute_shard_command(client: &Client, command: ShardCommand) -> LoadRe
             [CreateTransferStatus::Created.name(), CreateTransferStatus::Exists.name()],
         ),
         ShardCommand::Loans(command) => {
-            let wire::LoanReply { results, .. } = client.submit_loan_command(&command).await?;
+            let wire::LoanCommandReply { results, .. } = client.submit_loan_command(&command).await?;
             count_and_failed_statuses(
                 results.iter().map(|result| result.name.as_str()),
                 [LoanStatus::Created.name(), LoanStatus::Exists.name()],

@@ -248,8 +248,9 @@ impl ExportSelection {
         }
         let directory = self.books.certificates.as_deref();
         let token = Token::from_environment().map_err(ExportError::Usage)?;
-        let security = directory
-            .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
+        let security = directory.map(|directory| {
+            ClientSecurity::from_tls_directory(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some())
+        });
         let security =
             security.transpose().map_err(|error| ExportError::FileOrLedgerAccess(error.to_string()))?;
         let options = ClientOptions::new(PAGE_TIMEOUT, ATTEMPT_TIMEOUT, security);

@@ -392,7 +392,7 @@ async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<boo
     // target first.
     if let Some(node) = status.nodes.iter().find(|node| node.id == to)
         && let Ok(health) = reach.probe_client(&node.client_address).map_err(client_failure)?.health().await
-        && let Some(reason) = fen_api::cluster_status::stop_reason(&health, group)
+        && let Some(reason) = fen_api::cluster_status::replica_stop_reason(&health, group)
     {
         return Err(Failure::rejected(format!("node {to} cannot become the leader: {reason}")));
     }

@@ -33,7 +33,7 @@ pub(crate) fn set_token_file(file: Option<PathBuf>) {
 /// Returns the bearer token, if there is one.
 fn load_bearer_token() -> Result<Option<Token>, ClientError> {
     let token = match TOKEN_FILE.get() {
-        Some(file) => Token::in_file(file).map(Some).map_err(|reason| format!("--token: {reason}")),
+        Some(file) => Token::from_file(file).map(Some).map_err(|reason| format!("--token: {reason}")),
         None => Token::from_environment(),
     };
     token.map_err(ClientError::Setup)
@@ -92,7 +92,7 @@ impl ClusterArgs {
         let security = self
             .certificates
             .as_deref()
-            .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, false))
+            .map(|dir| ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, false))
             .transpose();
         let security = security.map_err(|error| Failure::unreachable(error.to_string()))?;
         let options = ClientOptions { security, ..ClientOptions::default() }.with_timeout(DEFAULT_TIMEOUT);
@@ -109,7 +109,11 @@ impl ClusterArgs {
     pub(crate) fn connect(&self, options: ClientOptions) -> Result<Client, ClientError> {
         let client = Client::with_token(load_bearer_token()?, &self.endpoint, options)?
             .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
-        if let Some(reason) = APPROVAL_REQUEST_REASON.get() { client.with_reason(reason) } else { Ok(client) }
+        if let Some(reason) = APPROVAL_REQUEST_REASON.get() {
+            client.with_approval_reason(reason)
+        } else {
+            Ok(client)
+        }
     }
 
     /// Creates a separate client for each address.
@@ -125,10 +129,9 @@ impl ClusterArgs {
     /// Creates a client for one node with a short timeout, to check quickly whether it responds.
     pub(crate) fn probe_client(&self, address: &str) -> Result<Client, ClientError> {
         let token = load_bearer_token()?;
-        let security = self
-            .certificates
-            .as_deref()
-            .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
+        let security = self.certificates.as_deref().map(|dir| {
+            ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some())
+        });
         let security = security.transpose().map_err(|error| ClientError::Setup(error.to_string()))?;
         let options = ClientOptions::new(PROBE_TIMEOUT, PROBE_TIMEOUT, security);
         Client::with_token(token, &[address.to_owned()], options)
@@ -150,7 +153,7 @@ impl ClusterArgs {
 
 fn load_security(dir: &Path) -> Result<ClientSecurity, Failure> {
     let has_token = load_bearer_token().map_err(client_failure)?.is_some();
-    ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, has_token).map_err(|error| {
+    ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, has_token).map_err(|error| {
         Failure::unreachable(error.to_string())
             .with_help(text!("cli-connect-specify-directory-that-contains-authority-pem"))
     })

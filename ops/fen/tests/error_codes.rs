@@ -10,7 +10,7 @@ use crate::bank::{Bank, CNY};
 
 use fen_access::Role;
 use fen_access::access::Scope;
-use fen_api::{ErrorCause, ErrorCode, with_code};
+use fen_api::{ErrorCause, ErrorCode, with_error_code};
 use fen_book::AccountId;
 use serde_json::{Value, json};
 
@@ -38,10 +38,10 @@ async fn approval_and_permission_do_not_depend_on_messages() {
     }
     bank.enforce_grants("sun").await;
 
-    let pending = with_code(bank.users["li"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
+    let pending = with_error_code(bank.users["li"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
     assert_eq!(pending.to_string(), "rejected: awaiting_approval");
     assert_eq!(pending.code, ErrorCode::AwaitingApproval { proposal_id: 1 });
-    let denied = with_code(bank.users["sub"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
+    let denied = with_error_code(bank.users["sub"].client.execute(WRITE_OFF_COMMAND)).await.unwrap_err();
     assert_eq!(denied.code, ErrorCode::PermissionDenied);
     let missing_role =
         ErrorCause::MissingRole { principal: "person/sub".to_owned(), operation: "write_off".to_owned() };
@@ -122,7 +122,7 @@ async fn shard_without_a_quorum_is_named() {
         scope.spawn(|| assert_eq!(bank.browse("anna", "GET", "/console/accounts/1001", "").0, 503));
         scope.spawn(|| {
             let ids = [AccountId::new(1_001)];
-            let error = runtime.block_on(with_code(bank.users["anna"].client.lookup_accounts(&ids)));
+            let error = runtime.block_on(with_error_code(bank.users["anna"].client.lookup_accounts(&ids)));
             assert_eq!(error.unwrap_err().code, ErrorCode::ShardUnavailable { shard_number: 1 });
         });
     });

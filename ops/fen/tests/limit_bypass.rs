@@ -213,7 +213,7 @@ async fn scoped_teller_cannot_block_files_in_other_currencies() {
         size: 9,
         ..Default::default()
     };
-    let reply = teller.store_texts(&texts).await;
+    let reply = teller.store_remittance_texts(&texts).await;
     assert!(matches!(reply, Err(ClientError::Refused(_))), "{reply:?}");
     bank.fen("rel", &["batch", "run"]);
     assert!(bank.fen("bo", &["account", "1002"]).contains("100,010.00"), "{submitted}");

@@ -21,7 +21,7 @@ use crate::bank::{Bank, CNY, USD};
 use calls::{pending_file, send_dedicated_rpc};
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
-use fen_api::{ClientError, CodedError, ErrorCause, with_code};
+use fen_api::{ClientError, CodedError, ErrorCause, with_error_code};
 use fen_book::payment_files::{BatchOrder, BatchStatus};
 use requests::{OperationRequest, RequestTargets, request_for};
 
@@ -218,12 +218,12 @@ impl Bank {
         }
         Some(match interface {
             Interface::GrpcJsonCommand => {
-                to_classified_reply(with_code(client.execute(&request.exec_line)).await)
+                to_classified_reply(with_error_code(client.execute(&request.exec_line)).await)
             }
             Interface::GrpcDedicatedCall => {
                 let call =
                     Box::pin(async { send_dedicated_rpc(client, operation, subject).await.transpose() });
-                to_classified_reply(with_code(call).await.transpose()?)
+                to_classified_reply(with_error_code(call).await.transpose()?)
             }
             Interface::Rest => rest("POST", "/v1/commands", &request.exec_line),
             Interface::RestGet => rest("GET", &request.rest_get_path, ""),

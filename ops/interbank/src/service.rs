@@ -25,15 +25,13 @@ const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
 
 fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
-    let token = config
-        .token_file
-        .as_deref()
-        .map_or_else(Token::from_environment, |file| Token::in_file(file).map(Some));
+    let token = config.token_file.as_deref().map_or_else(Token::from_environment, |file| {
+        Token::from_file(file).map(Some).map_err(|error| error.to_string())
+    });
     let token = token.map_err(|error| InterbankError::invalid("token", error))?;
-    let security = config
-        .certificates
-        .as_deref()
-        .map(|directory| ClientSecurity::load(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
+    let security = config.certificates.as_deref().map(|directory| {
+        ClientSecurity::from_tls_directory(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some())
+    });
     let security = security.transpose().map_err(|error| InterbankError::invalid("certificates", error))?;
     let options = ClientOptions::new(REQUEST_TIMEOUT, ATTEMPT_TIMEOUT, security);
     Client::with_token(token, &config.cluster_addresses, options)

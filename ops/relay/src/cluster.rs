@@ -14,14 +14,14 @@ const CONNECT_TIMEOUT: Duration = Duration::from_millis(3_500);
 pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), RelayError> {
     let token = match &config.token_file {
         Some(file) => {
-            Some(Token::in_file(file).map_err(|error| RelayError::usage(format!("token: {error}")))?)
+            Some(Token::from_file(file).map_err(|error| RelayError::usage(format!("token: {error}")))?)
         }
         None => Token::from_environment().map_err(RelayError::usage)?,
     };
     let security = config
         .certificates
         .as_deref()
-        .map(|dir| ClientSecurity::load(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
+        .map(|dir| ClientSecurity::from_tls_directory(dir, fen_net::SHARED_NODE_DNS_NAME, token.is_some()));
     let security =
         security.transpose().map_err(|error| RelayError::usage(format!("certificates: {error}")))?;
     let options = ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, security);

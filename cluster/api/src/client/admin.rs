@@ -44,7 +44,7 @@ impl Client {
 
     /// Reports a completed backup to the first node that responds, so that the node's metrics show the backup's age.
     pub fn report_backup(&self, at_ms: u64, is_checked: bool) -> ClientFuture<'_, ()> {
-        let message = wire::ReportBackupRequest { at_ms, is_checked };
+        let message = wire::BackupCompletedRequest { at_ms, is_checked };
         call!(move self.send_admin_command, new_cluster_client.note_backup(message))
     }
 
@@ -61,13 +61,13 @@ impl Client {
         shards: u32,
         replicas: u32,
     ) -> ClientFuture<'_, ()> {
-        let message = wire::InitRequest { nodes, shards, replicas };
+        let message = wire::InitClusterRequest { nodes, shards, replicas };
         call!(move self.send_admin_command, new_cluster_client.init(message))
     }
 
     /// Transfers the leadership of a Raft group to the node `to`.
     pub fn transfer_leader(&self, group: u32, to: u64) -> ClientFuture<'_, ()> {
-        let message = wire::TransferLeaderRequest { group, to };
+        let message = wire::TransferLeadershipRequest { group, to };
         call!(move self.send_admin_command, new_cluster_client.transfer_leader(message))
     }
 
@@ -129,7 +129,10 @@ impl Client {
 
     /// Makes every replica of every shard recalculate its totals and check every loan. Loans are checked in chunks, and
     /// `on_progress` receives the number of loans in each chunk.
-    pub async fn verify(&self, on_progress: &(dyn Fn(u64) + Sync)) -> Result<wire::VerifyReply, ClientError> {
+    pub async fn verify(
+        &self,
+        on_progress: &(dyn Fn(u64) + Sync),
+    ) -> Result<wire::VerifyLedgerReply, ClientError> {
         Ok(self.verify_with_notes(on_progress).await?.0)
     }
 
@@ -137,7 +140,7 @@ impl Client {
     pub async fn verify_with_notes(
         &self,
         on_progress: &(dyn Fn(u64) + Sync),
-    ) -> Result<(wire::VerifyReply, Vec<String>), ClientError> {
+    ) -> Result<(wire::VerifyLedgerReply, Vec<String>), ClientError> {
         let (reply, notes, _) = self.verify_with_findings(on_progress).await?;
         Ok((reply, notes))
     }
@@ -146,12 +149,12 @@ impl Client {
     pub async fn verify_with_findings(
         &self,
         on_progress: &(dyn Fn(u64) + Sync),
-    ) -> Result<(wire::VerifyReply, Vec<String>, Vec<Finding>), ClientError> {
+    ) -> Result<(wire::VerifyLedgerReply, Vec<String>, Vec<Finding>), ClientError> {
         let call = |channel| async move {
             let mut node = new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            node.verify(wire::VerifyRequest {}).await.map(findings::pair_reply_with_finding_codes)
+            node.verify(wire::VerifyLedgerRequest {}).await.map(findings::pair_reply_with_finding_codes)
         };
-        let (mut reply, items): (wire::VerifyReply, String) =
+        let (mut reply, items): (wire::VerifyLedgerReply, String) =
             self.call_with_timeouts(VERIFY_TIMEOUT, SLOW_CALL_ATTEMPT_TIMEOUT, call).await?;
         let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
         let found = join_all(loan_checks).await;
@@ -210,7 +213,7 @@ impl Client {
         &self,
         before: BusinessDate,
     ) -> Result<Vec<wire::ReplicaArchiveResult>, ClientError> {
-        let message = wire::ArchiveRequest { before: before.get() };
+        let message = wire::ArchiveJournalRequest { before: before.get() };
         Ok(call!(self.call_with_long_timeout, new_cluster_client.archive(message)).await?.members)
     }
 

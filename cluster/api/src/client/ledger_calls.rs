@@ -29,9 +29,12 @@ impl Client {
         accounts: &[Account],
     ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientError> {
         let packed = records::pack_accounts(accounts);
-        let submitted =
-            Box::pin(self.submit_with_remaining_timeout(Instant::now(), wire::RecordKind::Accounts, packed))
-                .await?;
+        let submitted = Box::pin(self.submit_with_remaining_timeout(
+            Instant::now(),
+            wire::PackedRecordKind::Accounts,
+            packed,
+        ))
+        .await?;
         let mut outcomes =
             unpack_outcomes(submitted.results, accounts.len(), CreateAccountStatus::from_number)?;
         if submitted.was_retried {
@@ -67,7 +70,7 @@ impl Client {
     /// Submits transfers, in one request with those of concurrent calls if merging cannot change the results.
     async fn submit_with_merging(&self, transfers: &[Transfer]) -> Result<SubmissionResults, ClientError> {
         let started = Instant::now();
-        let (in_flight, was_sent) = match batching::dispatch(self, transfers).await {
+        let (in_flight, was_sent) = match batching::merge_with_concurrent_calls(self, transfers).await {
             DispatchOutcome::Merged(submitted) => return Ok(submitted),
             DispatchOutcome::SoleCall(in_flight) => (Some(in_flight), false),
             DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
@@ -75,7 +78,7 @@ impl Client {
         let packed = records::pack_transfers(transfers);
         // Box the retry loop's future, which is large and would otherwise be embedded in every caller's future.
         let submitted =
-            Box::pin(self.submit_with_remaining_timeout(started, wire::RecordKind::Transfers, packed))
+            Box::pin(self.submit_with_remaining_timeout(started, wire::PackedRecordKind::Transfers, packed))
                 .await?;
         if let Some(in_flight) = in_flight {
             self.batcher().record_response(in_flight);
@@ -86,7 +89,7 @@ impl Client {
     /// Submits at most 8,189 accounts or transfers that are already packed as binary records.
     pub async fn submit(
         &self,
-        kind: wire::RecordKind,
+        kind: wire::PackedRecordKind,
         records: Bytes,
     ) -> Result<Vec<PackedResult>, ClientError> {
         Ok(self.submit_with_remaining_timeout(Instant::now(), kind, records).await?.results)
@@ -96,7 +99,7 @@ impl Client {
     async fn submit_with_remaining_timeout(
         &self,
         started: Instant,
-        kind: wire::RecordKind,
+        kind: wire::PackedRecordKind,
         records: Bytes,
     ) -> Result<SubmissionResults, ClientError> {
         let message = wire::PackedBatch { kind: kind.into(), records };
@@ -167,7 +170,10 @@ impl Client {
     }
 
     /// Returns an account's balances after each of its transfers.
-    pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
+    pub async fn account_balance_history(
+        &self,
+        filter: &AccountFilter,
+    ) -> Result<Vec<BalanceLine>, ClientError> {
         let message = records::encode_account_filter(filter);
         Ok(call!(self.call_with_retry, new_ledger_client.get_account_balances(message))
             .await?
@@ -178,8 +184,12 @@ impl Client {
     }
 
     /// Returns an account and its open pending transfers, read atomically.
-    pub async fn position(&self, id: AccountId) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
-        let message = wire::AccountPositionRequest { account_id: records::u128_to_wire(id.get()) };
+    pub async fn lookup_position(
+        &self,
+        id: AccountId,
+    ) -> Result<Option<(Account, Vec<OpenPending>)>, ClientError> {
+        let message =
+            wire::AccountWithPendingTransfersRequest { account_id: records::u128_to_wire(id.get()) };
         let position = call!(self.call_with_retry, new_ledger_client.get_position(message)).await?;
         let account = position.account.as_ref().map(records::decode_account).transpose();
         let account = account.map_err(|_| ClientError::Garbled("invalid account record"))?;
@@ -205,7 +215,7 @@ impl BatchSender for Client {
         if shards.is_none() && !(is_anonymous && is_responsive) {
             return MergedRequestOutcome::NotSent;
         }
-        let (kind, records) = (wire::RecordKind::Transfers.into(), records::pack_transfers(transfers));
+        let (kind, records) = (wire::PackedRecordKind::Transfers.into(), records::pack_transfers(transfers));
         let timeout = if shards == Some(1) { shared.options.attempt } else { MERGED_REQUEST_TIMEOUT };
         let timeout = timeout.min(shared.options.patience / 3);
         let mut request = Request::new(wire::PackedBatch { kind, records });

@@ -34,7 +34,8 @@ pub(super) async fn drain_node(form: PostedForm) -> Result<Response, Error> {
         .find(|(id, _)| *id == node)
         .and_then(|(_, report)| report.status.as_ref());
     let node_status = node_status.ok_or_else(|| Error::not_found(fill!(messages.no_such_node, node)))?;
-    let groups: Vec<String> = client.drain(node_status).await?.into_iter().map(group_display_name).collect();
+    let groups: Vec<String> =
+        client.drain_leadership(node_status).await?.into_iter().map(group_display_name).collect();
     let groups = if groups.is_empty() { messages.nothing.to_owned() } else { groups.join(", ") };
     Ok(redirect_to_nodes_page(&form, &fill!(messages.drained, node, groups)))
 }

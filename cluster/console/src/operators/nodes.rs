@@ -134,7 +134,8 @@ struct ClusterFormChoices {
 
 impl ClusterFormChoices {
     fn from_status(messages: &Operators, cluster_status: &ClusterStatus) -> Self {
-        let group = |group: &wire::GroupStatus| (group.group.to_string(), group_display_name(group.group));
+        let group =
+            |group: &wire::RaftGroupStatus| (group.group.to_string(), group_display_name(group.group));
         let node = |node: &wire::Node| (node.id.to_string(), format!("{} {}", messages.node, node.id));
         Self {
             nodes: cluster_status.reply.nodes.iter().map(node).collect(),

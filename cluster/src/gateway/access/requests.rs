@@ -52,13 +52,13 @@ impl Gateway {
         &self,
         json: &str,
         call: &CallContext,
-    ) -> Result<Response<wire::AccessReply>, Status> {
+    ) -> Result<Response<wire::AccessCommandReply>, Status> {
         let request: AccessRequest = serde_json::from_slice(json.as_bytes()).map_err(|error| {
             to_grpc_status(ServeError::invalid_input(format!("invalid access command: {error}")))
         })?;
         let reply = self.execute_access_request(request, call).await.map_err(to_grpc_status)?;
         let json = serde_json::to_string(&reply).map_err(|error| Status::internal(error.to_string()))?;
-        Ok(Response::new(wire::AccessReply { json }))
+        Ok(Response::new(wire::AccessCommandReply { json }))
     }
 
     /// Executes an access control request, and records the reason for a failure in the audit stream.

@@ -27,9 +27,9 @@ fn as_transfer(end: &ChainEnd) -> Option<Transfer> {
     })
 }
 
-fn as_chain_result(result: records::PackedResult) -> Option<wire::ChainResult> {
+fn as_chain_result(result: records::PackedResult) -> Option<wire::PendingChainResult> {
     let status = Status::from_number(result.status)?;
-    Some(wire::ChainResult {
+    Some(wire::PendingChainResult {
         timestamp: result.timestamp.get(),
         status: result.status.into(),
         name: status.name().to_owned(),
@@ -42,7 +42,7 @@ impl Gateway {
         &self,
         body: &Bytes,
         call: &CallContext,
-    ) -> Result<wire::ChainResults, ServeError> {
+    ) -> Result<wire::PendingChainResults, ServeError> {
         let directory = self.node_context.shard_router.directory();
         let routes = self.route_chain_ends(&directory, body, call).await?;
         let (mut chains, mut cross_shard) = (Vec::new(), BTreeMap::new());
@@ -77,7 +77,8 @@ impl Gateway {
             }
         }
         let responses = self.submit_sub_batches(kind::END_CHAINS, parts, call).await?;
-        let mut results = merge_responses(events, &responses, |part: wire::ChainResults| part.results)?;
+        let mut results =
+            merge_responses(events, &responses, |part: wire::PendingChainResults| part.results)?;
         if !transfers.is_empty() {
             let responses =
                 self.submit_sub_batches(kind::CREATE_TRANSFERS, posts.sub_batches_by_shard, call).await?;
@@ -94,6 +95,6 @@ impl Gateway {
             call,
         )
         .await?;
-        Ok(wire::ChainResults { results })
+        Ok(wire::PendingChainResults { results })
     }
 }

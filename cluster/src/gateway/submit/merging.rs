@@ -73,7 +73,9 @@ impl TransferMerger {
             && let queue = self.queue(router, (group, identity))
             && queue.has_capacity_for(transfers.len())
         {
-            let dispatch = tokio::time::timeout_at(deadline, batching::dispatch(&queue, &transfers)).await;
+            let dispatch =
+                tokio::time::timeout_at(deadline, batching::merge_with_concurrent_calls(&queue, &transfers))
+                    .await;
             let timeout = |_| ServeError::timed_out().attribute_to_shard(group);
             let dispatch = dispatch.map_err(timeout)?;
             if dispatch.is_retry() {

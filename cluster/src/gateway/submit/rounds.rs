@@ -51,7 +51,7 @@ impl BatchingRoundState {
         // A wait was worthwhile if another batch joined. A round that did not wait is no evidence.
         let required = if has_timed_out || self.waiting_batch_count > 1 { 2 } else { 0 };
         self.batching_delay.record_sent(self.waiting_batch_count, required);
-        self.may_delay_next_round = self.batching_delay.expected(1) > 0;
+        self.may_delay_next_round = self.batching_delay.predict_next_batch_size(1) > 0;
         self.in_flight_batch_count += std::mem::take(&mut self.waiting_batch_count);
         (self.concurrency_peak, self.waiting_bytes_per_shard) = (self.in_flight_batch_count, 0);
         self.rounds_started.send_modify(|started| *started += 1);

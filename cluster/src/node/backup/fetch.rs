@@ -247,7 +247,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         }
         for batch in missing.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
-            let chunk = self.read_chunk(part, What::Pages(wire::BackupPages { ids })).await?;
+            let chunk = self.read_chunk(part, What::Pages(wire::BackupPageIds { ids })).await?;
             if chunk.content.len() != batch.len() * PAGE_BYTES {
                 return Err(malformed_chunk());
             }

@@ -43,9 +43,9 @@ impl NodeContext {
     }
 
     /// Returns the fence status, if another site has taken over from this one.
-    pub(crate) fn fence_status(&self) -> Option<wire::FenceStatus> {
+    pub(crate) fn fence_status(&self) -> Option<wire::SiteFenceStatus> {
         let fence = self.shard_router.site_fence()?;
-        Some(wire::FenceStatus {
+        Some(wire::SiteFenceStatus {
             site: fence.new_primary_site,
             term: fence.site_failover_count,
             stopped_at: self.shard_router.sites().last_change_log_time(),
@@ -55,7 +55,7 @@ impl NodeContext {
 }
 
 /// Returns the status of a site that has taken over from another one.
-pub(crate) fn failover_status(failover: &Takeover, term: u64) -> wire::TakeoverStatus {
+pub(crate) fn failover_status(failover: &Takeover, term: u64) -> wire::SiteTakeoverStatus {
     let Takeover {
         new_primary_site: site,
         former_primary_cluster_id: cluster,
@@ -66,7 +66,7 @@ pub(crate) fn failover_status(failover: &Takeover, term: u64) -> wire::TakeoverS
     } = failover.clone();
     let (is_fence_confirmed, is_lossless) =
         (primary_stopped_log_time.is_some(), primary_stopped_log_time.is_some_and(|stop| at >= stop));
-    wire::TakeoverStatus {
+    wire::SiteTakeoverStatus {
         site,
         cluster,
         at,

@@ -455,11 +455,11 @@ fn which_events_were_applied(number: u16, response: &[u8]) -> Vec<bool> {
             openings.iter().map(|opening| is_created(&opening.name)).collect()
         }
         book::END_CHAINS => {
-            let results = wire::ChainResults::decode(response).unwrap_or_default().results;
+            let results = wire::PendingChainResults::decode(response).unwrap_or_default().results;
             results.iter().map(|result| is_created(&result.name)).collect()
         }
         _of_results => {
-            let results = wire::LoanReply::decode(response).unwrap_or_default().results;
+            let results = wire::LoanCommandReply::decode(response).unwrap_or_default().results;
             results.iter().map(|result| is_created(&result.name)).collect()
         }
     }

@@ -41,9 +41,13 @@ impl ExpectedCommands {
     /// Returns the number of commands to wait for.
     pub(super) fn predict(&mut self, start: BatchStart) -> usize {
         if start.starts_burst() {
-            self.bursts.expected(std::mem::take(&mut self.late_command_count))
+            self.bursts.predict_next_batch_size(std::mem::take(&mut self.late_command_count))
         } else {
-            self.returning_clients.expected(if start.was_idle { 0 } else { start.queued_count })
+            self.returning_clients.predict_next_batch_size(if start.was_idle {
+                0
+            } else {
+                start.queued_count
+            })
         }
     }
 

@@ -29,7 +29,7 @@ impl ShardReader<'_> {
     ) -> Result<Bytes, ServeError> {
         let cursor = Some(&message.after).filter(|after| !after.is_empty());
         let cursor = cursor.map(|after| after.parse::<Cursor>()).transpose();
-        let mut request = statements::read_statement_request(&message);
+        let mut request = statements::decode_statement_request(&message);
         request.after =
             cursor.map_err(|error| ServeError::invalid(ErrorCause::for_field_path("after"), error))?;
         let account = request.account_id;
@@ -102,7 +102,7 @@ impl ShardReader<'_> {
         &self,
         message: wire::LoanStatementRequest,
     ) -> Result<Bytes, ServeError> {
-        let (loan, direction, limit) = statements::read_loan_statement_request(&message);
+        let (loan, direction, limit) = statements::decode_loan_statement_request(&message);
         let search =
             move |past: &ShardHistory<'_>| loan_postings::loan_postings(past, loan, direction, limit);
         let postings = self.run_history_query(search).await?;

@@ -72,16 +72,16 @@ impl ShardReader<'_> {
             let timestamp = account.timestamp;
             booked.ends().is_none_or(|(min, max)| min <= timestamp && timestamp <= max)
         };
-        let internal_parts = internal_parts.iter().map(|account| wire::BankAccountPart {
+        let internal_parts = internal_parts.iter().map(|account| wire::BankSubAccount {
             account: Some(records::encode_account(account)),
             is_within: is_within(account),
         });
         let accounts = accounts.iter().map(records::encode_account).collect();
-        Ok(encode_protobuf(&wire::ShardAccounts { accounts, own: internal_parts.collect() }))
+        Ok(encode_protobuf(&wire::ShardAccountSearchResult { accounts, own: internal_parts.collect() }))
     }
 
     pub(super) async fn read_turnover(&self, message: wire::TurnoverRequest) -> Result<Bytes, ServeError> {
-        let request = search::read_turnover_request(&message).map_err(ServeError::invalid_input)?;
+        let request = search::decode_turnover_request(&message).map_err(ServeError::invalid_input)?;
         // A customer's entire history is reported by the shard that serves them.
         let customer = request.account_id.filter(|account| home(*account) != Home::Everywhere);
         let begin = if customer.is_some() { Timestamp::ZERO } else { self.own_history_start().await? };

@@ -123,8 +123,8 @@ fn decode_grpc_messages(bytes: &[u8]) {
     decode_as_protobuf_message(bytes, feed::decode_feed_change);
     decode_as_protobuf_message(bytes, search::decode_transfer_search);
     decode_as_protobuf_message(bytes, search::decode_account_search);
-    decode_as_protobuf_message(bytes, search::read_turnover_request);
-    drop(wire::InitRequest::decode(bytes));
+    decode_as_protobuf_message(bytes, search::decode_turnover_request);
+    drop(wire::InitClusterRequest::decode(bytes));
     drop(records::unpack_transfers(bytes));
     drop(records::unpack_results(bytes));
 }

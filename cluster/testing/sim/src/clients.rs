@@ -320,7 +320,7 @@ impl SimClient {
             first
         };
         let records = records::pack_transfers(&batch);
-        let message = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records };
+        let message = wire::PackedBatch { kind: wire::PackedRecordKind::Transfers.into(), records };
         let reply = self
             .call_with_retry(|endpoint| {
                 let message = message.clone();
@@ -509,7 +509,7 @@ impl SimClient {
 
     async fn open(&mut self, accounts: &[Account]) {
         let records = records::pack_accounts(accounts);
-        let message = wire::PackedBatch { kind: wire::RecordKind::Accounts.into(), records };
+        let message = wire::PackedBatch { kind: wire::PackedRecordKind::Accounts.into(), records };
         let reply = self
             .call_with_retry(|endpoint| {
                 let message = message.clone();
@@ -534,8 +534,10 @@ trait GatewayCalls {
         message: wire::PackedBatch,
     ) -> impl Future<Output = Result<wire::PackedResults, Status>>;
     fn look_up(&self, message: wire::Ids) -> impl Future<Output = Result<wire::Accounts, Status>>;
-    fn submit_loans(&self, message: wire::LoanBatch)
-    -> impl Future<Output = Result<wire::LoanReply, Status>>;
+    fn submit_loans(
+        &self,
+        message: wire::PackedLoanCommand,
+    ) -> impl Future<Output = Result<wire::LoanCommandReply, Status>>;
     fn submit_batch_command(
         &self,
         message: wire::PaymentFileCommand,
@@ -546,8 +548,8 @@ trait GatewayCalls {
     ) -> impl Future<Output = Result<wire::PaymentFileList, Status>>;
     fn request_access(
         &self,
-        message: wire::AccessRequest,
-    ) -> impl Future<Output = Result<wire::AccessReply, Status>>;
+        message: wire::AccessCommandRequest,
+    ) -> impl Future<Output = Result<wire::AccessCommandReply, Status>>;
 }
 
 impl GatewayCalls for fen_cluster::gateway::Gateway {
@@ -558,14 +560,14 @@ impl GatewayCalls for fen_cluster::gateway::Gateway {
         if is_bulk {
             request
                 .metadata_mut()
-                .insert(fen_api::PRIORITY_KEY, tonic::metadata::MetadataValue::from_static("bulk"));
+                .insert(fen_api::PRIORITY_METADATA_KEY, tonic::metadata::MetadataValue::from_static("bulk"));
         }
         Ok(Ledger::submit(self, request).await?.into_inner())
     }
     async fn look_up(&self, message: wire::Ids) -> Result<wire::Accounts, Status> {
         Ok(Ledger::lookup_accounts(self, Request::new(message)).await?.into_inner())
     }
-    async fn submit_loans(&self, message: wire::LoanBatch) -> Result<wire::LoanReply, Status> {
+    async fn submit_loans(&self, message: wire::PackedLoanCommand) -> Result<wire::LoanCommandReply, Status> {
         Ok(Ledger::loans(self, Request::new(message)).await?.into_inner())
     }
     async fn submit_batch_command(
@@ -577,7 +579,10 @@ impl GatewayCalls for fen_cluster::gateway::Gateway {
     async fn list_batches(&self, message: wire::PaymentFileQuery) -> Result<wire::PaymentFileList, Status> {
         Ok(Batches::list(self, Request::new(message)).await?.into_inner())
     }
-    async fn request_access(&self, message: wire::AccessRequest) -> Result<wire::AccessReply, Status> {
+    async fn request_access(
+        &self,
+        message: wire::AccessCommandRequest,
+    ) -> Result<wire::AccessCommandReply, Status> {
         Ok(Cluster::access(self, Request::new(message)).await?.into_inner())
     }
 }

@@ -80,7 +80,7 @@ impl TestCluster {
 
     async fn submit_records(
         &self,
-        kind: wire::RecordKind,
+        kind: wire::PackedRecordKind,
         records: bytes::Bytes,
     ) -> Result<Vec<u16>, String> {
         let message = wire::PackedBatch { kind: kind.into(), records };
@@ -103,15 +103,17 @@ impl TestCluster {
     /// Pays from the first account to `payee` and returns the status.
     async fn submit_payment(&self, id: u128, payee: u128) -> Result<u16, String> {
         let transfer = sample_payment(id, payee);
-        match self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(&[transfer])).await?[..]
+        match self
+            .submit_records(wire::PackedRecordKind::Transfers, records::pack_transfers(&[transfer]))
+            .await?[..]
         {
             [status] => Ok(status),
             ref other => Err(format!("payment {id} has statuses {other:?}")),
         }
     }
 
-    async fn submit_loans(&self, command: &LoanCommand) -> Result<wire::LoanReply, String> {
-        let message = wire::LoanBatch { command: command.encode() };
+    async fn submit_loans(&self, command: &LoanCommand) -> Result<wire::LoanCommandReply, String> {
+        let message = wire::PackedLoanCommand { command: command.encode() };
         self.call_with_retry(|gateway| {
             let message = message.clone();
             async move { Ledger::loans(&gateway, Request::new(message)).await }
@@ -119,10 +121,10 @@ impl TestCluster {
         .await
     }
 
-    async fn verify(&self) -> Result<wire::VerifyReply, String> {
-        self.call_with_retry(
-            |gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await },
-        )
+    async fn verify(&self) -> Result<wire::VerifyLedgerReply, String> {
+        self.call_with_retry(|gateway| async move {
+            gateway.verify(Request::new(wire::VerifyLedgerRequest {})).await
+        })
         .await
     }
 
@@ -194,7 +196,7 @@ async fn check_payment_panic_is_isolated(cluster: &TestCluster) -> Result<(), St
     };
     let failing = cluster.try_call_with_retry(|gateway| {
         let records = records::pack_transfers(&[sample_payment(PANICKING_PAYMENT_ID, 2)]);
-        let message = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records };
+        let message = wire::PackedBatch { kind: wire::PackedRecordKind::Transfers.into(), records };
         async move { Ledger::submit(&gateway, Request::new(message)).await }
     });
     let (failed, others) = tokio::join!(failing, others);
@@ -262,8 +264,9 @@ async fn check_loan_panic_is_isolated(cluster: &TestCluster) -> Result<(), Strin
             return Err("end-of-day processing did not finish".to_owned());
         }
     }
-    let verified = cluster
-        .call_with_retry(|gateway| async move { gateway.verify(Request::new(wire::VerifyRequest {})).await });
+    let verified = cluster.call_with_retry(|gateway| async move {
+        gateway.verify(Request::new(wire::VerifyLedgerRequest {})).await
+    });
     let skipped = verified.await?.passed_over;
     let is_listed = skipped.iter().any(|skipped| skipped.set_aside == format!("loan {PANICKING_LOAN_ID}"));
     if is_listed {
@@ -286,7 +289,7 @@ async fn check_cross_shard_panic_refunds(seed: u64) -> Result<(), String> {
     sim_cluster.bootstrap().await;
     let cluster = TestCluster { sim_cluster };
     let accounts: Vec<Account> = (1..=PAYEE_COUNT + 1).map(sample_account).collect();
-    cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
+    cluster.submit_records(wire::PackedRecordKind::Accounts, records::pack_accounts(&accounts)).await?;
     let mut aborted = 0;
     for payee in 2..=PAYEE_COUNT + 1 {
         inject_failure_on_arrival(CROSS_SHARD_BASE_ID + payee);
@@ -328,7 +331,7 @@ async fn run_scenario(seed: u64) -> Result<(), String> {
     sim_cluster.bootstrap().await;
     let mut cluster = TestCluster { sim_cluster };
     let accounts = [1, 2].map(sample_account);
-    cluster.submit_records(wire::RecordKind::Accounts, records::pack_accounts(&accounts)).await?;
+    cluster.submit_records(wire::PackedRecordKind::Accounts, records::pack_accounts(&accounts)).await?;
     check_payment_panic_is_isolated(&cluster).await.map_err(|reason| format!("failing payment: {reason}"))?;
 
     for index in 0..3 {

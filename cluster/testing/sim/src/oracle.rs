@@ -237,7 +237,7 @@ pub async fn check_stored_transfers(
 }
 
 /// Returns the errors found by `fen verify`: across replicas and shards, and in each replica's ledger.
-pub fn verification_errors(verified: &wire::VerifyReply) -> Vec<&String> {
+pub fn verification_errors(verified: &wire::VerifyLedgerReply) -> Vec<&String> {
     let replica_errors = verified.members.iter().flat_map(|member| &member.faults);
     verified.faults.iter().chain(replica_errors).collect()
 }

@@ -58,7 +58,7 @@ impl PaymentCluster {
             ..Account::default()
         };
         let opened: Vec<Account> = accounts_by_shard.iter().flatten().map(account).collect();
-        submit(node.gateway(), wire::RecordKind::Accounts, records::pack_accounts(&opened)).await?;
+        submit(node.gateway(), wire::PackedRecordKind::Accounts, records::pack_accounts(&opened)).await?;
         Ok(Self { sim_cluster, accounts_by_shard })
     }
 
@@ -76,7 +76,7 @@ impl PaymentCluster {
 }
 
 /// Submits records until the cluster responds, and returns their statuses.
-async fn submit(gateway: &Gateway, kind: wire::RecordKind, records: Bytes) -> Result<Vec<u16>, String> {
+async fn submit(gateway: &Gateway, kind: wire::PackedRecordKind, records: Bytes) -> Result<Vec<u16>, String> {
     let (message, started) = (wire::PackedBatch { kind: kind.into(), records }, Instant::now());
     loop {
         match Ledger::submit(gateway, Request::new(message.clone())).await {
@@ -124,7 +124,8 @@ impl SingleShardPaymentClient {
             });
         }
         let statuses =
-            submit(&self.gateway, wire::RecordKind::Transfers, records::pack_transfers(&transfers)).await?;
+            submit(&self.gateway, wire::PackedRecordKind::Transfers, records::pack_transfers(&transfers))
+                .await?;
         let paid =
             [CreateTransferStatus::Created, CreateTransferStatus::Exists].map(CreateTransferStatus::number);
         let rejected = statuses.iter().find(|status| !paid.contains(status));

@@ -131,7 +131,7 @@ impl ClusterUnderTest {
 
     fn submit_records(
         &mut self,
-        kind: wire::RecordKind,
+        kind: wire::PackedRecordKind,
         records: bytes::Bytes,
     ) -> Vec<records::PackedResult> {
         let message = wire::PackedBatch { kind: kind.into(), records };
@@ -144,7 +144,7 @@ impl ClusterUnderTest {
 
     fn submit_loans(&mut self, body: &[u8]) -> Reply {
         let command = LoanCommand::decode(body).expect("a script's loan command decodes");
-        let message = wire::LoanBatch { command: body.to_vec() };
+        let message = wire::PackedLoanCommand { command: body.to_vec() };
         let reply = self.call_with_retry(|gateway| {
             let message = message.clone();
             async move { Ledger::loans(&gateway, Request::new(message)).await }
@@ -186,13 +186,13 @@ impl ClusterUnderTest {
                 )
             }
             Command::SetLimits(events) => {
-                let change = |event: &fen_book::LimitChange| wire::LimitChange {
+                let change = |event: &fen_book::LimitChange| wire::OverdraftLimitChange {
                     account_id: records::u128_to_wire(event.account_id.get()),
                     limit: records::u128_to_wire(event.limit.get()),
                 };
                 let changes: Vec<_> = events.iter().map(change).collect();
                 let reply = self.call_with_retry(|gateway| {
-                    let message = wire::SetLimitsRequest { changes: changes.clone() };
+                    let message = wire::SetOverdraftLimitsRequest { changes: changes.clone() };
                     async move { gateway.set_limits(Request::new(message)).await }
                 });
                 Reply::Limits(
@@ -212,7 +212,7 @@ impl ClusterUnderTest {
                 };
                 let ends: Vec<_> = events.iter().map(end).collect();
                 let reply = self.call_with_retry(|gateway| {
-                    let message = wire::EndChainsRequest { ends: ends.clone() };
+                    let message = wire::ResolvePendingChainsRequest { ends: ends.clone() };
                     async move { gateway.end_chains(Request::new(message)).await }
                 });
                 Reply::ChainEnds(
@@ -267,7 +267,8 @@ impl Subject for ClusterUnderTest {
         self.freeze_clocks(self.frozen_time.get() + command.timestamp_count() as u64);
         match command {
             Command::CreateAccounts(events) => {
-                let results = self.submit_records(wire::RecordKind::Accounts, records::pack_accounts(events));
+                let results =
+                    self.submit_records(wire::PackedRecordKind::Accounts, records::pack_accounts(events));
                 let outcome = |result: records::PackedResult| {
                     let status =
                         CreateAccountStatus::from_number(result.status).expect(VALID_RESPONSE_EXPECT_MESSAGE);
@@ -277,7 +278,7 @@ impl Subject for ClusterUnderTest {
             }
             Command::CreateTransfers(events) => {
                 let results =
-                    self.submit_records(wire::RecordKind::Transfers, records::pack_transfers(events));
+                    self.submit_records(wire::PackedRecordKind::Transfers, records::pack_transfers(events));
                 let outcome = |result: records::PackedResult| Outcome {
                     timestamp: result.timestamp,
                     status: decode_transfer_status(result).expect(VALID_RESPONSE_EXPECT_MESSAGE),
@@ -329,7 +330,8 @@ impl Subject for ClusterUnderTest {
 
     fn position(&mut self, id: AccountId) -> Option<Position> {
         let reply = self.call_with_retry(|gateway| async move {
-            let message = wire::AccountPositionRequest { account_id: records::u128_to_wire(id.get()) };
+            let message =
+                wire::AccountWithPendingTransfersRequest { account_id: records::u128_to_wire(id.get()) };
             Ledger::get_position(&gateway, Request::new(message)).await
         });
         records::decode_account_position(&reply).expect(VALID_RESPONSE_EXPECT_MESSAGE)

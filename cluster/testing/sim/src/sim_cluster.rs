@@ -299,7 +299,7 @@ impl SimCluster {
             peer_address: node_peer_address(host.node_id).to_string(),
             client_address: node_peer_address(host.node_id).to_string(),
         });
-        let request = fen_api::wire::InitRequest {
+        let request = fen_api::wire::InitClusterRequest {
             nodes: nodes.collect(),
             shards: self.highest_shard_number,
             replicas: self.replicas_per_shard,

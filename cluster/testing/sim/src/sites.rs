@@ -395,7 +395,7 @@ impl TwoSiteRun {
     }
 
     /// Loses the primary site and fails over. Two of the standby's three nodes are sufficient.
-    async fn fail_over(&mut self) -> Result<wire::TakeoverStatus, String> {
+    async fn fail_over(&mut self) -> Result<wire::SiteTakeoverStatus, String> {
         self.trace.record_fault("SiteLost", &format!("recovery point at {} ms", self.recovery_point_ms));
         let lost_at = Instant::now();
         self.sites[0].is_site_lost = true;

@@ -136,7 +136,7 @@ async fn collect_node_diagnostics(
     if !is_responsive {
         return Ok(contents);
     }
-    match client()?.diagnostics().await {
+    match client()?.node_debug_bundle().await {
         Ok(reply) => {
             let lines = reply["log"].as_array().into_iter().flatten().filter_map(Value::as_str);
             contents

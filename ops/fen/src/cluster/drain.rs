@@ -16,7 +16,7 @@ pub(super) fn drain_node(connection: &ClusterArgs, node: u64, json: bool) -> Res
         let target = target.status().await.map_err(|error| {
             Failure::unreachable(format!("node {node} is not responding, so it leads no groups: {error}"))
         })?;
-        client.drain(&target).await.map_err(client_failure)
+        client.drain_leadership(&target).await.map_err(client_failure)
     })?;
     print_stdout(&if json {
         format!("{}\n", json!({"node": node, "handed_over": groups}))

@@ -67,7 +67,7 @@ async fn restart_one_node(
     let node_client = connection.probe_client(&node.client_address).map_err(client_failure)?;
     if before.reply.nodes.len() > 1 {
         let node_status = node_client.status().await.map_err(client_failure)?;
-        connection.create_client()?.drain(&node_status).await.map_err(client_failure)?;
+        connection.create_client()?.drain_leadership(&node_status).await.map_err(client_failure)?;
     }
     node_client.restart(node.id).await.map_err(client_failure)?;
     let started = Instant::now();

@@ -217,7 +217,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
 }
 
 /// Returns a group's Raft state as JSON.
-pub(super) fn group_json(group: &wire::GroupStatus) -> Value {
+pub(super) fn group_json(group: &wire::RaftGroupStatus) -> Value {
     let lags = group.lags.iter().map(|lag| json!({"node": lag.node, "entries": lag.entries}));
     json!({
         "group": group.group, "leader": group.leader, "term": group.term, "last_index": group.last_index,
@@ -244,7 +244,7 @@ pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeHealt
     });
     let groups = overview.groups.iter().map(|group| {
         let mut value = group_json(group);
-        value["healthy_voters"] = json!(overview.healthy_voters(group));
+        value["healthy_voters"] = json!(overview.healthy_voter_count(group));
         value["rpo_ms"] = json!(status_tables::rpo_ms(overview, group.group));
         value
     });
@@ -278,9 +278,9 @@ mod tests {
     #[test]
     fn status_summary_reports_customers_blocked_by_a_shard_split() {
         let verdict = |blocks_customers| {
-            let split = Some(wire::SplitStatus { shard: 2, parent: 1, blocks_customers });
+            let split = Some(wire::ShardSplitStatus { shard: 2, parent: 1, blocks_customers });
             let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
-            let groups = vec![wire::GroupStatus { group: 1, leader: 1, ..Default::default() }];
+            let groups = vec![wire::RaftGroupStatus { group: 1, leader: 1, ..Default::default() }];
             format_cluster_status(&ClusterStatus { reply, groups, ..ClusterStatus::default() })
                 .lines()
                 .next()

@@ -18,8 +18,8 @@ pub(super) fn rpo_ms(status: &ClusterStatus, group: u32) -> Option<u64> {
     archives.map(|archive| archive.behind_ms).min()
 }
 
-fn format_quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
-    let (voters, healthy) = (group.voters.len(), status.healthy_voters(group));
+fn format_quorum(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> String {
+    let (voters, healthy) = (group.voters.len(), status.healthy_voter_count(group));
     let state = match healthy.checked_sub(voters / 2 + 1) {
         None => "LOST",
         Some(_) if !status.can_commit(group) => "STALLED",
@@ -29,12 +29,12 @@ fn format_quorum(status: &ClusterStatus, group: &wire::GroupStatus) -> String {
     format!("{healthy}/{voters} {state}")
 }
 
-fn format_replicas(group: &wire::GroupStatus) -> String {
+fn format_replicas(group: &wire::RaftGroupStatus) -> String {
     let voters = format!("voters {:?}", group.voters);
     if group.learners.is_empty() { voters } else { format!("{voters}, learners {:?}", group.learners) }
 }
 
-fn format_replica_lag(group: &wire::GroupStatus) -> String {
+fn format_replica_lag(group: &wire::RaftGroupStatus) -> String {
     let describe = |lag: &wire::ReplicationLag| {
         if lag.is_unheard {
             format!("node {} unknown", lag.node)
@@ -102,8 +102,9 @@ pub(super) fn format_node_table(status: &ClusterStatus) -> String {
             "up"
         };
         let release = status.releases.iter().find(|info| info.node == node.id && info.fault.is_empty());
-        let has_replica =
-            |group: &&wire::GroupStatus| group.voters.contains(&node.id) || group.learners.contains(&node.id);
+        let has_replica = |group: &&wire::RaftGroupStatus| {
+            group.voters.contains(&node.id) || group.learners.contains(&node.id)
+        };
         let disk = health.filter(|health| health.disk_bytes > 0);
         vec![
             format!("node {}", node.id),
@@ -132,7 +133,7 @@ mod tests {
 
     #[test]
     fn tables_show_quorum_lag_and_rpo() {
-        let group = |group, leader, voters: &[u64], lags| wire::GroupStatus {
+        let group = |group, leader, voters: &[u64], lags| wire::RaftGroupStatus {
             group,
             leader,
             term: 2,
@@ -142,7 +143,7 @@ mod tests {
             ..Default::default()
         };
         let lags = vec![wire::ReplicationLag { node: 3, entries: 1_200, ..Default::default() }];
-        let archives = vec![wire::ArchiveHealth { group: 1, behind_ms: 2_100, ..Default::default() }];
+        let archives = vec![wire::LogArchiveHealth { group: 1, behind_ms: 2_100, ..Default::default() }];
         let nodes = [1, 3].map(|id| wire::Node { id, ..Default::default() }).to_vec();
         let status = ClusterStatus {
             reply: wire::StatusReply { nodes, ..Default::default() },

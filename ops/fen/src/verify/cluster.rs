@@ -95,7 +95,7 @@ pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Fa
 }
 
 /// Merges the totals of one replica per shard with the errors of all replicas.
-fn merge_replica_audits(reply: &wire::VerifyReply) -> Result<(Audit, String), Failure> {
+fn merge_replica_audits(reply: &wire::VerifyLedgerReply) -> Result<(Audit, String), Failure> {
     let malformed = || Failure::unreachable("cannot parse the cluster's response");
     let mut audit = Audit { faults: reply.faults.clone(), ..Audit::default() };
     let mut digests = Vec::new();

@@ -63,10 +63,12 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
     use Operation as Op;
     let by = String::new();
     to_debug_reply(match operation {
-        Op::ReadTexts => return to_debug_reply(client.list_texts(false).await),
+        Op::ReadTexts => return to_debug_reply(client.list_remittance_texts(false).await),
         Op::ReadFiles => return to_debug_reply(client.list_payment_files(0, "").await),
-        Op::KeepTexts => return to_debug_reply(client.store_texts(&empty_remittance_chunk(subject)).await),
-        Op::EraseTexts => return to_debug_reply(client.erase_texts(subject.file(), (0, 0)).await),
+        Op::KeepTexts => {
+            return to_debug_reply(client.store_remittance_texts(&empty_remittance_chunk(subject)).await);
+        }
+        Op::EraseTexts => return to_debug_reply(client.erase_remittance_texts(subject.file(), (0, 0)).await),
         Op::SubmitFile => client.submit_payment_file_command(&pending_file(subject)).await,
         Op::ReleaseFile => {
             let reply =
@@ -151,7 +153,7 @@ async fn cluster_call(client: &Client, operation: Operation) -> Option<CallReply
         Op::Found => client.init(Vec::new(), 1).await,
         Op::TransferLeader => client.transfer_leader(77, 1).await,
         Op::Restart => client.restart(77).await,
-        Op::Diagnose => client.diagnostics().await.map(drop),
+        Op::Diagnose => client.node_debug_bundle().await.map(drop),
         Op::ChangeMembers => client.remove_node(99).await,
         Op::Upgrade => client.upgrade(None).await,
         Op::ReadAccess => {
@@ -222,7 +224,7 @@ pub(super) async fn send_dedicated_rpc(
         (AccountId::new(subject.account(1).into()), TransferId::new(subject.transfer().into()));
     let ledger = LedgerCode::new(subject.ledger);
     match operation {
-        Op::ReadAccounts => to_debug_reply(client.position(account).await),
+        Op::ReadAccounts => to_debug_reply(client.lookup_position(account).await),
         Op::ReadTransfers => to_debug_reply(client.lookup_transfers(&[transfer]).await),
         Op::ReadLoans => to_debug_reply(client.lookup_loans(&[subject.loan().into()]).await),
         Op::Search => {

@@ -17,7 +17,7 @@ use fen_access::access::{AccessCommand, Scope};
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Operation, Role};
 use fen_api::ErrorCode;
-use fen_api::compat_0_2_0_3::rejection_code;
+use fen_api::compat_0_2_0_3::infer_error_code_from_message;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
@@ -254,7 +254,7 @@ impl Bank {
                 .access_request("sun", &AccessControlRequest::GrantOrRevokeRole(command))
                 .await
                 .unwrap_err();
-            let id = rejection_code(&pending, ErrorCode::InvalidRequest)
+            let id = infer_error_code_from_message(&pending, ErrorCode::InvalidRequest)
                 .proposal()
                 .unwrap_or_else(|| panic!("{pending}"));
             let Ok(AccessReply::Proposals(all)) =

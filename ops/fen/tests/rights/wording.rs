@@ -8,7 +8,7 @@ use crate::bank::{Bank, CNY};
 
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
-use fen_api::{ErrorCode, with_code};
+use fen_api::{ErrorCode, with_error_code};
 use serde_json::Value;
 
 type EnvironmentVariables<'a> = &'a [(&'a str, &'a str)];
@@ -56,7 +56,7 @@ async fn outcome(
     };
     Some(match interface {
         "grpc" if !request.exec_line.is_empty() => {
-            match with_code(user.client.execute(&request.exec_line)).await {
+            match with_error_code(user.client.execute(&request.exec_line)).await {
                 Ok(body) => format!("{:?}", statuses(&body)),
                 Err(error) => format!("{} {:?}", error.code.name(), error.cause),
             }
@@ -64,7 +64,7 @@ async fn outcome(
         "grpc-call" => {
             let call =
                 Box::pin(async { send_dedicated_rpc(&user.client, operation, subject).await.transpose() });
-            match with_code(call).await {
+            match with_error_code(call).await {
                 Ok(response) => response.map(|_text| "accepted".to_owned())?,
                 Err(error) => format!("{} {:?}", error.code.name(), error.cause),
             }

@@ -114,7 +114,7 @@ impl Lender {
     }
 
     async fn submit(&mut self, command: LoanCommand) -> LoanReply {
-        let message = wire::LoanBatch { command: command.encode() };
+        let message = wire::PackedLoanCommand { command: command.encode() };
         let reply = self
             .client
             .call_with_retry(|endpoint| {

@@ -137,7 +137,7 @@ impl SecurityOfficers {
         self.client.principal = officer.parse().ok();
         let json = serde_json::to_string(request).map_err(|error| error.to_string())?;
         let reply = self.client.try_call_with_retry(|endpoint| {
-            let message = wire::AccessRequest { json: json.clone() };
+            let message = wire::AccessCommandRequest { json: json.clone() };
             async move { endpoint.gateway.request_access(message).await }
         });
         serde_json::from_str(&reply.await?.json).map_err(|error| error.to_string())

@@ -353,7 +353,7 @@ impl PayrollClient {
     }
 
     async fn registry(&mut self, command: &BatchOrder) -> BatchReply {
-        let message = batches::encode_batch_command(command);
+        let message = batches::encode_payment_file_command(command);
         let reply = self
             .client
             .call_with_retry(|endpoint| {
@@ -433,7 +433,7 @@ impl PayrollClient {
 
 fn pack_batch(transfers: &[Transfer]) -> wire::PackedBatch {
     let records = records::pack_transfers(transfers);
-    wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records }
+    wire::PackedBatch { kind: wire::PackedRecordKind::Transfers.into(), records }
 }
 
 impl SimClient {

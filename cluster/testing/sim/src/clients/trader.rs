@@ -156,7 +156,7 @@ impl TradeFinanceClient {
             history.trade_finance.payments.len() - 1
         };
         let records = records::pack_transfers(&[transfer]);
-        let message = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records };
+        let message = wire::PackedBatch { kind: wire::PackedRecordKind::Transfers.into(), records };
         let reply = client
             .call_with_retry(|endpoint| {
                 let message = message.clone();
@@ -203,7 +203,7 @@ impl TradeFinanceClient {
             act: operation,
         };
         let command = AgreementCommand::Orders(operations.into_iter().map(order).collect()).encode();
-        let message = wire::LoanBatch { command };
+        let message = wire::PackedLoanCommand { command };
         let reply = self
             .lending_client
             .client

@@ -65,7 +65,7 @@ fn collect_outcomes(
     let mut date = BusinessDate::default();
     for applied in applied.iter().filter(|applied| applied.kind == kind::LOANS) {
         let command = LoanCommand::decode(&applied.body).ok();
-        let reply = wire::LoanReply::decode(&applied.response[..]).ok();
+        let reply = wire::LoanCommandReply::decode(&applied.response[..]).ok();
         let decoded = command.zip(reply);
         match decoded
             .as_ref()

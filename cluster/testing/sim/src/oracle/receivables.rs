@@ -393,7 +393,7 @@ impl SpendingRuleChecker<'_> {
             return Ok(());
         };
         let results =
-            wire::LoanReply::decode(&command.response[..]).map_err(|error| error.to_string())?.results;
+            wire::LoanCommandReply::decode(&command.response[..]).map_err(|error| error.to_string())?.results;
         for (order, result) in orders.into_iter().zip(results) {
             if result.name != "created" {
                 continue;

@@ -35,7 +35,7 @@ pub(super) enum OperatorRequest {
     MoveReplica(wire::MoveReplicaRequest),
     Upgrade(wire::UpgradeRequest),
     AddShard(wire::AddShardRequest),
-    CancelSplit(wire::CancelSplitRequest),
+    CancelSplit(wire::CancelShardSplitRequest),
 }
 
 /// The responses to a request that the operator distinguishes from errors.
@@ -99,7 +99,7 @@ impl SimRun {
             MembershipChange::CancelSplit { delay_ms } => {
                 let shard = self.await_split(delay_ms).await;
                 shard.map(|shard| {
-                    OperatorRequest::CancelSplit(wire::CancelSplitRequest { shard: shard.group })
+                    OperatorRequest::CancelSplit(wire::CancelShardSplitRequest { shard: shard.group })
                 })
             }
         };

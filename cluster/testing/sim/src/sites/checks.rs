@@ -158,7 +158,8 @@ impl TwoSiteRun {
         oracle::check_clearing_sums_to_zero(&self.sites[1]).await;
         let verified = loop {
             if let Some(endpoint) = self.client_context.random_endpoint(&mut self.rng)
-                && let Ok(verified) = endpoint.gateway.verify(Request::new(wire::VerifyRequest {})).await
+                && let Ok(verified) =
+                    endpoint.gateway.verify(Request::new(wire::VerifyLedgerRequest {})).await
             {
                 break verified;
             }
@@ -229,13 +230,14 @@ impl TwoSiteRun {
             for index in 0..NODES_PER_SITE {
                 let Some(endpoint) = self.sites[0].client_endpoint(index) else { continue };
                 let packed = records::pack_transfers(first_payment.as_slice());
-                let pay = wire::PackedBatch { kind: wire::RecordKind::Transfers.into(), records: packed };
+                let pay =
+                    wire::PackedBatch { kind: wire::PackedRecordKind::Transfers.into(), records: packed };
                 if Ledger::submit(&endpoint.gateway, Request::new(pay)).await.is_ok() {
                     return Err(format!("node {} of the fenced first site still serves clients", index + 1));
                 }
                 let page = Cluster::list_lost(
                     &endpoint.gateway,
-                    Request::new(wire::LostRecordsRequest { from: from.clone() }),
+                    Request::new(wire::FailoverLossRequest { from: from.clone() }),
                 );
                 let Ok(Ok(page)) = tokio::time::timeout(Duration::from_secs(5), page).await else { continue };
                 let page = page.into_inner();

@@ -221,8 +221,10 @@ impl TwoSiteRun {
     /// Fences the primary, whatever it is doing, and promotes the standby.
     async fn recover_by_switchover(&mut self, clients: &[JoinHandle<()>]) -> Result<(), String> {
         self.end_network_and_link_faults();
-        let fence =
-            wire::FenceRequest { cluster: self.sites[0].cluster_id.clone(), ..wire::FenceRequest::default() };
+        let fence = wire::FenceSiteRequest {
+            cluster: self.sites[0].cluster_id.clone(),
+            ..wire::FenceSiteRequest::default()
+        };
         self.retry_until_accepted(0, async |gateway| {
             Cluster::fence(gateway, Request::new(fence.clone())).await.map(drop)
         })

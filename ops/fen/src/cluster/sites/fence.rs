@@ -49,7 +49,7 @@ pub(super) struct SuccessorSite {
     pub(super) connection_args: ClusterArgs,
     pub(super) client: Client,
     /// `None` while it is still a standby.
-    pub(super) takeover_status: Option<wire::TakeoverStatus>,
+    pub(super) takeover_status: Option<wire::SiteTakeoverStatus>,
 }
 
 impl SuccessorSite {
@@ -242,8 +242,8 @@ async fn await_standby_catch_up(
 /// Polls the site's fence until it satisfies `is_done`; `None` on timeout.
 async fn await_fence(
     client: &Client,
-    is_done: impl Fn(&wire::FenceStatus) -> bool,
-) -> Result<Option<wire::FenceStatus>, Failure> {
+    is_done: impl Fn(&wire::SiteFenceStatus) -> bool,
+) -> Result<Option<wire::SiteFenceStatus>, Failure> {
     let deadline = Instant::now() + FENCE_CONFIRMATION_TIMEOUT;
     loop {
         let fence = client.status().await.map_err(client_failure)?.fence.filter(&is_done);

@@ -39,7 +39,7 @@ pub(crate) struct PromoteStandbyArguments {
 /// Runs `fen cluster promote`.
 pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<(), Failure> {
     let takeover = block_on(take_over(arguments))?;
-    let wire::TakeoverStatus {
+    let wire::SiteTakeoverStatus {
         site,
         cluster,
         at,
@@ -80,7 +80,7 @@ pub(crate) fn run(arguments: &PromoteStandbyArguments, json: bool) -> Result<(),
     })
 }
 
-async fn take_over(arguments: &PromoteStandbyArguments) -> Result<wire::TakeoverStatus, Failure> {
+async fn take_over(arguments: &PromoteStandbyArguments) -> Result<wire::SiteTakeoverStatus, Failure> {
     let client = arguments.reach.create_client()?;
     let status = client.status().await.map_err(client_failure)?;
     if let (None, Some(takeover)) = (&status.standby, status.takeover) {
@@ -130,7 +130,7 @@ async fn check_no_data_loss(reach: &ClusterArgs, client: &Client) -> Result<(), 
 pub(super) async fn await_takeover(
     reach: &ClusterArgs,
     client: &Client,
-) -> Result<wire::TakeoverStatus, Failure> {
+) -> Result<wire::SiteTakeoverStatus, Failure> {
     let (deadline, mut debounce) = (Instant::now() + TAKEOVER_TIMEOUT, ProblemDebouncer::default());
     loop {
         let status = status_from_leader(reach, client).await?;

@@ -34,7 +34,7 @@ pub(crate) struct SwitchoverArguments {
 
 /// Runs `fen cluster switchover`.
 pub(crate) fn run(arguments: &SwitchoverArguments, json: bool) -> Result<(), Failure> {
-    let wire::TakeoverStatus { site, cluster, at, feed, term, .. } = block_on(switch_over(arguments))?;
+    let wire::SiteTakeoverStatus { site, cluster, at, feed, term, .. } = block_on(switch_over(arguments))?;
     let at = RestorePoint::format_time(at);
     print_stdout(&if json {
         let result = json!({
@@ -48,7 +48,7 @@ pub(crate) fn run(arguments: &SwitchoverArguments, json: bool) -> Result<(), Fai
     })
 }
 
-async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::TakeoverStatus, Failure> {
+async fn switch_over(arguments: &SwitchoverArguments) -> Result<wire::SiteTakeoverStatus, Failure> {
     let primary = arguments.reach.create_client()?;
     let status = primary.status().await.map_err(client_failure)?;
     if status.standby.is_some() {
@@ -74,7 +74,7 @@ async fn hand_over(
     arguments: &SwitchoverArguments,
     (primary, status): (&Client, &wire::StatusReply),
     successor: &SuccessorSite,
-) -> Result<wire::TakeoverStatus, Failure> {
+) -> Result<wire::SiteTakeoverStatus, Failure> {
     let (cluster, standby) = (&status.cluster_id, successor.client.status().await.map_err(client_failure)?);
     let (site, needs_approval) = (standby.standby.unwrap_or_default().site, standby.access == "closed");
     let question =

@@ -197,7 +197,9 @@ impl OperationFixture {
             }
             ExecCommand::PostPendingChains(events) => {
                 let response = self.bank.apply(home, book_kind::END_CHAINS, events.as_bytes());
-                leak_status_name(wire::ChainResults::decode(&response[..]).unwrap().results.remove(0).name)
+                leak_status_name(
+                    wire::PendingChainResults::decode(&response[..]).unwrap().results.remove(0).name,
+                )
             }
             ExecCommand::LoanEvents(_, events) => {
                 let commands =
@@ -223,7 +225,7 @@ impl OperationFixture {
     /// Applies a command on a shard and returns the status name of its first result.
     fn apply_for_status(&mut self, shard: usize, kind: u16, body: &[u8]) -> &'static str {
         let response = self.bank.apply(shard, kind, body);
-        leak_status_name(wire::LoanReply::decode(&response[..]).unwrap().results.remove(0).name)
+        leak_status_name(wire::LoanCommandReply::decode(&response[..]).unwrap().results.remove(0).name)
     }
 
     fn send_agreements(&mut self, mut commands: Vec<AgreementOrder>) -> &'static str {

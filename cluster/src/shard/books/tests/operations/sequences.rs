@@ -135,10 +135,10 @@ fn send_duplicated(fixture: &mut OperationFixture, operation: CustomerAction) ->
             outcomes.into_iter().map(|opening| opening.name).collect()
         }
         book_kind::END_CHAINS => {
-            let outcomes = wire::ChainResults::decode(&response[..]).unwrap().results;
+            let outcomes = wire::PendingChainResults::decode(&response[..]).unwrap().results;
             outcomes.into_iter().map(|chain_result| chain_result.name).collect()
         }
-        _ => names(wire::LoanReply::decode(&response[..]).unwrap().results),
+        _ => names(wire::LoanCommandReply::decode(&response[..]).unwrap().results),
     }
 }
 

@@ -34,7 +34,7 @@ impl TwoSiteRun {
                 code: Code::new(1),
                 ..Transfer::default()
             };
-            let kind = wire::RecordKind::Transfers.into();
+            let kind = wire::PackedRecordKind::Transfers.into();
             let batch = wire::PackedBatch { kind, records: records::pack_transfers(&[transfer]) };
             self.retry_until_accepted(0, async |gateway| {
                 Ledger::submit(gateway, Request::new(batch.clone())).await.map(drop)

@@ -96,7 +96,7 @@ impl TwoSiteRun {
         match change {
             TopologyChange::Split => self.split_random_shard().await.map(drop),
             TopologyChange::CancelledSplit => {
-                let request = wire::CancelSplitRequest { shard: self.split_random_shard().await? };
+                let request = wire::CancelShardSplitRequest { shard: self.split_random_shard().await? };
                 tokio::time::sleep(self.rng.random_duration(0, 300)).await;
                 let cancel = async |gateway: &Gateway| {
                     Cluster::cancel_split(gateway, Request::new(request)).await.map(drop)
