@@ -7,6 +7,8 @@ use std::io;
 /// The unit that a device writes atomically.
 const SECTOR_BYTES: usize = 512;
 
+static ZERO_SECTOR: [u8; SECTOR_BYTES] = [0; SECTOR_BYTES];
+
 /// A seeded random number generator (`SplitMix64`) with the same output on every machine.
 pub(super) struct SeededRng(u64);
 
@@ -34,7 +36,9 @@ impl SeededRng {
 
 /// A sector that has been written since it was last durable.
 struct VolatileSector {
-    durable_bytes: [u8; SECTOR_BYTES],
+    /// The contents that a power loss can restore, or `None` for zeros. They are boxed because the map moves its
+    /// values on every insertion.
+    durable_bytes: Option<Box<[u8]>>,
     /// Whether a sync of this sector has failed. Later syncs then skip it.
     sync_failed: bool,
 }
@@ -70,7 +74,10 @@ impl MemoryFileContent {
 
     pub(super) fn extend(&mut self, size: u64) -> io::Result<()> {
         let size = usize::try_from(size).map_err(|_| io::ErrorKind::FileTooLarge)?;
-        if size > self.current_bytes.len() {
+        if self.current_bytes.is_empty() {
+            // The operating system provides zeroed pages on first use, and most of a preallocated file is never used.
+            self.current_bytes = vec![0; size];
+        } else if size > self.current_bytes.len() {
             self.current_bytes.extend_from_slice(&vec![0; size - self.current_bytes.len()]);
         }
         Ok(())
@@ -99,12 +106,11 @@ impl MemoryFileContent {
         let sector = start / SECTOR_BYTES;
         let first = sector * SECTOR_BYTES;
         let last = self.current_bytes.len().min(first + SECTOR_BYTES);
-        let mut durable_bytes = [0; SECTOR_BYTES];
-        durable_bytes[..last - first].copy_from_slice(&self.current_bytes[first..last]);
-        let volatile = self
-            .unsynced_sectors
-            .entry(sector)
-            .or_insert(VolatileSector { durable_bytes, sync_failed: false });
+        let before = &self.current_bytes[first..last];
+        let volatile = self.unsynced_sectors.entry(sector).or_insert_with(|| VolatileSector {
+            durable_bytes: (before != &ZERO_SECTOR[..before.len()]).then(|| before.into()),
+            sync_failed: false,
+        });
         volatile.sync_failed = false;
         self.current_bytes[start..start + chunk.len()].copy_from_slice(chunk);
     }
@@ -127,7 +133,11 @@ impl MemoryFileContent {
             }
             let first = sector * SECTOR_BYTES;
             let last = self.current_bytes.len().min(first + SECTOR_BYTES);
-            self.current_bytes[first..last].copy_from_slice(&volatile.durable_bytes[..last - first]);
+            // The file may have grown within this sector since its contents were saved.
+            let durable_bytes = volatile.durable_bytes.unwrap_or_default();
+            let (saved, rest) = self.current_bytes[first..last].split_at_mut(durable_bytes.len());
+            saved.copy_from_slice(&durable_bytes);
+            rest.copy_from_slice(&ZERO_SECTOR[..rest.len()]);
         }
         let grown = self.current_bytes.len() - self.durable_size;
         if grown > 0 {
