@@ -61,7 +61,7 @@ tokio::task_local! {
 ///
 /// ```no_run
 /// # async fn example(client: fen_api::Client, transfers: &[fen_book::Transfer]) {
-/// if let Err(error) = fen_api::with_code(client.create_transfers(transfers)).await
+/// if let Err(error) = fen_api::with_error_code(client.create_transfers(transfers)).await
 ///     && let fen_api::ErrorCode::AwaitingApproval { proposal_id: proposal } = error.code
 /// {
 ///     println!("stored as proposal {proposal}");
