@@ -54,7 +54,7 @@ pub enum PeerRequest {
     /// directory group. The response is a [`wire::NodeVersionInfo`].
     GetSupportedVersions,
     /// Requests a node's current and past status for the console, whether or not it is the leader. Addressed
-    /// to the directory group. The response is a [`fen_api::report::NodeReport`]. Earlier releases reject it.
+    /// to the directory group. The response is a [`fen_api::node_reports::NodeReport`]. Earlier releases reject it.
     GetNodeReport,
     /// A JSON request between the consoles of two nodes, served by the receiving node; see
     /// `node/consoles.rs`. Earlier releases reject it.

@@ -3,7 +3,7 @@
 #![allow(deprecated, reason = "this module declares the deprecated aliases")]
 
 use crate::client::ClientFuture;
-use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, cluster_status, problems, report};
+use crate::{BATCHING_DELAY_TIMEOUT, BatchingDelay, cluster_status, node_reports, problems};
 use std::time::Duration;
 
 /// The name of [`BATCHING_DELAY_TIMEOUT`] in release 0.1.0.
@@ -22,9 +22,9 @@ pub type Asked<'a, T> = ClientFuture<'a, T>;
 #[deprecated(note = "renamed to `NodeStatusResponse`")]
 pub type Answer = cluster_status::NodeStatusResponse;
 
-/// The name of [`ClusterReport`](report::ClusterReport) in release 0.2.0.
+/// The name of [`ClusterReport`](node_reports::ClusterReport) in release 0.2.0.
 #[deprecated(note = "renamed to `ClusterReport`")]
-pub type Told = report::ClusterReport;
+pub type Told = node_reports::ClusterReport;
 
 /// The name of [`Problem`](problems::Problem) in release 0.2.0.
 #[deprecated(note = "renamed to `Problem`")]

@@ -37,16 +37,16 @@ pub fn decode_feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, S
 
 /// Encodes a page of one shard's change feed. The feed positions refer to that shard only.
 pub fn encode_feed_page(shard: u32, page: &FeedPage) -> wire::FeedPage {
-    use wire::change::What;
+    use wire::change::ChangePayload;
     let change = |(position, change): &(FeedPosition, Change)| wire::FeedChange {
         position: position.to_string(),
         shard,
         what: Some(match change {
-            Change::Opened(account) => What::Opened(records::encode_account(account)),
-            Change::Transfer(record) => What::Transfer(records::encode_transfer(record)),
-            Change::Expired(record) => What::Expired(records::encode_transfer(record)),
-            Change::Burned(record) => What::Burned(records::encode_transfer(record)),
-            Change::Applied(record) => What::Applied(record.to_wire()),
+            Change::Opened(account) => ChangePayload::Opened(records::encode_account(account)),
+            Change::Transfer(record) => ChangePayload::Transfer(records::encode_transfer(record)),
+            Change::Expired(record) => ChangePayload::Expired(records::encode_transfer(record)),
+            Change::Burned(record) => ChangePayload::Burned(records::encode_transfer(record)),
+            Change::Applied(record) => ChangePayload::Applied(record.to_wire()),
         }),
     };
     let gap = |gap: &Gap| wire::HistoryGap {
@@ -65,14 +65,14 @@ pub fn encode_feed_page(shard: u32, page: &FeedPage) -> wire::FeedPage {
 
 /// Decodes one entry of the change feed. Returns `None` for a kind of change added in a newer release.
 pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, String> {
-    use wire::change::What;
+    use wire::change::ChangePayload;
     let Some(kind) = &message.what else { return Ok(None) };
     Ok(Some(match kind {
-        What::Opened(account) => Change::Opened(records::decode_account(account)?),
-        What::Transfer(record) => Change::Transfer(records::decode_transfer(record)?),
-        What::Expired(record) => Change::Expired(records::decode_transfer(record)?),
-        What::Burned(record) => Change::Burned(records::decode_transfer(record)?),
-        What::Applied(record) => {
+        ChangePayload::Opened(account) => Change::Opened(records::decode_account(account)?),
+        ChangePayload::Transfer(record) => Change::Transfer(records::decode_transfer(record)?),
+        ChangePayload::Expired(record) => Change::Expired(records::decode_transfer(record)?),
+        ChangePayload::Burned(record) => Change::Burned(records::decode_transfer(record)?),
+        ChangePayload::Applied(record) => {
             Change::Applied(NonMoneyRecord::from_wire(record).map_err(|error| error.to_string())?)
         }
     }))

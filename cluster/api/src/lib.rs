@@ -6,7 +6,6 @@
 
 mod access;
 mod backup;
-pub mod batches;
 #[doc(hidden)]
 pub mod batching;
 mod batching_delay;
@@ -26,14 +25,15 @@ pub mod feed;
 pub mod findings;
 mod liveness;
 mod mapping;
+pub mod node_reports;
 mod nodes;
+pub mod payment_files;
 pub mod problems;
 pub mod proofs;
 mod rebalance;
 pub mod records;
 mod released;
 pub mod replies;
-pub mod report;
 pub mod reports;
 mod retried_chains;
 pub mod search;
@@ -152,6 +152,6 @@ pub use self::{
     ClientError as ClientFault, ClusterConnection as Network, ClusterStatus as Standing,
     FILE_DESCRIPTOR_SET as DESCRIPTORS, LEADER_ADDRESS_METADATA_KEY as LEADER_KEY,
     READ_CONSISTENCY_METADATA_KEY as READ_KEY, RESPONSE_AGE_METADATA_KEY as AGE_KEY,
-    RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing, error as fault, problems as troubles,
-    replies as answers,
+    RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing, error as fault,
+    node_reports as report, payment_files as batches, problems as troubles, replies as answers,
 };

@@ -15,32 +15,34 @@ message_mappings! {
 
 /// Converts a query's time period to its message. Returns `None` for all time.
 pub fn encode_period(period: &Period) -> Option<wire::HistoryPeriod> {
-    use wire::period::Of;
+    use wire::period::PeriodBounds;
     let days =
         |first: BusinessDate, last: BusinessDate| wire::DateRange { first: first.get(), last: last.get() };
     let kind = match *period {
         Period::All => return None,
-        Period::Stamps { min, max } => Of::Stamps(wire::TimestampRange { min: min.get(), max: max.get() }),
-        Period::Booked { first, last } => Of::Booked(days(first, last)),
-        Period::Valued { first, last } => Of::Valued(days(first, last)),
+        Period::Stamps { min, max } => {
+            PeriodBounds::Stamps(wire::TimestampRange { min: min.get(), max: max.get() })
+        }
+        Period::Booked { first, last } => PeriodBounds::Booked(days(first, last)),
+        Period::Valued { first, last } => PeriodBounds::Valued(days(first, last)),
     };
     Some(wire::HistoryPeriod { of: Some(kind) })
 }
 
 /// Converts a message to a query's time period. An absent message means all time.
 pub fn decode_period(message: Option<&wire::HistoryPeriod>) -> Period {
-    use wire::period::Of;
+    use wire::period::PeriodBounds;
     let days = |days: &wire::DateRange| (BusinessDate::new(days.first), BusinessDate::new(days.last));
     match message.and_then(|period| period.of.as_ref()) {
         None => Period::All,
-        Some(Of::Stamps(timestamps)) => {
+        Some(PeriodBounds::Stamps(timestamps)) => {
             Period::Stamps { min: Timestamp::new(timestamps.min), max: Timestamp::new(timestamps.max) }
         }
-        Some(Of::Booked(range)) => {
+        Some(PeriodBounds::Booked(range)) => {
             let (first, last) = days(range);
             Period::Booked { first, last }
         }
-        Some(Of::Valued(range)) => {
+        Some(PeriodBounds::Valued(range)) => {
             let (first, last) = days(range);
             Period::Valued { first, last }
         }

@@ -1,9 +1,9 @@
 //! Client calls for remittance texts: the names, accounts and remittance information that payers supply in payment
 //! files. The texts are sent in chunks and stored on every node of a cluster, under the payment file's key.
 
-use crate::batches::new_payment_files_client;
 use crate::client::{Client, call};
 use crate::error::ClientError;
+use crate::payment_files::new_payment_files_client;
 use crate::records::{u128_from_wire, u128_to_wire};
 use crate::wire;
 use fen_connection::{ConnectionError, RemittanceChunk, RemittanceNodes};

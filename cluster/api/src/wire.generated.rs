@@ -348,14 +348,16 @@ pub struct LedgerTotals {
 #[doc(alias = "Period")]
 pub struct HistoryPeriod {
     /// The bounds of the period; absent means all time.
-    #[prost(oneof = "period::Of", tags = "1, 2, 3")]
-    pub of: ::core::option::Option<period::Of>,
+    #[prost(oneof = "period::PeriodBounds", tags = "1, 2, 3")]
+    pub of: ::core::option::Option<period::PeriodBounds>,
 }
 /// Nested message and enum types in `Period`.
 pub mod period {
+    #[doc(hidden)]
+    pub use self::PeriodBounds as Of;
     /// The bounds of the period; absent means all time.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
-    pub enum Of {
+    pub enum PeriodBounds {
         #[prost(message, tag = "1")]
         Stamps(super::TimestampRange),
         /// Selects entries by the business date on which they were booked.
@@ -663,13 +665,15 @@ pub struct FeedChange {
     pub position: ::prost::alloc::string::String,
     #[prost(uint32, tag = "2")]
     pub shard: u32,
-    #[prost(oneof = "change::What", tags = "3, 4, 5, 6, 7")]
-    pub what: ::core::option::Option<change::What>,
+    #[prost(oneof = "change::ChangePayload", tags = "3, 4, 5, 6, 7")]
+    pub what: ::core::option::Option<change::ChangePayload>,
 }
 /// Nested message and enum types in `Change`.
 pub mod change {
+    #[doc(hidden)]
+    pub use self::ChangePayload as What;
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
-    pub enum What {
+    pub enum ChangePayload {
         /// A newly opened account, as it was created, with zero balances.
         #[prost(message, tag = "3")]
         Opened(super::Account),
@@ -1844,13 +1848,15 @@ pub struct BackupChunkRequest {
     pub group: u32,
     #[prost(uint64, tag = "3")]
     pub node: u64,
-    #[prost(oneof = "backup_piece_request::What", tags = "4, 5, 6")]
-    pub what: ::core::option::Option<backup_piece_request::What>,
+    #[prost(oneof = "backup_piece_request::ChunkSelector", tags = "4, 5, 6")]
+    pub what: ::core::option::Option<backup_piece_request::ChunkSelector>,
 }
 /// Nested message and enum types in `BackupPieceRequest`.
 pub mod backup_piece_request {
+    #[doc(hidden)]
+    pub use self::ChunkSelector as What;
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
-    pub enum What {
+    pub enum ChunkSelector {
         /// Requests the backup snapshot's table of contents, starting at this byte offset.
         #[prost(uint64, tag = "4")]
         ContentsFrom(u64),
@@ -2307,13 +2313,15 @@ pub struct PaymentFileEntry {
 /// In `fen.proto`, this is `BatchOrder`.
 #[doc(alias = "BatchOrder")]
 pub struct PaymentFileCommand {
-    #[prost(oneof = "batch_order::Order", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
-    pub order: ::core::option::Option<batch_order::Order>,
+    #[prost(oneof = "batch_order::RegistryAction", tags = "1, 2, 3, 4, 5, 6, 7, 8")]
+    pub order: ::core::option::Option<batch_order::RegistryAction>,
 }
 /// Nested message and enum types in `BatchOrder`.
 pub mod batch_order {
+    #[doc(hidden)]
+    pub use self::RegistryAction as Order;
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
-    pub enum Order {
+    pub enum RegistryAction {
         #[prost(message, tag = "1")]
         Enter(super::PaymentFileMetadata),
         #[prost(message, tag = "2")]
@@ -2431,13 +2439,15 @@ pub struct PaymentFileProgressUpdate {
     pub key: ::core::option::Option<Uint128>,
     #[prost(message, optional, tag = "2")]
     pub progress: ::core::option::Option<PaymentFileProgress>,
-    #[prost(oneof = "batch_report::Next", tags = "3, 4")]
-    pub next: ::core::option::Option<batch_report::Next>,
+    #[prost(oneof = "batch_report::NextStep", tags = "3, 4")]
+    pub next: ::core::option::Option<batch_report::NextStep>,
 }
 /// Nested message and enum types in `BatchReport`.
 pub mod batch_report {
+    #[doc(hidden)]
+    pub use self::NextStep as Next;
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
-    pub enum Next {
+    pub enum NextStep {
         /// The day on which the payment file's remaining items are due.
         #[prost(int32, tag = "3")]
         WaitsFor(i32),

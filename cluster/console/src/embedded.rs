@@ -2,7 +2,7 @@
 
 use crate::host::{AuthenticationError, Credential, Host, User, all_permissions};
 use axum::http::Extensions;
-use fen_api::report::ClusterReport;
+use fen_api::node_reports::ClusterReport;
 use fen_connection::Connection;
 use fen_customers::CustomerFile;
 use futures_util::future::BoxFuture;

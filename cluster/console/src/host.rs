@@ -4,7 +4,7 @@ use crate::logins::Login;
 use axum::http::Extensions;
 use fen_access::role::{Permission, Permissions, Role};
 use fen_api::Client;
-use fen_api::report::ClusterReport;
+use fen_api::node_reports::ClusterReport;
 use fen_connection::Connection;
 use fen_customers::CustomerFile;
 use futures_util::future::BoxFuture;

@@ -26,7 +26,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
-use fen_api::report::EventKind;
+use fen_api::node_reports::EventKind;
 use fen_api::{
     ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, ErrorCause, MERGED_BATCH_METADATA_KEY,
     RETRIED_METADATA_KEY,

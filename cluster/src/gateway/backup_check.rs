@@ -10,7 +10,7 @@ use crate::shard::snapshot::{SnapshotContents, pack_page_id};
 use bytes::Bytes;
 use fen_api::ClientError;
 use fen_api::wire::cluster_server::Cluster;
-use fen_api::wire::{self, backup_piece_request::What};
+use fen_api::wire::{self, backup_piece_request::ChunkSelector};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::disk::MemoryDisk;
 use std::io;
@@ -50,19 +50,19 @@ pub async fn open_snapshot_in_memory(
     for part in &snapshot.parts {
         let reader = ChunkReader { gateway, snapshot_id: snapshot.picture, source_replica: *part };
         let contents =
-            SnapshotContents::decode(Bytes::from(reader.read_all_chunks(What::ContentsFrom).await?));
+            SnapshotContents::decode(Bytes::from(reader.read_all_chunks(ChunkSelector::ContentsFrom).await?));
         let contents = contents.ok_or(BackupCheckError::InvalidTableOfContents)?;
         let mut pages = Vec::new();
         for batch in contents.pages.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
             pages.extend_from_slice(
-                &reader.read_chunk(What::Pages(wire::BackupPageIds { ids })).await?.content,
+                &reader.read_chunk(ChunkSelector::Pages(wire::BackupPageIds { ids })).await?.content,
             );
         }
         let mut segments = Vec::new();
         for segment in &contents.segments {
             let number = segment.number;
-            let selector = move |offset| What::Segment(wire::SegmentChunkRequest { number, offset });
+            let selector = move |offset| ChunkSelector::Segment(wire::SegmentChunkRequest { number, offset });
             segments.push(reader.read_all_chunks(selector).await?);
         }
         let books = restore_shard_in_memory(part.group, behaviour_max, &contents, &pages, &segments);
@@ -93,7 +93,7 @@ struct ChunkReader<'a> {
 }
 
 impl ChunkReader<'_> {
-    async fn read_chunk(&self, selector: What) -> Result<wire::BackupChunk, BackupCheckError> {
+    async fn read_chunk(&self, selector: ChunkSelector) -> Result<wire::BackupChunk, BackupCheckError> {
         let wire::BackupShardLocation { group, node } = self.source_replica;
         let request =
             wire::BackupChunkRequest { picture: self.snapshot_id, group, node, what: Some(selector) };
@@ -103,7 +103,7 @@ impl ChunkReader<'_> {
 
     async fn read_all_chunks(
         &self,
-        selector: impl Fn(u64) -> What + Send + Sync,
+        selector: impl Fn(u64) -> ChunkSelector + Send + Sync,
     ) -> Result<Vec<u8>, BackupCheckError> {
         let mut bytes = Vec::new();
         loop {

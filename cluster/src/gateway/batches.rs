@@ -11,9 +11,9 @@ use crate::shard::books::parse_denial;
 use crate::shard::caller::Caller;
 use crate::shard::new_ids::IdKind;
 use fen_access::{EnforcementMode, Operation};
-use fen_api::batches::ENTRIES_MAX;
+use fen_api::payment_files::ENTRIES_MAX;
 use fen_api::wire::batches_server::Batches;
-use fen_api::{ErrorCause, batches, records, wire};
+use fen_api::{ErrorCause, payment_files, records, wire};
 use fen_book::payment_files::{BatchOrder, BatchReply};
 use fen_book::{Amount, LedgerCode};
 use tonic::{Request, Response, Status};
@@ -64,7 +64,7 @@ async_service! {
     impl Batches for Gateway {
         async fn order(&self, request: Request<wire::PaymentFileCommand>) -> RpcReply<wire::PaymentFileReply> {
             let call = CallContext::from_metadata(request.metadata());
-            let command = batches::decode_payment_file_command(request.into_inner()).ok_or_else(|| {
+            let command = payment_files::decode_payment_file_command(request.into_inner()).ok_or_else(|| {
                 to_grpc_status(ServeError::invalid_field("order", "missing, or not supported by this release"))
             })?;
             if !self.node_context.shard_router.directory().is_initialised() {
@@ -83,7 +83,7 @@ async_service! {
                 return Err(to_grpc_status(error));
             }
             let reply = BatchReply::decode(&response).ok_or_else(|| to_grpc_status(malformed_response()))?;
-            Ok(Response::new(batches::encode_payment_file_reply(&reply)))
+            Ok(Response::new(payment_files::encode_payment_file_reply(&reply)))
         }
 
         async fn list(&self, request: Request<wire::PaymentFileQuery>) -> RpcReply<wire::PaymentFileList> {

@@ -8,7 +8,7 @@ use crate::node::member_check::MemberCheckError;
 use crate::peer_request::ShardQuery;
 use crate::shard::caller::Caller;
 use fen_api::cluster_status::group_display_name;
-use fen_api::report::EventKind;
+use fen_api::node_reports::EventKind;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::{ErrorCause, wire};
 use fen_net::NodeId;

@@ -14,7 +14,7 @@ use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
 use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
-use fen_api::report::{ClusterReport, NodeReport};
+use fen_api::node_reports::{ClusterReport, NodeReport};
 use fen_api::{Client, ClientOptions, ClusterConnection, wire};
 use fen_console::{AuthenticationError, Credential, Host, Login, User, all_permissions};
 use fen_net::CertificateId;

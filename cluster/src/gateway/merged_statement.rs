@@ -74,7 +74,7 @@ impl ShardCursors {
         let timestamps = wire::TimestampRange { min: 0, max: cursor.timestamp().get() };
         Some(wire::StatementRequest {
             account_id: request.account_id,
-            period: Some(wire::HistoryPeriod { of: Some(wire::period::Of::Stamps(timestamps)) }),
+            period: Some(wire::HistoryPeriod { of: Some(wire::period::PeriodBounds::Stamps(timestamps)) }),
             newest_first: true,
             after: String::new(),
             limit: 1,
@@ -89,8 +89,8 @@ pub(super) fn to_booking_date_request(
     request: wire::StatementRequest,
 ) -> (wire::StatementRequest, Option<RangeInclusive<i32>>) {
     let of = request.period.as_ref().and_then(|period| period.of);
-    let Some(wire::period::Of::Valued(days)) = of else { return (request, None) };
-    let booked = wire::period::Of::Booked(wire::DateRange { first: days.first, last: i32::MAX });
+    let Some(wire::period::PeriodBounds::Valued(days)) = of else { return (request, None) };
+    let booked = wire::period::PeriodBounds::Booked(wire::DateRange { first: days.first, last: i32::MAX });
     let period = Some(wire::HistoryPeriod { of: Some(booked) });
     (wire::StatementRequest { period, limit: LINES_MAX, ..request }, Some(days.first..=days.last))
 }
@@ -320,7 +320,8 @@ mod tests {
                 let before = match cursors.prior_balances_request(shard.shard_number, &request) {
                     None => page.opening,
                     Some(query) => {
-                        let Some(wire::period::Of::Stamps(timestamps)) = query.period.unwrap().of else {
+                        let Some(wire::period::PeriodBounds::Stamps(timestamps)) = query.period.unwrap().of
+                        else {
                             panic!("expected a timestamp period")
                         };
                         let entry_count =

@@ -10,7 +10,7 @@ use crate::shard::caller::Caller;
 use axum::http::HeaderValue;
 use axum::response::Response;
 use fen_access::EnforcementMode;
-use fen_api::wire::change::What;
+use fen_api::wire::change::ChangePayload;
 use fen_api::{ErrorCause, RESPONSE_AGE_METADATA_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{Transfer, TransferId};
@@ -168,17 +168,17 @@ impl Gateway {
             (reply.position, reply.is_end) = (page.position, page.is_end);
             for change in page.changes {
                 match change.what {
-                    Some(What::Opened(account)) => reply.accounts.extend(account.id),
-                    Some(What::Transfer(record)) => {
+                    Some(ChangePayload::Opened(account)) => reply.accounts.extend(account.id),
+                    Some(ChangePayload::Transfer(record)) => {
                         let record = records::decode_transfer(&record).map_err(ServeError::malformed)?;
                         if let Some(id) = payment_id_of_record(&record) {
                             records.entry(id).or_insert(record);
                         }
                     }
-                    Some(What::Applied(_)) => reply.others += 1,
-                    Some(What::Expired(record)) => reply.expired.extend(record.pending_id),
+                    Some(ChangePayload::Applied(_)) => reply.others += 1,
+                    Some(ChangePayload::Expired(record)) => reply.expired.extend(record.pending_id),
                     // A rejected transfer must not be resubmitted.
-                    Some(What::Burned(_)) | None => {}
+                    Some(ChangePayload::Burned(_)) | None => {}
                 }
             }
         }

@@ -9,8 +9,8 @@ use crate::join::join_all;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
-use fen_api::batches::{self, ENTRIES_MAX};
 use fen_api::findings::{Finding, FindingCode};
+use fen_api::payment_files::{self, ENTRIES_MAX};
 use fen_api::{records, wire};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -118,7 +118,7 @@ impl Gateway {
             }
             for message in list.entries {
                 let key = message.file.as_ref().and_then(|file| file.key);
-                match batches::decode_payment_file_entry(message) {
+                match payment_files::decode_payment_file_entry(message) {
                     Some(entry) => errors.extend(entry.violated_invariant(records::u128_from_wire(key))),
                     None => errors.push("cannot decode a payment file in the registry".to_owned()),
                 }
@@ -139,7 +139,7 @@ impl Gateway {
             after.clone_from(&last.name);
             for message in list.instructions {
                 let name = message.name.clone();
-                match batches::decode_standing_instruction(message) {
+                match payment_files::decode_standing_instruction(message) {
                     Some(instruction) => errors.extend(instruction.violated_invariant(&name)),
                     None => errors.push(format!("cannot decode standing instruction '{name}'")),
                 }

@@ -4,7 +4,7 @@
 //! a call increments one counter.
 
 use super::{NodeContext, payment_latency};
-use fen_api::report::{Event, EventKind, NodeReport, Sample};
+use fen_api::node_reports::{Event, EventKind, NodeReport, Sample};
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
 use std::collections::{HashMap, VecDeque};

@@ -3,7 +3,7 @@
 
 use crate::node::router::ShardRouter;
 use fen_api::cluster_status::group_display_name;
-use fen_api::report::EventKind;
+use fen_api::node_reports::EventKind;
 use fen_net::NodeId;
 use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeMap;

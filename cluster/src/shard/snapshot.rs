@@ -39,7 +39,7 @@ pub(crate) use cut::ClearingAccountIndex;
 pub(crate) use leader::ShardSnapshotCoordinator;
 
 use bytes::Bytes;
-use fen_api::wire::{self, backup_piece_request::What};
+use fen_api::wire::{self, backup_piece_request::ChunkSelector};
 use fen_raft::{LogPosition, SnapshotPart, StateSnapshotContent};
 use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId};
 use fen_store::disk::Disk;
@@ -182,7 +182,7 @@ impl ShardSnapshot {
         })
     }
 
-    fn read_chunk(&self, selector: &What) -> io::Result<wire::BackupChunk> {
+    fn read_chunk(&self, selector: &ChunkSelector) -> io::Result<wire::BackupChunk> {
         let eof = || io::Error::from(io::ErrorKind::UnexpectedEof);
         let length = |offset: u64, size: u64| {
             let rest = size.checked_sub(offset).ok_or_else(eof)?;
@@ -191,13 +191,13 @@ impl ShardSnapshot {
             )
         };
         let (content, size) = match selector {
-            What::ContentsFrom(offset) => {
+            ChunkSelector::ContentsFrom(offset) => {
                 let contents = &self.cached_contents()?.encoded_bytes;
                 let size = contents.len() as u64;
                 let (bytes, start) = (length(*offset, size)?, usize::try_from(*offset).map_err(|_| eof())?);
                 (contents[start..start + bytes].to_vec(), size)
             }
-            What::Pages(request) => {
+            ChunkSelector::Pages(request) => {
                 if request.ids.len() > CHUNK_BYTES_MAX / PAGE_BYTES {
                     return Err(io::Error::other("too many pages requested for one chunk"));
                 }
@@ -208,7 +208,7 @@ impl ShardSnapshot {
                 let size = pages.len() as u64;
                 (pages, size)
             }
-            What::Segment(request) => {
+            ChunkSelector::Segment(request) => {
                 let size = self.segment(request.number)?.size();
                 let mut chunk = vec![0; length(request.offset, size)?];
                 self.read_segment(request.number, &mut chunk, request.offset)?;

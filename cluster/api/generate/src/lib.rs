@@ -62,7 +62,7 @@ pub fn generate_rust_code() -> Result<String, GenerateError> {
         "// Generated from `proto/fen.proto` by `cargo xtask proto`. Do not edit.\n\
          /// The hash of the protocol file from which this code was generated.\n\
          pub(super) const PROTO_FILE_HASH: u64 = {hash:#018x};\n{}",
-        message_names::rename_messages(&rewrite_services(&text?)?)?
+        message_names::rename_oneofs(message_names::rename_messages(&rewrite_services(&text?)?)?)?
     ))
 }
 

@@ -123,6 +123,15 @@ const RUST_NAMES: &[(&str, &str)] = &[
     ("WideRange", "Uint128Range"),
 ];
 
+/// The module of a `oneof` enum, the name that it derives from `fen.proto`, and its name in Rust.
+const ONEOF_RUST_NAMES: &[(&str, &str, &str)] = &[
+    ("backup_piece_request", "What", "ChunkSelector"),
+    ("batch_order", "Order", "RegistryAction"),
+    ("batch_report", "Next", "NextStep"),
+    ("change", "What", "ChangePayload"),
+    ("period", "Of", "PeriodBounds"),
+];
+
 fn is_identifier_character(character: char) -> bool {
     character.is_ascii_alphanumeric() || character == '_'
 }
@@ -161,4 +170,18 @@ pub(crate) fn rename_messages(code: &str) -> Result<String, GenerateError> {
         writeln!(output, "#[doc(hidden)]\npub use self::{new} as {old};")?;
     }
     Ok(output)
+}
+
+/// Renames the `oneof` enums in the generated code, and adds an alias to the module of each.
+pub(crate) fn rename_oneofs(mut code: String) -> Result<String, GenerateError> {
+    for (module, old, new) in ONEOF_RUST_NAMES {
+        let missing = || format!("the protocol has no oneof `{module}::{old}`");
+        let header = format!("\npub mod {module} {{\n");
+        let (before, body) = code.split_once(&header).ok_or_else(missing)?;
+        let (attributes, variants) = body.split_once(&format!("pub enum {old} {{")).ok_or_else(missing)?;
+        let before = before.replace(&format!("{module}::{old}"), &format!("{module}::{new}"));
+        let alias = format!("    #[doc(hidden)]\n    pub use self::{new} as {old};\n");
+        code = format!("{before}{header}{alias}{attributes}pub enum {new} {{{variants}");
+    }
+    Ok(code)
 }

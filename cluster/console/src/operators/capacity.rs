@@ -5,7 +5,7 @@ use super::hour;
 use crate::i18n::{Operators, fill};
 use crate::layout::{self, TableColumn};
 use fen_access::audit::format_timestamp;
-use fen_api::report::{NodeReport, Sample};
+use fen_api::node_reports::{NodeReport, Sample};
 use fen_terms::shown::count;
 use maud::{Markup, html};
 

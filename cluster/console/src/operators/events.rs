@@ -7,7 +7,7 @@ use crate::session::Session;
 use axum::extract::Query;
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
-use fen_api::report::{ClusterReport, Event, EventKind};
+use fen_api::node_reports::{ClusterReport, Event, EventKind};
 use maud::{Markup, html};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -121,7 +121,7 @@ fn merge_events_latest_first(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_api::report::NodeReport;
+    use fen_api::node_reports::NodeReport;
 
     #[test]
     fn event_seen_by_several_nodes_is_listed_once() {

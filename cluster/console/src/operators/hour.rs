@@ -1,7 +1,7 @@
 //! Per-minute charts of the last hour, built from the samples of all nodes.
 
 use crate::charts::{Chart, Series, render_line_chart};
-use fen_api::report::{NodeReport, Sample};
+use fen_api::node_reports::{NodeReport, Sample};
 use fen_terms::shown::count;
 use maud::Markup;
 

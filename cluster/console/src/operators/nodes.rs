@@ -11,7 +11,7 @@ use crate::session::Session;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
 use fen_api::cluster_status::group_display_name;
-use fen_api::report::ClusterReport;
+use fen_api::node_reports::ClusterReport;
 use fen_api::wire;
 use fen_terms::shown::count;
 use maud::{Markup, html};

@@ -9,7 +9,7 @@ use crate::session::Session;
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
 use fen_api::cluster_status::ClusterStatus;
-use fen_api::report::{ClusterReport, NodeReport};
+use fen_api::node_reports::{ClusterReport, NodeReport};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_terms::Day;
@@ -47,11 +47,11 @@ fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &Cl
     }
 }
 
-fn transfers_per_second_tenths(samples: &[fen_api::report::Sample]) -> u64 {
+fn transfers_per_second_tenths(samples: &[fen_api::node_reports::Sample]) -> u64 {
     hour::rate_per_second_tenths(samples, |sample| sample.transfers)
 }
 
-fn worst_p99_latency_us(samples: &[fen_api::report::Sample]) -> u64 {
+fn worst_p99_latency_us(samples: &[fen_api::node_reports::Sample]) -> u64 {
     hour::max_over_samples(samples, |sample| sample.latency_p99_us)
 }
 
@@ -111,7 +111,7 @@ fn render_alerts(
 }
 
 /// Returns the latest sample of each node.
-fn latest_samples(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_api::report::Sample> {
+fn latest_samples(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_api::node_reports::Sample> {
     reports.iter().filter_map(|(_, report)| report.samples.last())
 }
 

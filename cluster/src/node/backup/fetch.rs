@@ -7,7 +7,7 @@ use super::{
 use crate::join::try_join_all;
 use crate::shard::snapshot::{SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, pack_page_id};
 use bytes::Bytes;
-use fen_api::wire::{self, backup_piece_request::What};
+use fen_api::wire::{self, backup_piece_request::ChunkSelector};
 use fen_api::{Client, ClientError};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::segment::{SegmentHash, file_name};
@@ -153,7 +153,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     async fn read_chunk(
         &self,
         part: &wire::BackupShardLocation,
-        selector: What,
+        selector: ChunkSelector,
     ) -> Result<wire::BackupChunk, BackupError> {
         let (group, node) = (part.group, part.node);
         let request =
@@ -169,7 +169,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     async fn read_all_chunks(
         &self,
         part: &wire::BackupShardLocation,
-        selector: impl Fn(u64) -> What,
+        selector: impl Fn(u64) -> ChunkSelector,
     ) -> Result<Vec<u8>, BackupError> {
         let mut all = Vec::new();
         loop {
@@ -182,7 +182,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     }
 
     async fn fetch_shard(&self, part: &wire::BackupShardLocation) -> Result<ManifestShardEntry, BackupError> {
-        let listed = self.read_all_chunks(part, What::ContentsFrom).await?;
+        let listed = self.read_all_chunks(part, ChunkSelector::ContentsFrom).await?;
         let contents = SnapshotContents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
         let segments: u64 = contents.segments.iter().map(|segment| segment.size_bytes).sum();
         self.update_progress(|progress| {
@@ -218,7 +218,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         let path = self.backup_directory.segment_path(&file_name(number, &hash));
         let is_present = self.has_valid_file(&path, size_bytes, |bytes| SegmentHash::compute(bytes) == hash);
         if !is_present {
-            let selector = |offset| What::Segment(wire::SegmentChunkRequest { number, offset });
+            let selector = |offset| ChunkSelector::Segment(wire::SegmentChunkRequest { number, offset });
             let bytes = self.read_all_chunks(part, selector).await?;
             if SegmentHash::compute(&bytes) != hash {
                 return Err(corrupt_part_error(part, &format!("segment {number}")));
@@ -247,7 +247,7 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         }
         for batch in missing.chunks(PAGES_PER_CHUNK) {
             let ids = batch.iter().map(|page| pack_page_id(page.id)).collect();
-            let chunk = self.read_chunk(part, What::Pages(wire::BackupPageIds { ids })).await?;
+            let chunk = self.read_chunk(part, ChunkSelector::Pages(wire::BackupPageIds { ids })).await?;
             if chunk.content.len() != batch.len() * PAGE_BYTES {
                 return Err(malformed_chunk());
             }

@@ -11,7 +11,7 @@ use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::snapshot::CHUNK_BYTES_MAX;
 use bytes::Bytes;
-use fen_api::batches::{ENTRIES_MAX, encode_payment_file_entry, encode_standing_instruction};
+use fen_api::payment_files::{ENTRIES_MAX, encode_payment_file_entry, encode_standing_instruction};
 use fen_api::{ErrorCause, records, wire};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchOrder, Batches, InstructionFilter};

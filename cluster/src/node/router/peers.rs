@@ -12,7 +12,7 @@ use crate::shard::caller::{Caller, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps::kind::is_from_another_shard;
 use crate::shard::kind::PULSE;
 use bytes::Bytes;
-use fen_api::report::NodeReport;
+use fen_api::node_reports::NodeReport;
 use fen_book::behaviour::Behaviour;
 use fen_net::{NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};

@@ -6,7 +6,7 @@
 
 use super::{CNY_LEDGER, GatewayCalls, SimClient, SubmittedTransfer, lock_ignoring_poison};
 use crate::sim_cluster::first_day;
-use fen_api::{batches, records, wire};
+use fen_api::{payment_files, records, wire};
 use fen_book::payment_files::{
     BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, InstructionFilter, Instructions,
 };
@@ -353,7 +353,7 @@ impl PayrollClient {
     }
 
     async fn registry(&mut self, command: &BatchOrder) -> BatchReply {
-        let message = batches::encode_payment_file_command(command);
+        let message = payment_files::encode_payment_file_command(command);
         let reply = self
             .client
             .call_with_retry(|endpoint| {
@@ -361,7 +361,8 @@ impl PayrollClient {
                 async move { endpoint.gateway.submit_batch_command(message).await }
             })
             .await;
-        batches::decode_payment_file_reply(reply).expect("the registry's reply is valid for this release")
+        payment_files::decode_payment_file_reply(reply)
+            .expect("the registry's reply is valid for this release")
     }
 
     /// Submits one command of the file. Its transfers go into the history like any other client's; a

@@ -8,7 +8,7 @@ use crate::mapping::{FieldError, MessageField, message_mappings};
 use crate::records::{u128_from_wire, u128_to_wire};
 use crate::token::AuthChannel;
 use crate::wire::batches_client::BatchesClient;
-use crate::wire::{self, batch_order::Order, batch_report};
+use crate::wire::{self, batch_order::RegistryAction, batch_report};
 use fen_book::loan::order::LoanId;
 use fen_book::payment_files::{
     Acceptance, BatchEntry, BatchFile, BatchNextStep, BatchOrder, BatchProgress, BatchReply, BatchState,
@@ -122,27 +122,34 @@ pub fn encode_payment_file_command(order: &BatchOrder) -> wire::PaymentFileComma
     let action =
         |key: &u128, by: &String| wire::PaymentFileUserAction { key: u128_to_wire(*key), by: by.clone() };
     let order = match order {
-        BatchOrder::Enter(file) => Order::Enter(file.to_wire()),
-        BatchOrder::Release { key, by } => Order::Release(action(key, by)),
-        BatchOrder::Cancel { key, by } => Order::Cancel(action(key, by)),
-        BatchOrder::Report { key, progress, next } => Order::Report(wire::PaymentFileProgressUpdate {
-            key: u128_to_wire(*key),
-            progress: progress.to_wire(),
-            next: match next {
-                BatchNextStep::GoesOn => None,
-                BatchNextStep::WaitsFor(day) => Some(batch_report::Next::WaitsFor(day.get())),
-                BatchNextStep::Done => Some(batch_report::Next::IsDone(true)),
-            },
-        }),
-        BatchOrder::Decide { key, decision } => Order::Decide(wire::PaymentFileCommitDecision {
+        BatchOrder::Enter(file) => RegistryAction::Enter(file.to_wire()),
+        BatchOrder::Release { key, by } => RegistryAction::Release(action(key, by)),
+        BatchOrder::Cancel { key, by } => RegistryAction::Cancel(action(key, by)),
+        BatchOrder::Report { key, progress, next } => {
+            RegistryAction::Report(wire::PaymentFileProgressUpdate {
+                key: u128_to_wire(*key),
+                progress: progress.to_wire(),
+                next: match next {
+                    BatchNextStep::GoesOn => None,
+                    BatchNextStep::WaitsFor(day) => Some(batch_report::NextStep::WaitsFor(day.get())),
+                    BatchNextStep::Done => Some(batch_report::NextStep::IsDone(true)),
+                },
+            })
+        }
+        BatchOrder::Decide { key, decision } => RegistryAction::Decide(wire::PaymentFileCommitDecision {
             key: u128_to_wire(*key),
             posts: *decision == Decision::Post,
         }),
-        BatchOrder::Instruct(instruction) => Order::Instruct(encode_standing_instruction(instruction)),
-        BatchOrder::Withdraw { name, by } => {
-            Order::Withdraw(wire::StandingInstructionCancellation { name: name.clone(), by: by.clone() })
+        BatchOrder::Instruct(instruction) => {
+            RegistryAction::Instruct(encode_standing_instruction(instruction))
         }
-        BatchOrder::Begin { day } => Order::Begin(day.get()),
+        BatchOrder::Withdraw { name, by } => {
+            RegistryAction::Withdraw(wire::StandingInstructionCancellation {
+                name: name.clone(),
+                by: by.clone(),
+            })
+        }
+        BatchOrder::Begin { day } => RegistryAction::Begin(day.get()),
     };
     wire::PaymentFileCommand { order: Some(order) }
 }
@@ -150,27 +157,33 @@ pub fn encode_payment_file_command(order: &BatchOrder) -> wire::PaymentFileComma
 /// Decodes a command for the payment file registry. Returns `None` if the message is invalid.
 pub fn decode_payment_file_command(message: wire::PaymentFileCommand) -> Option<BatchOrder> {
     Some(match message.order? {
-        Order::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
-        Order::Release(action) => BatchOrder::Release { key: u128_from_wire(action.key), by: action.by },
-        Order::Cancel(action) => BatchOrder::Cancel { key: u128_from_wire(action.key), by: action.by },
-        Order::Report(report) => BatchOrder::Report {
+        RegistryAction::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
+        RegistryAction::Release(action) => {
+            BatchOrder::Release { key: u128_from_wire(action.key), by: action.by }
+        }
+        RegistryAction::Cancel(action) => {
+            BatchOrder::Cancel { key: u128_from_wire(action.key), by: action.by }
+        }
+        RegistryAction::Report(report) => BatchOrder::Report {
             key: u128_from_wire(report.key),
             progress: BatchProgress::from_wire(&report.progress).ok()?,
             next: match report.next {
-                None | Some(batch_report::Next::IsDone(false)) => BatchNextStep::GoesOn,
-                Some(batch_report::Next::WaitsFor(day)) => BatchNextStep::WaitsFor(BusinessDate::new(day)),
-                Some(batch_report::Next::IsDone(true)) => BatchNextStep::Done,
+                None | Some(batch_report::NextStep::IsDone(false)) => BatchNextStep::GoesOn,
+                Some(batch_report::NextStep::WaitsFor(day)) => {
+                    BatchNextStep::WaitsFor(BusinessDate::new(day))
+                }
+                Some(batch_report::NextStep::IsDone(true)) => BatchNextStep::Done,
             },
         },
-        Order::Decide(decision) => BatchOrder::Decide {
+        RegistryAction::Decide(decision) => BatchOrder::Decide {
             key: u128_from_wire(decision.key),
             decision: if decision.posts { Decision::Post } else { Decision::Void },
         },
-        Order::Instruct(instruction_msg) => {
+        RegistryAction::Instruct(instruction_msg) => {
             BatchOrder::Instruct(Box::new(decode_standing_instruction(instruction_msg)?))
         }
-        Order::Withdraw(action) => BatchOrder::Withdraw { name: action.name, by: action.by },
-        Order::Begin(day) => BatchOrder::Begin { day: BusinessDate::new(day) },
+        RegistryAction::Withdraw(action) => BatchOrder::Withdraw { name: action.name, by: action.by },
+        RegistryAction::Begin(day) => BatchOrder::Begin { day: BusinessDate::new(day) },
     })
 }
 
@@ -360,7 +373,9 @@ mod tests {
         let invalid =
             wire::PaymentFileMetadata { content: vec![1; 31], ..wire::PaymentFileMetadata::default() };
         assert_eq!(
-            decode_payment_file_command(wire::PaymentFileCommand { order: Some(Order::Enter(invalid)) }),
+            decode_payment_file_command(wire::PaymentFileCommand {
+                order: Some(RegistryAction::Enter(invalid))
+            }),
             None
         );
     }
