@@ -49,6 +49,11 @@ pub trait File: Send + Sync {
     fn read_once_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<()> {
         self.read_at(buffer, offset)
     }
+    /// Skips space that was never written, which reads as zeros. Returns the first offset at or after `offset` that may
+    /// hold other bytes, or `None` if there is none. A disk that does not track such space returns `offset`.
+    fn next_data_offset(&self, offset: u64) -> Option<u64> {
+        Some(offset)
+    }
     /// Writes all of `buffer`, extending the file if needed. The data is durable only after [`File::sync`].
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()>;
     /// Makes all completed writes durable.

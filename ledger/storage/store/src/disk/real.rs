@@ -7,7 +7,7 @@
 
 use super::blocks::is_block_aligned;
 use super::{Disk, File};
-use rustix::fs::{FallocateFlags, FlockOperation, Mode, OFlags};
+use rustix::fs::{FallocateFlags, FlockOperation, Mode, OFlags, SeekFrom};
 use std::fs;
 use std::io::{self, Write};
 use std::os::fd::AsRawFd;
@@ -246,6 +246,15 @@ impl File for RealFile {
             return result;
         }
         self.read_at(buffer, offset)
+    }
+
+    fn next_data_offset(&self, offset: u64) -> Option<u64> {
+        // This moves the file position, which no other method uses.
+        match rustix::fs::seek(&self.file, SeekFrom::Data(offset)) {
+            Err(rustix::io::Errno::NXIO) => None,
+            // After any other error the caller reads the bytes, which also reports a failing disk.
+            result => Some(result.unwrap_or(offset)),
+        }
     }
 
     fn write_at(&self, buffer: &[u8], offset: u64) -> io::Result<()> {

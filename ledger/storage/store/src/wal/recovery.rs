@@ -91,6 +91,15 @@ impl ReadWindow<'_> {
         }
     }
 
+    /// Returns the first block at or after the block at `offset` that may hold data, or `None` if there is none.
+    fn next_data_block(&self, offset: u64) -> Option<u64> {
+        if offset < self.start_offset + self.filled_bytes as u64 {
+            return Some(offset);
+        }
+        let data = self.file.next_data_offset(offset)?;
+        Some(offset.max(data - data % BLOCK_BYTES as u64))
+    }
+
     /// Moves the window to `start`, keeping any bytes that are already buffered.
     fn move_to(&mut self, start: u64) -> Result<(), WalError> {
         let chunk = self.buffer.as_mut_slice();
@@ -264,14 +273,15 @@ impl<'a> SegmentScanner<'a> {
         let mut offset = self.offset;
         loop {
             let (identity, segment) = (self.log_id, self.segment_header.segment);
-            // Most of a segment was never written, so skip zeroed space a block at a time.
+            // Most of a segment was never written, so skip zeroed blocks and the holes after them.
             let block = if offset.is_multiple_of(ZEROS.len() as u64) {
                 self.window.bytes_at(offset, ZEROS.len())?
             } else {
                 None
             };
             if block == Some(&ZEROS) {
-                offset += ZEROS.len() as u64;
+                let Some(next) = self.window.next_data_block(offset + ZEROS.len() as u64) else { break };
+                offset = next;
                 continue;
             }
             let Some(head) = self.window.bytes_at(offset, HEADER_BYTES)? else { break };

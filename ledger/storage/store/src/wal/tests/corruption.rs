@@ -84,6 +84,43 @@ fn corrupt_batch_without_completion_marker_is_truncated_and_reported() {
     assert_eq!(opened.recovery.torn_commit_position.unwrap().offset, position.offset);
 }
 
+/// Recovery skips the holes of a real file, and must still find a batch behind them.
+#[test]
+fn batch_after_unwritten_space_is_found() {
+    const SEGMENT_BYTES: u64 = 16 << 20;
+    let options = WalOptions { segment_bytes: SEGMENT_BYTES, ..small_segment_options() };
+    let destinations = [64 << 10, 256 << 10, (256 << 10) + 4096, 5 << 20, SEGMENT_BYTES - 4096];
+    for (destination, lost_batches) in destinations.into_iter().flat_map(|to| [(to, 1), (to, 2)]) {
+        let directory = tempfile::tempdir().unwrap();
+        let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory.path()).unwrap());
+        let mut opened = open_from(&|| disk.clone(), &options, 1).unwrap();
+        let mut offsets = Vec::new();
+        for index in 0..3 {
+            offsets.push(u64::from(opened.wal.append(&sample_entry(index, &[7; 100])).unwrap().offset));
+            opened.wal.commit().unwrap();
+        }
+        drop(opened);
+        let file = disk.open(&path("00000000000000000001.wal")).unwrap();
+        let mut last_batch = [0; 4096];
+        file.read_at(&mut last_batch, offsets[2]).unwrap();
+        let first_lost = offsets[3 - lost_batches];
+        file.write_at(&vec![0; lost_batches * 4096], first_lost).unwrap();
+        file.write_at(&last_batch, destination).unwrap();
+
+        let reopened = open_from(&|| disk.clone(), &options, 1);
+        if lost_batches == 1 {
+            let torn = reopened.unwrap().recovery.torn_commit_position;
+            assert_eq!(torn.map(|position| u64::from(position.offset)), Some(first_lost), "{destination}");
+        } else {
+            let error = reopened.err().unwrap();
+            assert!(
+                matches!(error, WalError::Corrupt { offset, .. } if offset == first_lost),
+                "{destination}: {error}"
+            );
+        }
+    }
+}
+
 /// The batches are of equal size, so that any of them fits in the position of any other.
 #[test]
 fn misplaced_batch_is_corruption() {
