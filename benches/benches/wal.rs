@@ -11,7 +11,7 @@ use fen_store::wal::{GroupId, LogIndex, SegmentNumber, Wal, WalEntry, WalOptions
 use std::path::Path;
 use std::sync::Arc;
 
-/// Number of segments that a checkpoint would still need.
+/// The number of recent log segments to keep. Older ones are released, as after a checkpoint.
 const RETAINED_SEGMENTS: u64 = 2;
 
 fn append_and_commit(wal: &mut Wal, index: &mut u64, body: &[u8], entries: u64) {

@@ -118,7 +118,7 @@ impl ServeError {
 pub(crate) fn error_code_headers(code: ErrorCode, cause: Option<&ErrorCause>) -> HeaderMap {
     let mut headers = HeaderMap::new();
     headers.insert(fen_api::ERROR_CODE_METADATA_KEY, HeaderValue::from_static(code.name()));
-    if let Some(proposal) = code.proposal() {
+    if let Some(proposal) = code.pending_proposal_id() {
         headers.insert(fen_api::PROPOSAL_ID_METADATA_KEY, HeaderValue::from(proposal));
     }
     if let Some(shard) = code.shard() {

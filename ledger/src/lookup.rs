@@ -312,7 +312,7 @@ impl SealedTransferIter<'_> {
         let Some(ReferenceQueryStage::Index(positions, buffered)) = self.stages.front_mut() else {
             return QueryStepResult::Continue;
         };
-        let unread_range = positions.remaining();
+        let unread_range = positions.unsearched_range();
         match positions.next() {
             Some(Ok(more)) => buffered.extend(more),
             Some(Err(_will_be_rebuilt)) => {

@@ -106,10 +106,10 @@ fn new_behaviour_starts_at_first_command_and_persists() {
     let disk = MemoryDisk::new();
     write_log(&disk, &[encoded(&Command::CreateAccounts(&accounts()))]);
     let ledger = open(&disk);
-    assert_eq!(behaviour(&ledger), Behaviour::FIRST);
+    assert_eq!(behaviour(&ledger), Behaviour::V1);
     drop(ledger);
     let ledger = open(&disk);
-    assert_eq!(behaviour(&ledger), Behaviour::FIRST, "reading changes nothing");
+    assert_eq!(behaviour(&ledger), Behaviour::V1, "reading changes nothing");
     ledger.create_transfers(&[transfer(7)]).unwrap();
     assert_eq!(behaviour(&ledger), Behaviour::NEWEST);
     drop(ledger);

@@ -153,7 +153,7 @@ impl Borrowers {
         let (base, count, step) = (self.number_offset, self.count, fen_ledger::EVENTS_MAX);
         (0..count).step_by(step).map(move |from| {
             let numbers = from..(from + step as u64).min(count);
-            numbers.map(|number| borrower_account(base + number)).collect()
+            numbers.map(|number| new_borrower_account(base + number)).collect()
         })
     }
 }
@@ -162,7 +162,7 @@ impl Borrowers {
 pub const PRODUCT_ID: ProductId = 101;
 
 /// Builds a borrower's deposit account, which cannot be overdrawn.
-fn borrower_account(number: u64) -> Account {
+fn new_borrower_account(number: u64) -> Account {
     Account {
         id: AccountId::new(customer_id_prefix(number) | 1),
         ledger: CNY_LEDGER,

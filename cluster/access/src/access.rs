@@ -13,7 +13,7 @@
 //! Limits: [`GRANTS_MAX`] grants, including revoked ones; 65,000 principals; [`GRANT_SCOPE_ENTRIES_MAX`] ledgers and
 //! products per grant.
 
-use crate::change_error::{AccessChangeError, ProposalDecisionError};
+use crate::change_error::{AccessChangeError, ProposalAuthorizationError};
 use crate::check::{AccessDenial, ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable};
 pub use crate::grant::{AccessCommand, Grant, Scope};
 use crate::operation::Operation;
@@ -262,10 +262,10 @@ impl AccessControl {
         &self,
         proposal: &Proposal,
         by: &Principal,
-    ) -> Result<(), ProposalDecisionError> {
+    ) -> Result<(), ProposalAuthorizationError> {
         let operation = Operation::from_name(&proposal.operation);
-        let operation =
-            operation.ok_or_else(|| ProposalDecisionError::UnknownOperation(proposal.operation.clone()))?;
+        let operation = operation
+            .ok_or_else(|| ProposalAuthorizationError::UnknownOperation(proposal.operation.clone()))?;
         if self.enforcement_mode() == EnforcementMode::Enforced {
             self.authorize(Some(by), operation)?;
         }

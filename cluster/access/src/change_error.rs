@@ -8,7 +8,7 @@ use thiserror::Error;
 
 /// The reason why a principal may not approve or withdraw a proposal.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
-pub enum ProposalDecisionError {
+pub enum ProposalAuthorizationError {
     /// This release has no operation with the name in the proposal.
     #[error("'{0}' is not an operation")]
     UnknownOperation(String),
@@ -25,7 +25,7 @@ pub enum AccessChangeError {
     InvalidProposalChange(#[from] ProposalError),
     /// The caller may not decide on the proposal. The message starts with the [denial code](crate::denial).
     #[error("{}", denial::encode(&.0.to_string(), false))]
-    DecisionNotPermitted(#[from] ProposalDecisionError),
+    DecisionNotPermitted(#[from] ProposalAuthorizationError),
     /// The approver and the requester are the same person.
     #[error("proposal {id} was made by {requester}: a different person must approve it")]
     SelfApproval {

@@ -30,7 +30,7 @@ pub mod token;
 mod verifier;
 
 pub use access::{AccessChange, AccessControl, EnforcementMode, Grant, Scope};
-pub use change_error::{AccessChangeError, ProposalDecisionError};
+pub use change_error::{AccessChangeError, ProposalAuthorizationError};
 pub use check::{AccessDenial, EffectivePermissions};
 pub use operation::{ApprovalPolicy, Operation};
 pub use principal::{Principal, PrincipalError};

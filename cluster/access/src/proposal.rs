@@ -56,7 +56,7 @@ pub enum ProposalError {
     NoLongerPending {
         /// The proposal's id.
         id: u64,
-        /// Its status; see [`Proposal::status_at`].
+        /// The proposal's effective status, as returned by [`Proposal::status_at`].
         status: &'static str,
     },
     /// The caller has made no proposal with this id.

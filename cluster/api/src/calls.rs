@@ -174,7 +174,7 @@ impl Client {
 
     /// Runs a report and returns each result in the JSON format of `fen exec`, or `None` for an id that does
     /// not exist.
-    pub async fn lookup_report_items(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
+    pub async fn run_report_as_json(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
         let found = report.parse_responses(&[self.execute(&report.to_request_line()).await?]);
         let found = found.map_err(|_| ClientError::Garbled("malformed report"))?;
         Ok(found.into_documents().into_iter().map(|found| found.map(ReportDocument::into_json)).collect())

@@ -118,7 +118,7 @@ impl Client {
     }
 
     pub async fn report(&self, report: &Report) -> Result<Vec<Option<String>>, ClientError> {
-        self.lookup_report_items(report).await
+        self.run_report_as_json(report).await
     }
 
     pub async fn loans_of(&self, account: AccountId) -> Result<Vec<LoanId>, ClientError> {

@@ -6,7 +6,7 @@ use crate::error::ClientError;
 use crate::payment_files::new_payment_files_client;
 use crate::records::{u128_from_wire, u128_to_wire};
 use crate::wire;
-use fen_connection::{ConnectionError, RemittanceChunk, RemittanceNodes};
+use fen_connection::{ConnectionError, RemittanceNodes, RemittanceUploadChunk};
 use std::fmt;
 use std::sync::Arc;
 use tokio::runtime::{Handle, Runtime};
@@ -83,13 +83,18 @@ impl fmt::Debug for BlockingRemittanceTextClient {
 }
 
 impl RemittanceNodes for BlockingRemittanceTextClient {
-    fn store(&self, chunk: RemittanceChunk) -> Result<Vec<String>, ConnectionError> {
+    fn store(&self, chunk: RemittanceUploadChunk) -> Result<Vec<String>, ConnectionError> {
         debug_assert!(
             chunk.content.len() <= TEXTS_CHUNK_BYTES_MAX,
             "chunks must not exceed the nodes' size limit"
         );
-        let RemittanceChunk { payment_file_key, is_loan_file: has_loans, offset, content, total_bytes: size } =
-            chunk;
+        let RemittanceUploadChunk {
+            payment_file_key,
+            is_loan_file: has_loans,
+            offset,
+            content,
+            total_bytes: size,
+        } = chunk;
         let chunk = wire::RemittanceTextChunk {
             key: u128_to_wire(payment_file_key),
             has_loans,

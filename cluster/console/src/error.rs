@@ -94,7 +94,7 @@ impl Error {
         if code == ErrorCode::PermissionDenied {
             return Self::forbidden(message);
         }
-        Self { pending_proposal_id: code.proposal(), ..Self::bad_request(message) }
+        Self { pending_proposal_id: code.pending_proposal_id(), ..Self::bad_request(message) }
     }
 
     /// Returns the id of the proposal that the request was stored as, if any.

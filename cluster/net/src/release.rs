@@ -22,7 +22,7 @@
 //! | 3 | deposits: products in the cluster directory, and commands for them. Cross-shard payments that the ledger ordered for receivables carry a flag (`fen_cluster`'s `cluster/src/shard/cross_shard_transfer/steps.rs`) |
 //! | 4 | corrected ledger rules for closed savings accounts, for decisions based on shared facts, and for holds that remain when a spending rule ends; loans are disbursed with their decisions. See `fen_book::behaviour` |
 //! | 5 | corrected ledger rules; see `fen_book::behaviour`. Nodes that support this version do not report a commit to followers before the entries are on their own disk (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The cluster directory's log checks a user's submissions against their daily total (`fen_cluster`'s `cluster/src/directory/daily_limits.rs`) |
-//! | 6 | the rules marked `SIXTH` in the tables of `fen_book::behaviour` |
+//! | 6 | the rules marked `V6` in the tables of `fen_book::behaviour` |
 //!
 //! Any change to the effect of a log entry, any new command and any new kind of cluster directory change must
 //! add a named rule there, check it where the old and new behaviour diverge, and propose nothing
@@ -145,7 +145,7 @@ impl HandshakeContext {
             self.lock_peers().record_result(peer, Some(&NetError::Rejected(reason)));
         }
         if has_responded {
-            self.local_disk_state.record_start(peer, start);
+            self.local_disk_state.record_peer_start(peer, start);
         }
         Ok(())
     }

@@ -64,7 +64,7 @@ pub trait DiskHistory: Send + Sync + Debug {
     /// Returns the observations of a peer's disk.
     fn observed(&self, peer: NodeId) -> ObservedDiskState;
     /// Records that a peer has presented this start and is aware of its earlier ones.
-    fn record_start(&self, peer: NodeId, start: NodeStart);
+    fn record_peer_start(&self, peer: NodeId, start: NodeStart);
     /// Describes the state that a peer has observed but this node's disk lacks. Returns `None` if nothing is
     /// missing.
     fn describe_state_missing_from_disk(&self, observed: &ObservedDiskState) -> Option<String>;
@@ -233,7 +233,7 @@ impl LocalDisk {
             if let Some(previous) =
                 starts.previous_start.take_if(|_| history.observed(peer).latest_node_start == start)
             {
-                history.record_start(peer, previous);
+                history.record_peer_start(peer, previous);
             }
         }
         if trailer.is_disk_stale {
@@ -269,7 +269,7 @@ impl LocalDisk {
 
     /// Records a peer's start after it has responded to a hello containing this node's observations, which
     /// proves that it is aware of all its earlier starts.
-    pub(crate) fn record_start(&self, peer: NodeId, start: NodeStart) {
+    pub(crate) fn record_peer_start(&self, peer: NodeId, start: NodeStart) {
         let Some(history) = self.start_and_log_history.as_ref().filter(|_| start.start_counter != 0) else {
             return;
         };
@@ -277,7 +277,7 @@ impl LocalDisk {
         let (starts, latest) = (peers.entry(peer).or_default(), history.observed(peer).latest_node_start);
         if start != latest && start != starts.discarded_start {
             starts.previous_start = Some(latest);
-            history.record_start(peer, start);
+            history.record_peer_start(peer, start);
         }
     }
 
@@ -366,7 +366,7 @@ mod tests {
         fn observed(&self, _peer: NodeId) -> ObservedDiskState {
             ObservedDiskState { latest_node_start: *self.1.lock().unwrap(), raft_log_states: Vec::new() }
         }
-        fn record_start(&self, _peer: NodeId, start: NodeStart) {
+        fn record_peer_start(&self, _peer: NodeId, start: NodeStart) {
             *self.1.lock().unwrap() = start;
         }
         fn describe_state_missing_from_disk(&self, observed: &ObservedDiskState) -> Option<String> {
@@ -443,7 +443,7 @@ mod tests {
             for number in [5, 6] {
                 let copy = test_local_disk(start(number, 99), NodeStart::default());
                 let presented = check_peer(&local_disk, &copy, 99).ok().unwrap();
-                local_disk.record_start(NodeId(1), presented);
+                local_disk.record_peer_start(NodeId(1), presented);
                 if is_participating {
                     copy.start_raft_participation().unwrap();
                 }
@@ -453,7 +453,7 @@ mod tests {
                 assert!(copy.start_raft_participation().is_err());
                 assert!(check_peer(&local_disk, &copy, 99).is_err());
                 // Its response to another hello may arrive late.
-                local_disk.record_start(NodeId(1), presented);
+                local_disk.record_peer_start(NodeId(1), presented);
             }
             let newest = test_local_disk(start(5, 50), NodeStart::default());
             assert_eq!(check_peer(&local_disk, &newest, 50).is_err(), is_participating);

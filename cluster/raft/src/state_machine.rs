@@ -129,7 +129,7 @@ pub trait StateMachine: Any + Send {
     }
     /// Returns whether the state is safe to read. It is after a disk error, but not after an apply was
     /// interrupted halfway.
-    fn is_consistent(&self) -> bool {
+    fn is_state_safe_to_read(&self) -> bool {
         true
     }
     /// Makes the current state durable together with its metadata, and returns it for followers that need it.
@@ -314,7 +314,7 @@ impl StateMachineWorker {
             }
             // A read of an inconsistent state machine is dropped, so the caller sees that the worker has
             // stopped.
-            StateMachineJob::Read(..) if !self.state_machine.is_consistent() => {}
+            StateMachineJob::Read(..) if !self.state_machine.is_state_safe_to_read() => {}
             StateMachineJob::Read(query, done) => drop(done.send((query.0)(&mut *self.state_machine))),
         }
     }

@@ -180,7 +180,7 @@ mod tests {
 
     fn sample_cluster_directory(count: u64) -> Directory {
         let mut directory = Directory::default();
-        let version = Behaviour::SIXTH.get();
+        let version = Behaviour::V6.get();
         let found =
             DirectoryChange::FoundAtVersion { nodes: sample_nodes(count), shards: 1, replicas: 0, version };
         directory.apply_change(found.clone()).unwrap();

@@ -3,7 +3,7 @@
 
 use super::SHARDS_MAX;
 use crate::error::ErrorDetail;
-use fen_access::{AccessChangeError, AccessDenial, ProposalDecisionError, ProposalError};
+use fen_access::{AccessChangeError, AccessDenial, ProposalAuthorizationError, ProposalError};
 use fen_api::ErrorCause;
 use thiserror::Error;
 
@@ -95,7 +95,7 @@ impl ChangeError {
             Self::Unauthorised(denial)
             | Self::PromotionDenied(denial)
             | Self::AccessChangeRejected(AccessChangeError::DecisionNotPermitted(
-                ProposalDecisionError::Denied(denial),
+                ProposalAuthorizationError::Denied(denial),
             )) => {
                 return ErrorDetail::from(denial).with_message(self.to_string());
             }

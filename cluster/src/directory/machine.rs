@@ -579,7 +579,7 @@ mod tests {
     fn machine_with_submitter() -> DirectoryMachine {
         let disk = Arc::new(MemoryDisk::new());
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
-        let behaviour_version = Behaviour::FIFTH.get();
+        let behaviour_version = Behaviour::V5.get();
         machine.cluster_directory = Directory {
             behaviour_version,
             access_control: sample_enforced_access_control(),

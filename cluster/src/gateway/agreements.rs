@@ -80,7 +80,7 @@ impl Gateway {
         let required = if product.terms.has_extended_fields() {
             Behaviour::since(Behaviour::supports_extended_deposit_terms)
         } else {
-            Behaviour::THIRD
+            Behaviour::V3
         };
         let directory = self.directory_supporting_behaviour(required, call).await?;
         if let Some(status) = product.first_validation_error() {
@@ -113,7 +113,7 @@ impl Gateway {
         operations: Vec<AgreementOrder>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.directory_supporting_behaviour(Behaviour::THIRD, call).await?;
+        let directory = self.directory_supporting_behaviour(Behaviour::V3, call).await?;
         self.check_microfinance_supported(&operations, call).await?;
         if operations.iter().any(|operation| matches!(operation.act, AgreementAction::Collections(_))) {
             self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_collections), call)
@@ -267,7 +267,7 @@ impl Gateway {
         loans: Vec<DecidedLoan>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let directory = self.directory_supporting_behaviour(Behaviour::FOURTH, call).await?;
+        let directory = self.directory_supporting_behaviour(Behaviour::V4, call).await?;
         let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
         let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
         self.authorise_command(CommandContent::AgreementOperations(&decisions), call).await?;

@@ -17,7 +17,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::local_responses::collect_json_responses;
 use crate::peer_request::{PeerRequest, ShardQuery};
-use crate::shard::caller::{Caller, DailyAllowance};
+use crate::shard::caller::{Caller, CommandDailyLimitShare};
 use crate::shard::cross_shard_transfer::steps::kind;
 use bytes::Bytes;
 use fen_access::allowed_sums::{self, DailyLimitCommand, DailyLimitOutcome, DailyLimitResponse};
@@ -59,7 +59,7 @@ impl Gateway {
         content: &CommandContent<'_>,
         (principal, approval): (&Principal, ApprovalRole),
         call: &CallContext,
-    ) -> Result<(Result<(), AccessDenial>, Option<DailyAllowance>), ServeError> {
+    ) -> Result<(Result<(), AccessDenial>, Option<CommandDailyLimitShare>), ServeError> {
         let mut facts = GatewayAuthorisationFacts::from_directory(directory);
         let has_daily_limits = Behaviour::new(directory.behaviour_version).enforces_daily_limits();
         let has_limit = has_daily_limits
@@ -128,7 +128,7 @@ impl Gateway {
                 }
                 return Ok((
                     Ok(()),
-                    Some(DailyAllowance {
+                    Some(CommandDailyLimitShare {
                         user,
                         command_id,
                         amounts_by_event,
@@ -169,7 +169,11 @@ impl Gateway {
 
     /// Releases the amounts reserved for a command that failed as a whole, unless a shard or an earlier
     /// attempt may have executed a part of it.
-    pub(super) async fn release_daily_allowance(&self, allowed: Option<DailyAllowance>, call: &CallContext) {
+    pub(super) async fn release_daily_allowance(
+        &self,
+        allowed: Option<CommandDailyLimitShare>,
+        call: &CallContext,
+    ) {
         if let Some(allowed) = allowed.filter(|allowed| !allowed.is_retry && !allowed.may_have_executed) {
             self.adjust_daily_allowance(allowed, &[], false, call).await;
         }
@@ -177,12 +181,12 @@ impl Gateway {
 
     async fn adjust_daily_allowance(
         &self,
-        allowed: DailyAllowance,
+        allowed: CommandDailyLimitShare,
         outcomes: &[EventOutcome],
         counts_existing: bool,
         call: &CallContext,
     ) {
-        let DailyAllowance { user, command_id, amounts_by_event, is_retry, .. } = allowed;
+        let CommandDailyLimitShare { user, command_id, amounts_by_event, is_retry, .. } = allowed;
         let (mut unused, mut created) = (Vec::new(), Vec::new());
         for (index, event) in amounts_by_event.iter().enumerate() {
             let sums = match outcomes.get(index) {

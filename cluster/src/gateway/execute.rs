@@ -116,7 +116,7 @@ impl Gateway {
             if let Some(operation) = read_operation_for_command(&command) {
                 self.authorize_current_caller(operation)?;
             }
-            let op = command.op();
+            let op = command.operation_name();
             Ok(match command {
                 ExecCommand::CreateAccounts(events) => {
                     let (response, _) =

@@ -126,7 +126,7 @@ impl Gateway {
         let router = &self.node_context.shard_router;
         let cached = router.directory();
         // Every node supports the first behaviour version, even one that has not received a directory yet.
-        if needs.get() <= cached.behaviour_version.max(Behaviour::FIRST.get()) {
+        if needs.get() <= cached.behaviour_version.max(Behaviour::V1.get()) {
             return Ok(cached);
         }
         let directory = router.read_latest_directory(call.deadline).await?;

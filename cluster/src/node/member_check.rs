@@ -128,11 +128,11 @@ impl NodeContext {
             return Ok(());
         }
         Err(ServeError::upgrade_required(
-            Behaviour::SIXTH.get(),
+            Behaviour::V6.get(),
             format!(
                 "this requires behaviour version {}, but {} is active: install the newer release on all nodes, \
              then run fen cluster upgrade",
-                Behaviour::SIXTH.get(),
+                Behaviour::V6.get(),
                 directory.behaviour_version
             ),
         ))

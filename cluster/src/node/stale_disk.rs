@@ -99,7 +99,7 @@ impl DiskHistory for DiskIdentityRecords {
         }
     }
 
-    fn record_start(&self, peer: NodeId, start: NodeStart) {
+    fn record_peer_start(&self, peer: NodeId, start: NodeStart) {
         let previous =
             self.latest_start_by_peer.lock().unwrap_or_else(PoisonError::into_inner).insert(peer.0, start);
         if previous != Some(start) {

@@ -28,7 +28,7 @@ tokio::task_local! {
 
 /// The part of a user's daily limit that was allotted to a command. See `gateway/daily_limits.rs`.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct DailyAllowance {
+pub(crate) struct CommandDailyLimitShare {
     /// The user whose limit applies.
     pub(crate) user: Principal,
     /// The command's identifier.
@@ -60,7 +60,7 @@ pub(crate) struct Caller {
     /// Whether a command of this request was sent to its shard more than once.
     was_retried: AtomicBool,
     /// The part of a daily limit that was allotted to the caller's command.
-    daily_allowance: Mutex<Option<DailyAllowance>>,
+    daily_allowance: Mutex<Option<CommandDailyLimitShare>>,
     /// The caller's identity in the ledger's log, or `None` if the log does not record callers yet.
     logged_identity: Mutex<Option<LoggedIdentity>>,
     audit_details: Mutex<AuditDetails>,
@@ -179,7 +179,7 @@ impl Caller {
     }
 
     /// Records the part of a daily limit that was allotted to the caller's next command.
-    pub(crate) fn set_allowance(&self, allowance: Option<DailyAllowance>) {
+    pub(crate) fn set_allowance(&self, allowance: Option<CommandDailyLimitShare>) {
         *self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
     }
 
@@ -191,7 +191,7 @@ impl Caller {
     }
 
     /// Takes the recorded allotment, leaving none.
-    pub(crate) fn take_allowance(&self) -> Option<DailyAllowance> {
+    pub(crate) fn take_allowance(&self) -> Option<CommandDailyLimitShare> {
         self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 

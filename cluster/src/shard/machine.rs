@@ -525,7 +525,7 @@ impl StateMachine for ShardMachine {
         }
     }
 
-    fn is_consistent(&self) -> bool {
+    fn is_state_safe_to_read(&self) -> bool {
         !self.is_poisoned
     }
 

@@ -17,7 +17,7 @@ use std::time::Duration;
 const START_TIMEOUT: Duration = Duration::from_mins(3);
 
 /// The client timeouts. An overloaded node must not receive retries, which would be uncounted work.
-const CLIENT_OPTIONS: ClientOptions =
+const CLIENT_TIMEOUTS: ClientOptions =
     ClientOptions::new(Duration::from_mins(3), Duration::from_mins(1), None);
 
 /// A local cluster for the scale-out benchmark, in which each node leads one shard. Dropping it removes its
@@ -51,7 +51,7 @@ impl ScaleCluster {
         write_raft_timing_config(&files, &SHARED_CPU_TIMING)?;
         let processes = LocalCluster::start_with_log_files(program, &files)?;
         let admin_client =
-            ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_OPTIONS)?))?;
+            ClusterTarget::connect(&|| Ok(Client::new(&processes.endpoints(), CLIENT_TIMEOUTS)?))?;
         teardown::lock_teardown_registry().processes.extend(processes.process_ids());
         let mut cluster = Self {
             admin_client,
@@ -83,7 +83,7 @@ impl ScaleCluster {
     /// Returns a new client for a shard's leader.
     pub(super) fn connect_to_shard_leader(&self, shard: usize) -> LoadResult<Client> {
         let address = self.processes.node_details(shard).3.to_string();
-        let client = self.admin_client.block_on(async { Client::new(&[address], CLIENT_OPTIONS) })?;
+        let client = self.admin_client.block_on(async { Client::new(&[address], CLIENT_TIMEOUTS) })?;
         Ok(if self.uses_bulk_priority { client.with_bulk_priority() } else { client })
     }
 

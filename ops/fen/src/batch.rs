@@ -412,7 +412,7 @@ fn execute_file(
     let (started, bar) =
         (Instant::now(), progress::items_progress_bar(text!("cli-batch-items"), entry.file.items));
     let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
-    let files = bank.payment_files().with_progress(&on_step);
+    let files = bank.payment_files().with_progress_callback(&on_step);
     let outcome =
         files.execute_due_items(entry).and_then(|outcome| Ok((outcome, files.reload_entry(entry)?)));
     bar.finish_and_clear();

@@ -34,12 +34,17 @@ fn replace(code: &mut String, start: &[&str], end: &str, replacement: &str) -> R
 
 /// Gives a server method a default body, so that programs which implement an older service trait still compile.
 pub(crate) fn add_default_body(code: &mut String, method: &ServiceMethod) -> Result<(), GenerateError> {
-    const BODY: &str = r#" {
+    const UNIMPLEMENTED_METHOD_BODY: &str = r#" {
             drop(request);
             Err(tonic::Status::unimplemented("not implemented by this server"))
         }"#;
     let ServiceMethod { service, rust_name, .. } = method;
-    replace(code, &[&format!("pub trait {service}:"), &format!("async fn {rust_name}("), ";"], ";", BODY)
+    replace(
+        code,
+        &[&format!("pub trait {service}:"), &format!("async fn {rust_name}("), ";"],
+        ";",
+        UNIMPLEMENTED_METHOD_BODY,
+    )
 }
 
 /// Makes the client and the server of a unary method use the `unary` module of `fen-api`.

@@ -54,7 +54,7 @@ fn sample_snapshot(behaviour: u16) -> Vec<u8> {
 #[test]
 fn snapshot_and_backup_bytes_are_stable_per_format_version() {
     for behaviour in
-        [INITIAL_BEHAVIOUR, fen_book::Behaviour::FIFTH.get(), ReleaseVersions::CURRENT.behaviour_version_max]
+        [INITIAL_BEHAVIOUR, fen_book::Behaviour::V5.get(), ReleaseVersions::CURRENT.behaviour_version_max]
     {
         let bytes = sample_snapshot(behaviour);
         assert_eq!(&bytes[..7], b"FENPICT");

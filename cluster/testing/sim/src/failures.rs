@@ -376,7 +376,7 @@ pub fn run(seed: u64) -> ExitCode {
         runtime.map_err(|error| error.to_string()).and_then(|runtime| runtime.block_on(run_scenario(seed)));
     match result {
         Ok(()) => {
-            println!("seed {seed}: the injected failures blocked no other client");
+            println!("seed {seed} passed: other clients kept working during the injected failures");
             ExitCode::SUCCESS
         }
         Err(reason) => {

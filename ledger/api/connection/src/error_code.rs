@@ -77,7 +77,7 @@ impl ErrorCode {
     }
 
     /// Returns the id of the proposal that the request was stored as.
-    pub const fn proposal(self) -> Option<u64> {
+    pub const fn pending_proposal_id(self) -> Option<u64> {
         if let Self::AwaitingApproval { proposal_id: proposal } = self { Some(proposal) } else { None }
     }
 
@@ -88,7 +88,7 @@ impl ErrorCode {
 
     /// Returns the code's field, if it has one, as a JSON name and a value.
     pub fn field(self) -> Option<(&'static str, u64)> {
-        let proposal = self.proposal().map(|proposal| ("proposal", proposal));
+        let proposal = self.pending_proposal_id().map(|proposal| ("proposal", proposal));
         proposal.or_else(|| self.shard().map(|shard| ("shard", u64::from(shard))))
     }
 }

@@ -23,7 +23,7 @@ pub use fen_json::report::{Report, ReportDocument, report_query};
 pub use lines::execute_command;
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
-pub use texts::{RemittanceChunk, RemittanceNodes};
+pub use texts::{RemittanceNodes, RemittanceUploadChunk};
 
 use fen_book::Reply;
 use fen_json::command::ExecCommand;

@@ -17,7 +17,7 @@ use fen_ledger::{Body, Ledger, LedgerError};
 /// # Errors
 /// Returns any [`LedgerError`] from the ledger. In that case no part of the line was applied.
 pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, LedgerError> {
-    let op = command.op();
+    let op = command.operation_name();
     match command {
         ExecCommand::CreateAccounts(events) => execute_write(ledger, op, Body::Accounts(events)),
         ExecCommand::CreateAccountsWithOpening(events) => execute_write(ledger, op, Body::Openings(events)),

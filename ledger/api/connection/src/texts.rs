@@ -8,7 +8,7 @@ use std::fmt::Debug;
 
 /// A chunk of a payment file's remittance texts (the payers' messages to payees), to be uploaded to the nodes.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct RemittanceChunk {
+pub struct RemittanceUploadChunk {
     /// The key that identifies the payment file.
     pub payment_file_key: u128,
     /// Whether the file disburses or repays loans.
@@ -27,7 +27,7 @@ pub trait RemittanceNodes: Debug + Send + Sync {
     ///
     /// # Errors
     /// Returns an error if no node is reachable.
-    fn store(&self, chunk: RemittanceChunk) -> Result<Vec<String>, ConnectionError>;
+    fn store(&self, chunk: RemittanceUploadChunk) -> Result<Vec<String>, ConnectionError>;
 
     /// Reads a byte range of a file's texts. Also returns their total size, which is zero if no node has
     /// them.

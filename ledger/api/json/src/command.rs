@@ -96,7 +96,7 @@ pub const OPERATION_NAMES: [&str; 17] = [
 
 impl ExecCommand {
     /// Returns the op of the command, which its reply repeats.
-    pub fn op(&self) -> &'static str {
+    pub fn operation_name(&self) -> &'static str {
         match self {
             Self::CreateAccounts(_) | Self::CreateAccountsWithOpening(_) => "create_accounts",
             Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) => "create_transfers",
@@ -107,7 +107,7 @@ impl ExecCommand {
             Self::LoanEvents(op, _) | Self::Agreements(op, _) => op,
             Self::DayEnd(_) => "day_end",
             Self::PutDepositProducts(_) => "put_deposit_product",
-            Self::Report(report) => report.op(),
+            Self::Report(report) => report.operation_name(),
             Self::LookupProducts(_) => "lookup_products",
             Self::LookupAccounts(_) => "lookup_accounts",
             Self::LookupTransfers(_) => "lookup_transfers",
@@ -276,7 +276,7 @@ mod tests {
                 "tick" => format!("{{\"op\":\"{op}\",\"nanoseconds\":\"5\"}}"),
                 _ => format!("{{\"op\":\"{op}\",\"filter\":{{}}}}"),
             };
-            assert_eq!(parse_test_line(&line).unwrap().op(), op);
+            assert_eq!(parse_test_line(&line).unwrap().operation_name(), op);
         }
     }
 
@@ -286,7 +286,7 @@ mod tests {
             let OperationSpec { name, example, .. } = *operation.spec();
             assert_eq!(WriteOperation::from_name(name), Some(operation), "{name} is declared twice");
             let command = parse_test_line(example).unwrap_or_else(|error| panic!("{example}: {error:?}"));
-            assert_eq!(command.op(), name);
+            assert_eq!(command.operation_name(), name);
             let mut feed = crate::command_fields::CommandFields::default();
             if let ExecCommand::LoanEvents(_, events) = command {
                 let order = events[0].clone().into_command();

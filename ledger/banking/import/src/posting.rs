@@ -369,7 +369,7 @@ impl<'a> BatchPoster<'a> {
             let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
             let alternative_ids = pending.alternative_ids.iter().filter(|_| is_unmatched);
             alternative_ids
-                .flat_map(|alternative_ids| alternative_ids.unpadded_ids())
+                .flat_map(|alternative_ids| alternative_ids.all_except_zero_padded())
                 .map(TransferId::new)
                 .collect()
         };

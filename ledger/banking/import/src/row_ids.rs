@@ -49,7 +49,7 @@ pub(crate) struct AlternativeIds {
 
 impl AlternativeIds {
     /// Returns all alternative ids except those with leading zeros.
-    pub(crate) fn unpadded_ids(&self) -> Vec<u128> {
+    pub(crate) fn all_except_zero_padded(&self) -> Vec<u128> {
         let former = self.key.legacy_keys();
         let mut ids: Vec<u128> = former.iter().map(|key| self.id(key, self.occurrence_as_written)).collect();
         // Rows may have been identical while the distinguishing part was missing, or may be identical now.

@@ -104,7 +104,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         let amount = ITEM_FIELDS.iter().position(|field| *field == "amount").unwrap_or_default();
         let mut seen = SeparatorDetector::default();
         while self.lookahead.len() < LOOKAHEAD_ROWS
-            && let Some(cells) = self.read()?
+            && let Some(cells) = self.read_numbered_row()?
         {
             seen.observe(unwrap_formula_cell(&cells.1[amount]));
             self.column_hints.observe_row(&cells.1);
@@ -121,7 +121,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         Ok(())
     }
 
-    fn read(&mut self) -> Result<Option<NumberedRow>, FileError> {
+    fn read_numbered_row(&mut self) -> Result<Option<NumberedRow>, FileError> {
         let Some(row) = self.table.next_row().map_err(|error| file_error(&error))? else { return Ok(None) };
         let cell = |column_hints: Option<usize>| {
             column_hints.map_or("", |column_hints| row.cell(column_hints)).to_owned()
@@ -133,7 +133,7 @@ impl<'a, R: Read> CsvFile<'a, R> {
         loop {
             let cells = match self.lookahead.pop_front() {
                 Some(cells) => Some(cells),
-                None => self.read()?,
+                None => self.read_numbered_row()?,
             };
             let Some((line, cells)) = cells else { return Ok(None) };
             let mut row = self.defaults;

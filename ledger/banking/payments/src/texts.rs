@@ -21,7 +21,7 @@ mod nodes;
 mod search;
 mod store;
 
-pub use fen_connection::{RemittanceChunk, RemittanceNodes};
+pub use fen_connection::{RemittanceNodes, RemittanceUploadChunk};
 pub use instructions::RegistrationSummary;
 pub(crate) use instructions::{INITIATING_PARTY, InstructionTextWriter, is_instruction_key};
 pub use lookup::RemittanceStore;

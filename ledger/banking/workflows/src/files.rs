@@ -233,7 +233,7 @@ impl<'b> PaymentFiles<'b> {
 
     /// Sets a callback for progress events.
     #[must_use]
-    pub fn with_progress(self, on_progress: &'b dyn Fn(FileProgressEvent<'_>)) -> Self {
+    pub fn with_progress_callback(self, on_progress: &'b dyn Fn(FileProgressEvent<'_>)) -> Self {
         Self { on_progress: Some(on_progress), ..self }
     }
 

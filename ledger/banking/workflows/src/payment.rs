@@ -157,7 +157,7 @@ fn try_reverse(
         return Ok((legs.first().map_or(0, |leg| leg.id.get()), post_transfers(books, &legs)?));
     }
     let id = reversal_id_after_rejections(payment.id, rejected_attempts);
-    if let Some((receivable_id, amount)) = purchased_receivable_share(books, payment)? {
+    if let Some((receivable_id, amount)) = find_receivable_purchase(books, payment)? {
         let (from, to) = (payment.debit_account_id, payment.credit_account_id);
         let passing = ReceivableAssignment {
             id: id.get(),
@@ -228,7 +228,7 @@ fn to_connection_error(error: AccountingError) -> ConnectionError {
 
 /// Returns the receivable and the amount that a payment bought, if it was a sale. A reversal of a sale refers
 /// to that sale's payment instead of the receivable.
-fn purchased_receivable_share(
+fn find_receivable_purchase(
     books: &dyn Connection,
     payment: &Transfer,
 ) -> Result<Option<(u128, Amount)>, ConnectionError> {

@@ -8,9 +8,9 @@
 //! | version | changes |
 //! |---|---|
 //! | 1 | the rules of release 0.1.0 |
-//! | 2 | see [`Behaviour::SECOND`] |
+//! | 2 | see [`Behaviour::V2`] |
 //! | 3 | interest-bearing deposits: products, accounts under a product, postings at day-end; spending rules and holds; receivables |
-//! | 4 | see [`Behaviour::FOURTH`] |
+//! | 4 | see [`Behaviour::V4`] |
 //! | 5, 6 | one named rule per change, in `behaviour/payments.rs`, `deposits.rs`, `loans.rs`, `collections.rs` and `cluster.rs` |
 //!
 //! **Activation.** A ledger in a data directory writes [`Command::Behave`](crate::Command::Behave) before the
@@ -25,7 +25,7 @@
 //! an upgrade never changes a borrower's schedule. From version 6, a loan rule uses the version under which
 //! each event was accepted. The old rule stays in the code alongside the new one.
 //!
-//! **Adding a rule.** Add `name since SIXTH;` with a doc comment to the table of its area, next to related
+//! **Adding a rule.** Add `name since V6;` with a doc comment to the table of its area, next to related
 //! rules. The rules of a released version never change.
 
 /// Declares a predicate for each rule, which is true from the rule's version on.
@@ -61,29 +61,29 @@ pub struct Behaviour(u16);
 
 impl Behaviour {
     /// The rules of release 0.1.0, and of every log that specifies no version.
-    pub const FIRST: Self = Self(1);
+    pub const V1: Self = Self(1);
     /// The rules of release 0.2.0.
-    pub const SECOND: Self = Self(2);
+    pub const V2: Self = Self(2);
     /// Adds deposits.
-    pub const THIRD: Self = Self(3);
+    pub const V3: Self = Self(3);
     /// Savings accounts closed mid-period earn under the newest version of their product, as at the end of a
     /// period, and pay the period's charges. A half month earns interest on its opening balance less all
     /// withdrawals in it, regardless of deposits. A credit decision cannot use shared data about a customer
     /// whose record forbids sharing. Loans are disbursed together with their credit decisions in one command.
     /// When a spending rule ends, held or reserved funds are transferred later rather than with the
     /// remainder, and a rule whose last day has passed cannot be set.
-    pub const FOURTH: Self = Self(4);
+    pub const V4: Self = Self(4);
     /// The rules of release 0.3.0: corrections for limits, reversals, customers, deposits, loans and
     /// receivables. The tables in `src/behaviour` list each one.
-    pub const FIFTH: Self = Self(5);
+    pub const V5: Self = Self(5);
     /// The rules that follow release 0.3.0. The tables in `src/behaviour` list each one.
-    pub const SIXTH: Self = Self(6);
+    pub const V6: Self = Self(6);
     /// The newest version that this release supports.
-    pub const NEWEST: Self = Self::SIXTH;
+    pub const NEWEST: Self = Self::V6;
 
     /// Returns the version that introduced a rule, as in `Behaviour::since(Behaviour::enforces_daily_limits)`.
     pub fn since(rule: fn(Self) -> bool) -> Self {
-        (Self::FIRST.0..Self::NEWEST.0).map(Self).find(|version| rule(*version)).unwrap_or(Self::NEWEST)
+        (Self::V1.0..Self::NEWEST.0).map(Self).find(|version| rule(*version)).unwrap_or(Self::NEWEST)
     }
 
     /// Creates a version from its number.
@@ -98,9 +98,9 @@ impl Behaviour {
 }
 
 impl Default for Behaviour {
-    /// Returns [`Behaviour::FIRST`].
+    /// Returns [`Behaviour::V1`].
     fn default() -> Self {
-        Self::FIRST
+        Self::V1
     }
 }
 
@@ -116,9 +116,9 @@ mod tests {
 
     #[test]
     fn rule_applies_from_its_version_on() {
-        let versions = [Behaviour::FIRST, Behaviour::FOURTH, Behaviour::FIFTH, Behaviour::SIXTH];
+        let versions = [Behaviour::V1, Behaviour::V4, Behaviour::V5, Behaviour::V6];
         assert_eq!(versions.map(Behaviour::prorates_moved_periods), [false, false, true, true]);
-        assert_eq!(Behaviour::since(Behaviour::prorates_moved_periods), Behaviour::FIFTH);
+        assert_eq!(Behaviour::since(Behaviour::prorates_moved_periods), Behaviour::V5);
         assert_eq!(Behaviour::since(|version| version >= Behaviour::NEWEST), Behaviour::NEWEST);
     }
 }

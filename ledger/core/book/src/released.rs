@@ -460,6 +460,15 @@ impl SpecifiedTerms {
 }
 
 #[doc(hidden)]
+impl Behaviour {
+    pub const FIRST: Self = Self::V1;
+    pub const SECOND: Self = Self::V2;
+    pub const THIRD: Self = Self::V3;
+    pub const FOURTH: Self = Self::V4;
+    pub const FIFTH: Self = Self::V5;
+}
+
+#[doc(hidden)]
 impl Row {
     pub fn level_is_nothing(&self) -> bool {
         self.has_no_principal_or_interest()

@@ -152,7 +152,7 @@ impl Book {
         if unstored >= UNSTORED_PAGES_MAX {
             return false;
         }
-        let has_indexed = self.loans.register.index_old_events(horizon)
+        let has_indexed = self.loans.register.move_old_event_ids_to_stored_index(horizon)
             || self.credit_decisions.move_old_ids_to_stored_index(horizon)
             || self.receivables.move_old_ids_to_stored_index(horizon);
         if !has_indexed {

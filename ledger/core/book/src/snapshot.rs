@@ -173,7 +173,7 @@ impl Book {
         pages.extend(split_bytes_into_pages(Table::Collections, &self.collections.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Receivables, &self.receivables.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Microfinance, &self.microfinance.to_bytes()));
-        if self.behaviour() > Behaviour::FIRST {
+        if self.behaviour() > Behaviour::V1 {
             let behaviour_bytes = [self.behaviour().as_bytes(), &self.callers.encode()].concat();
             pages.extend(split_bytes_into_pages(Table::Behaviour, &behaviour_bytes));
         }

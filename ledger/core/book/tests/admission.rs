@@ -115,7 +115,7 @@ fn command_with_oversized_text_still_decodes() {
 #[test]
 fn behaviour_version_never_decreases() {
     let mut book = Book::new();
-    assert_eq!(book.behaviour(), Behaviour::FIRST);
+    assert_eq!(book.behaviour(), Behaviour::V1);
     for (version, in_force) in [(2, 2), (1, 2)] {
         let version = Behaviour::new(version);
         let (number, body) = Command::Behave(&version).encode();

@@ -65,7 +65,7 @@ fn restore_rejects_closed_days_out_of_order() {
 fn first_day_end_keeps_the_date_of_todays_postings() {
     let today = date("2026-03-02");
     let noon = u64::try_from(today.get()).unwrap() * 86_400_000_000_000 + 43_200_000_000_000;
-    for (version, expected) in [(Behaviour::FIFTH, "2026-03-02"), (Behaviour::FOURTH, "2026-03-01")] {
+    for (version, expected) in [(Behaviour::V5, "2026-03-02"), (Behaviour::V4, "2026-03-01")] {
         let mut book = Book::new();
         book.set_behaviour_version(version);
         let body = LoanCommand::DayEnd { through: date("2026-03-01"), loans_max: 0 }.encode();

@@ -35,7 +35,7 @@ fn caller_is_recorded_within_a_bounded_distance_of_each_record() {
     book.apply(&Command::CreateAccounts(&[account(1), account(2)]), Timestamp::new(2), &Prefetch::empty());
     pay(&mut book, 1);
     assert_eq!(book.recorded_callers().since, None, "the first release records no callers");
-    book.set_behaviour_version(Behaviour::SECOND);
+    book.set_behaviour_version(Behaviour::V2);
     pay(&mut book, 2);
     assert_eq!(
         (book.tail().next_number().get(), caller(&book, 2)),
@@ -54,7 +54,7 @@ fn caller_is_recorded_within_a_bounded_distance_of_each_record() {
     let non_money_records =
         book.tail().open_chunk().records.iter().filter(|record| record.code.get() == CALLER_CODE);
     assert_eq!(non_money_records.count(), 3, "recorded, repeated, and then recorded as empty");
-    book.set_behaviour_version(Behaviour::FIFTH);
+    book.set_behaviour_version(Behaviour::V5);
     for id in 0..CALLER_RECORD_INTERVAL {
         pay(&mut book, (2 << 20) + u128::from(id));
     }

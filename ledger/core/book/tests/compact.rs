@@ -347,7 +347,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
     // Unusual events are frequent in some scenarios and rare in most.
     let rarity = rng.choose(&[40, 400, 4_000]);
     let mut fixtures = vec![Fixture::new(0), Fixture::new(1 + u32::try_from(rng.below(3)).unwrap())];
-    let behaviour = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::FIRST };
+    let behaviour = if seed.is_multiple_of(2) { Behaviour::NEWEST } else { Behaviour::V1 };
     for fixture in &mut fixtures {
         fixture.book.set_behaviour_version(behaviour);
     }

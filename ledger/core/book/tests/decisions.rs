@@ -175,7 +175,7 @@ fn shared_data_requires_customer_opt_in() {
     let shared = vec![SharedRecord { consent: 5, record: [4; 32] }];
     let decision_with = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
     for (version, rejected) in
-        [(Behaviour::THIRD, Status::Created), (Behaviour::FOURTH, Status::CustomerSharesNoFacts)]
+        [(Behaviour::V3, Status::Created), (Behaviour::V4, Status::CustomerSharesNoFacts)]
     {
         let mut fixture = LoanFixture::new(&microloan());
         fixture.book.set_behaviour_version(version);

@@ -390,7 +390,7 @@ fn closing_mid_period_settles_like_period_end() {
     let higher_rate = DepositTerms { changes: vec![higher_rate], ..plain.clone() };
     // 31 days at 3.65 % earn 31.00, and ten more at 36.5 % earn 100.00. Two months cost 2.00, and three
     // payments cost 0.20, the fee for one.
-    for (version, interest, fees) in [(Behaviour::THIRD, 4_100, 0), (Behaviour::FOURTH, 13_100, 220)] {
+    for (version, interest, fees) in [(Behaviour::V3, 4_100, 0), (Behaviour::V4, 13_100, 220)] {
         let mut bank = Bank { charges, ..Bank::with_behaviour(version) };
         assert_eq!(bank.put_product(&plain), Status::Created);
         assert_eq!(bank.open(day("2026-01-01"), false), Status::Created);
@@ -443,13 +443,13 @@ fn half_month_interest_uses_the_lowest_balance() {
         bank.posted_interest_and_tax().0
     };
     // 1 % for the second half of January, and for each half of February.
-    assert_eq!(earned(Behaviour::FOURTH, Booked::LastDay, 0), 10_000 + 10_100 + 10_100);
-    assert_eq!(earned(Behaviour::FOURTH, Booked::NextDay, 0), 10_000 + 10_000 + 10_100);
+    assert_eq!(earned(Behaviour::V4, Booked::LastDay, 0), 10_000 + 10_100 + 10_100);
+    assert_eq!(earned(Behaviour::V4, Booked::NextDay, 0), 10_000 + 10_000 + 10_100);
     // A deposit on the 3rd would earn from the 16th, but a withdrawal on the 10th reduces the balance from
     // the 1st.
-    assert_eq!(earned(Behaviour::FOURTH, Booked::LastDay, 500_000), 10_000 + 5_100 + 10_100);
-    assert_eq!(earned(Behaviour::THIRD, Booked::LastDay, 500_000), 10_000 + 10_100 + 10_100);
-    assert_eq!(earned(Behaviour::THIRD, Booked::NextDay, 0), 10_000 + 10_100);
+    assert_eq!(earned(Behaviour::V4, Booked::LastDay, 500_000), 10_000 + 5_100 + 10_100);
+    assert_eq!(earned(Behaviour::V3, Booked::LastDay, 500_000), 10_000 + 10_100 + 10_100);
+    assert_eq!(earned(Behaviour::V3, Booked::NextDay, 0), 10_000 + 10_100);
 }
 
 #[test]

@@ -54,7 +54,7 @@ fn pay(
 
 #[test]
 fn only_the_banks_share_of_interest_is_income() {
-    let mut fixture = fixture_with_funders(Behaviour::FIFTH);
+    let mut fixture = fixture_with_funders(Behaviour::V5);
     fixture.day_end("2018-09-20");
     assert_eq!(
         (fixture.control_balance(Role::InterestAccrued), fixture.control_balance(Role::InterestIncome)),
@@ -77,7 +77,7 @@ fn only_the_banks_share_of_interest_is_income() {
 
 #[test]
 fn funder_loses_principal_but_not_unpaid_interest() {
-    let mut fixture = fixture_with_funders(Behaviour::FIFTH);
+    let mut fixture = fixture_with_funders(Behaviour::V5);
     fixture.day_end("2018-10-10");
     assert_eq!(fixture.apply_action("2018-10-11", LoanAction::WriteOff), LoanStatus::Created);
     assert_eq!(fixture.control_balance(FUNDER), 500_000);
@@ -96,7 +96,7 @@ fn funder_loses_principal_but_not_unpaid_interest() {
 
 #[test]
 fn funder_balance_is_settled_by_transfers() {
-    let mut fixture = fixture_with_funders(Behaviour::FIFTH);
+    let mut fixture = fixture_with_funders(Behaviour::V5);
     let funder = control_account(MICROLOAN, FUNDER);
     assert_eq!(
         pay(&mut fixture, (CASH, funder), 500_000),
@@ -126,7 +126,7 @@ fn funder_balance_is_settled_by_transfers() {
 
 #[test]
 fn existing_loans_use_new_sharing_rule_from_next_day() {
-    let mut fixture = fixture_with_funders(Behaviour::FOURTH);
+    let mut fixture = fixture_with_funders(Behaviour::V4);
     fixture.day_end("2018-10-10");
     assert_eq!(
         (fixture.control_balance(Role::InterestReceivable), fixture.control_balance(Role::InterestIncome)),
@@ -134,7 +134,7 @@ fn existing_loans_use_new_sharing_rule_from_next_day() {
     );
     let funder = control_account(MICROLOAN, FUNDER);
     assert_eq!(pay(&mut fixture, (CASH, funder), 1), CreateTransferStatus::CreditAccountIsAControlAccount);
-    fixture.book.set_behaviour_version(Behaviour::FIFTH);
+    fixture.book.set_behaviour_version(Behaviour::V5);
     assert_eq!(fixture.book.loans().audit(fixture.book.accounts()), Vec::<String>::new());
     fixture.day_end("2018-10-11");
     assert_eq!(fixture.control_balance(Role::InterestReceivable), 7_500);

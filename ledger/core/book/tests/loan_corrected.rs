@@ -45,7 +45,7 @@ fn principal(world: &LoanFixture) -> Vec<i128> {
 #[test]
 fn later_draw_keeps_past_instalments_unchanged() {
     for (behaviour, expected, late) in
-        [(Behaviour::SECOND, [30_000, 60_000, 90_000], 0), (Behaviour::FIRST, [60_000, 60_000, 60_000], 14)]
+        [(Behaviour::V2, [30_000, 60_000, 90_000], 0), (Behaviour::V1, [60_000, 60_000, 60_000], 14)]
     {
         let mut world = world(&microloan(), behaviour);
         let free = Rate::annual(Percent::ZERO);
@@ -61,7 +61,7 @@ fn later_draw_keeps_past_instalments_unchanged() {
 
 #[test]
 fn first_loan_without_a_date_is_dated_by_the_clock() {
-    for (behaviour, expected) in [(Behaviour::SIXTH, "2026-03-02"), (Behaviour::FIFTH, "1970-01-01")] {
+    for (behaviour, expected) in [(Behaviour::V6, "2026-03-02"), (Behaviour::V5, "1970-01-01")] {
         let mut world = world(&microloan(), behaviour);
         // Noon on 2026-03-02.
         world.clock = 1_772_452_800_000_000_000;
@@ -88,7 +88,7 @@ proptest! {
         interest_on in proptest::sample::select(vec![InterestOn::Schedule, InterestOn::Balance]),
     ) {
         let terms = SpecifiedTerms { amortisation: Some(amortisation), interest: Some(interest), ..microloan().terms };
-        let mut world = world(&Product { terms, interest_on, ..microloan() }, Behaviour::SECOND);
+        let mut world = world(&Product { terms, interest_on, ..microloan() }, Behaviour::V2);
         let rate = Rate::annual(Percent::new(rate, 1).unwrap());
         let start = Day::parse("2026-01-01").unwrap();
         let on = start.plus_days(day).unwrap();
@@ -157,11 +157,11 @@ fn draw_on_a_due_date_is_included_in_that_instalment() {
         assert_eq!(world.apply_action(on, whole_term_draw(90_000, free)), LoanStatus::Created);
         principal(&world)
     };
-    assert_eq!(principal_after_draw(Behaviour::FIFTH, "2026-02-01"), [60_000, 60_000, 60_000]);
-    assert_eq!(principal_after_draw(Behaviour::FOURTH, "2026-02-01"), [30_000, 60_000, 90_000]);
-    assert_eq!(principal_after_draw(Behaviour::FIRST, "2026-02-01"), [60_000, 60_000, 60_000]);
+    assert_eq!(principal_after_draw(Behaviour::V5, "2026-02-01"), [60_000, 60_000, 60_000]);
+    assert_eq!(principal_after_draw(Behaviour::V4, "2026-02-01"), [30_000, 60_000, 90_000]);
+    assert_eq!(principal_after_draw(Behaviour::V1, "2026-02-01"), [60_000, 60_000, 60_000]);
     assert_eq!(
-        principal_after_draw(Behaviour::FIFTH, "2026-03-01"),
+        principal_after_draw(Behaviour::V5, "2026-03-01"),
         [30_000, 60_000, 90_000],
         "earlier instalments are unchanged"
     );
@@ -174,7 +174,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
         classes: fen_book::loan::classes::Classes { provision, ..microloan().classes },
         ..microloan()
     };
-    let mut world = fixture_with_restructured_loan(&product, Behaviour::SECOND);
+    let mut world = fixture_with_restructured_loan(&product, Behaviour::V2);
     let standing = world.view().standing;
     assert_eq!(
         (standing.days_past_due, standing.class, standing.stage),
@@ -187,7 +187,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
     assert_eq!(world.view().standing.class, Class::Normal, "a year of on-time payments");
     assert_eq!(world.view().watched_until, None);
 
-    let old = fixture_with_restructured_loan(&product, Behaviour::FIRST);
+    let old = fixture_with_restructured_loan(&product, Behaviour::V1);
     assert_eq!(
         old.view().standing.class,
         Class::Normal,
@@ -197,7 +197,7 @@ fn restructured_loan_is_under_observation_for_a_year() {
 
 #[test]
 fn arrears_restart_observation_and_product_can_override_it() {
-    let mut world = fixture_with_restructured_loan(&microloan(), Behaviour::SECOND);
+    let mut world = fixture_with_restructured_loan(&microloan(), Behaviour::V2);
     assert_eq!(world.view().watched_until, Day::parse("2027-06-01"));
     world.day_end("2026-07-10");
     let late = world.view().overdue.total().get().unsigned_abs();
@@ -207,7 +207,7 @@ fn arrears_restart_observation_and_product_can_override_it() {
 
     // Since behaviour version 5, observation starts on the next repayment date and lasts at least through the
     // second one.
-    let mut world = fixture_with_restructured_loan(&microloan(), Behaviour::FIFTH);
+    let mut world = fixture_with_restructured_loan(&microloan(), Behaviour::V5);
     assert_eq!(world.view().watched_until, Day::parse("2027-07-01"));
     world.day_end("2026-07-10");
     assert_eq!(world.repay("2026-07-11", late), LoanStatus::Created);
@@ -222,13 +222,13 @@ fn arrears_restart_observation_and_product_can_override_it() {
     assert_eq!(world.view().watched_until, Day::parse("2027-12-02"));
 
     let watch = Some(Watch { months: 0, ..Watch::default() });
-    let world = fixture_with_restructured_loan(&Product { watch, ..microloan() }, Behaviour::SECOND);
+    let world = fixture_with_restructured_loan(&Product { watch, ..microloan() }, Behaviour::V2);
     assert_eq!(world.view().standing.class, Class::Normal);
 }
 
 #[test]
 fn payment_after_closure_is_a_refundable_overpayment() {
-    let mut world = world(&microloan(), Behaviour::SECOND);
+    let mut world = world(&microloan(), Behaviour::V2);
     world.fund_anna(1_000_000);
     assert_eq!(world.lend("2026-01-01", 100_000), LoanStatus::Created);
     let settle = LoanAction::Prepay { account_id: AccountId::ZERO, amount: Amount::new(100_000) };
@@ -244,7 +244,7 @@ fn payment_after_closure_is_a_refundable_overpayment() {
     assert_eq!(world.apply_action("2026-01-01", refund), LoanStatus::Created);
     assert_eq!(world.view().state, LoanState::Closed);
 
-    let mut old = self::world(&microloan(), Behaviour::FIRST);
+    let mut old = self::world(&microloan(), Behaviour::V1);
     old.fund_anna(1_000_000);
     old.lend("2026-01-01", 100_000);
     old.apply_action(
@@ -258,7 +258,7 @@ fn payment_after_closure_is_a_refundable_overpayment() {
 /// instalments.
 #[test]
 fn early_settlement_refunds_prepaid_interest() {
-    for (behaviour, is_refunded) in [(Behaviour::FIFTH, true), (Behaviour::FOURTH, false)] {
+    for (behaviour, is_refunded) in [(Behaviour::V5, true), (Behaviour::V4, false)] {
         let mut world = world(&microloan(), behaviour);
         world.lend("2026-01-01", 1_000_000);
         world.fund_anna(100_000);
@@ -278,7 +278,7 @@ fn early_settlement_refunds_prepaid_interest() {
 /// 0.05 % per day on 10,000.00 is 5.00. There are 40 days from 1 January to 10 February.
 #[test]
 fn restructuring_day_accrues_interest_once() {
-    for (behaviour, days) in [(Behaviour::FIFTH, 40), (Behaviour::FOURTH, 41)] {
+    for (behaviour, days) in [(Behaviour::V5, 40), (Behaviour::V4, 41)] {
         let product = Product { settlement_day: SettlementDay::BearsInterest, ..microloan() };
         let mut world = world(&product, behaviour);
         world.lend("2026-01-01", 1_000_000);
@@ -290,7 +290,7 @@ fn restructuring_day_accrues_interest_once() {
             world.apply_action("2026-01-10", LoanAction::Reschedule(restructure)),
             LoanStatus::Created
         );
-        assert_eq!(world.view().payoff == before, behaviour == Behaviour::FIFTH, "{behaviour}");
+        assert_eq!(world.view().payoff == before, behaviour == Behaviour::V5, "{behaviour}");
         let due = Day::parse("2026-02-10").unwrap();
         let rows = world.view().rows;
         let interest = rows.iter().filter(|row| row.due_on <= due).map(|row| row.due.interest);
@@ -308,7 +308,7 @@ fn subsidy_covers_an_extended_term() {
     };
     let product = Product { subsidy: Some(subsidy), ..microloan() };
     let subsidised = |periods: u16, longer: Option<u16>| {
-        let mut world = world(&product, Behaviour::FIFTH);
+        let mut world = world(&product, Behaviour::V5);
         let terms = SpecifiedTerms { periods: Some(periods), ..opening(1).terms };
         let opening = Opening { terms, ..opening(1_000_000) };
         assert_eq!(
@@ -328,8 +328,7 @@ fn subsidy_covers_an_extended_term() {
 fn nothing_is_billed_on_a_loan_that_was_written_off() {
     let rule = FeeRule { amount: Money::new(500), percent: Percent::ZERO };
     let fees = Fees { late: Some(LateFee { rule, after_days: 3 }), ..Fees::default() };
-    let mut world =
-        world(&Product { fees, interest_on: InterestOn::Balance, ..microloan() }, Behaviour::FIFTH);
+    let mut world = world(&Product { fees, interest_on: InterestOn::Balance, ..microloan() }, Behaviour::V5);
     world.lend("2026-01-31", 9_000_000);
     world.fund_anna(1_000_000);
     world.day_end("2026-02-21");
@@ -371,7 +370,7 @@ fn settled_bullet_stops_accruing() {
     let terms = SpecifiedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
     let product = Product { terms, interest_on: InterestOn::Balance, ..microloan() };
     for (excess, state) in [(0, LoanState::Closed), (7_000, LoanState::Overpaid)] {
-        let mut world = world(&product, Behaviour::FIFTH);
+        let mut world = world(&product, Behaviour::V5);
         world.lend("2026-01-01", 1_000_000);
         world.fund_anna(100_000);
         world.day_end("2026-01-17");
@@ -390,7 +389,7 @@ fn settled_bullet_stops_accruing() {
 /// Ten days after disbursement, the borrower owes 10,000.00 plus 50.00 of interest.
 #[test]
 fn overpayment_is_not_charged_future_interest() {
-    for (behaviour, is_settled) in [(Behaviour::FIFTH, true), (Behaviour::FOURTH, false)] {
+    for (behaviour, is_settled) in [(Behaviour::V5, true), (Behaviour::V4, false)] {
         for excess in [0, 100_000] {
             let mut world = world(&microloan(), behaviour);
             world.lend("2026-01-01", 1_000_000);
@@ -409,7 +408,7 @@ fn overpayment_is_not_charged_future_interest() {
 #[test]
 fn draw_on_an_overpaid_loan_charges_no_interest_on_the_draw_date() {
     for drawn in [60_000, 100_000, 250_000] {
-        let mut world = world(&microloan(), Behaviour::FIFTH);
+        let mut world = world(&microloan(), Behaviour::V5);
         world.lend("2026-01-01", 1_000_000);
         world.fund_anna(500_000);
         assert_eq!(world.repay("2026-01-01", 1_100_000), LoanStatus::Created);
@@ -428,7 +427,7 @@ fn due_principal_accrues_nothing_on_settlement_day() {
         settlement_day: SettlementDay::BearsInterest,
         ..microloan()
     };
-    for (behaviour, owed) in [(Behaviour::FIFTH, 1_015_900), (Behaviour::FOURTH, 1_016_000)] {
+    for (behaviour, owed) in [(Behaviour::V5, 1_015_900), (Behaviour::V4, 1_016_000)] {
         let mut world = world(&product, behaviour);
         world.lend("2026-01-01", 1_000_000);
         world.fund_anna(100_000);
@@ -436,7 +435,7 @@ fn due_principal_accrues_nothing_on_settlement_day() {
         assert_eq!(world.view().payoff, Money::new(owed), "{behaviour}");
     }
     for through in ["2026-01-20", "2026-01-31", "2026-02-10", "2026-03-15"] {
-        let mut world = world(&product, Behaviour::FIFTH);
+        let mut world = world(&product, Behaviour::V5);
         world.lend("2026-01-01", 1_000_000);
         world.fund_anna(200_000);
         world.day_end(through);
@@ -454,7 +453,7 @@ fn bullet_term_change_matches_loan_opened_with_that_term() {
             accrual: Some(accrual),
             ..microloan().terms
         };
-        let mut world = world(&Product { terms, ..microloan() }, Behaviour::FIFTH);
+        let mut world = world(&Product { terms, ..microloan() }, Behaviour::V5);
         let terms = SpecifiedTerms {
             rate: Some(Rate::annual(percent("12"))),
             periods: Some(periods),
@@ -486,7 +485,7 @@ fn bullet_term_change_matches_loan_opened_with_that_term() {
 fn prepaid_bullet_with_new_term_accrues_on_the_remainder() {
     let terms = SpecifiedTerms { amortisation: Some(Amortisation::Bullet), ..microloan().terms };
     let product = Product { terms, prepayment: Prepayment::ShortenTerm, ..microloan() };
-    let mut world = world(&product, Behaviour::FIFTH);
+    let mut world = world(&product, Behaviour::V5);
     let terms = SpecifiedTerms { periods: Some(12), ..opening(1).terms };
     let opening = Opening { terms, ..opening(1_000_000) };
     assert_eq!(
@@ -514,7 +513,7 @@ fn loan_reserves_only_the_subsidy_it_uses() {
         share_max: percent("50"),
         borrower_max: Some(Money::new(3_000)),
     };
-    let mut world = world(&Product { subsidy: Some(subsidy), ..microloan() }, Behaviour::FIFTH);
+    let mut world = world(&Product { subsidy: Some(subsidy), ..microloan() }, Behaviour::V5);
     let mut act = |loan_id, act| {
         world.next_id += 1;
         let order = LoanOrder { id: world.next_id, loan_id, effective_on: date("2018-09-11"), act };

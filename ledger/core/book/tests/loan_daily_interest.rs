@@ -19,7 +19,7 @@ fn bullet_loan_product(interest_on: InterestOn) -> Product {
 /// Applies `operations` on 11 January and returns the payoff amount on the day after `through`, under the
 /// current and the previous behaviour version.
 fn payoffs(product: &Product, operations: &[LoanAction], through: &str) -> [i128; 2] {
-    [Behaviour::FIFTH, Behaviour::FOURTH].map(|behaviour| {
+    [Behaviour::V5, Behaviour::V4].map(|behaviour| {
         let mut world = LoanFixture::new(product);
         world.book.set_behaviour_version(behaviour);
         assert_eq!(world.lend("2026-01-01", 1_000_000), LoanStatus::Created);

@@ -496,7 +496,7 @@ fn restructuring_respreads_overdue_amounts() {
 #[test]
 fn interest_after_a_sale_belongs_to_the_buyer() {
     let mut world = LoanFixture::new(&microloan());
-    world.book.set_behaviour_version(Behaviour::FIFTH);
+    world.book.set_behaviour_version(Behaviour::V5);
     world.lend("2018-09-11", 1_000_000);
     world.day_end("2018-10-10");
     assert_eq!(world.apply_action("2018-10-11", LoanAction::Sell { owner: 0 }), LoanStatus::IdMustNotBeZero);

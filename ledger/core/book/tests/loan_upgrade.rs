@@ -13,7 +13,7 @@ use fen_book::loan::status::LoanStatus;
 /// 155 + 112 + 93 + 60 + 31 = 451.00, and its penalties are 1.50 x (155 + 127 + 96 + 66 + 35) = 718.50.
 fn fixture_with_non_accrual_loan() -> LoanFixture {
     let mut world = LoanFixture::new(&microloan());
-    world.book.set_behaviour_version(Behaviour::FIFTH);
+    world.book.set_behaviour_version(Behaviour::V5);
     assert_eq!(world.lend("2026-01-15", 1_000_000), LoanStatus::Created);
     world.day_end("2026-07-19");
     assert_eq!(world.control_balance(Role::Suspense), -116_950);
@@ -30,7 +30,7 @@ fn pre_upgrade_write_off_is_unchanged_and_flagged_until_reposted() {
     assert_eq!(findings(&world), []);
     assert_eq!(world.apply_action("2026-07-20", LoanAction::WriteOff), LoanStatus::Created);
     let event_id = world.next_id;
-    world.book.set_behaviour_version(Behaviour::SIXTH);
+    world.book.set_behaviour_version(Behaviour::V6);
     world.day_end("2026-07-21");
     assert_eq!(world.control_balance(Role::WrittenOff), 1_116_950);
     let found = findings(&world);
@@ -56,15 +56,15 @@ fn each_loan_event_uses_its_own_behaviour_version() {
     let first_due_on = Some(date("2026-08-20"));
     let restructure =
         LoanAction::Reschedule(Reschedule { first_due_on, periods: Some(5), ..Reschedule::default() });
-    for (behaviour, suspense) in [(Behaviour::FIFTH, 0), (Behaviour::SIXTH, -116_950)] {
+    for (behaviour, suspense) in [(Behaviour::V5, 0), (Behaviour::V6, -116_950)] {
         let mut world = fixture_with_non_accrual_loan();
         world.book.set_behaviour_version(behaviour);
         assert_eq!(world.apply_action("2026-07-20", restructure.clone()), LoanStatus::Created);
-        world.book.set_behaviour_version(Behaviour::SIXTH);
+        world.book.set_behaviour_version(Behaviour::V6);
         // This event recalculates the loan, including the restructuring.
         assert_eq!(world.repay("2026-07-20", 100), LoanStatus::Created);
         world.day_end("2026-07-21");
         assert_eq!(world.control_balance(Role::Suspense), suspense, "{behaviour}");
-        assert_eq!(findings(&world).is_empty(), behaviour == Behaviour::SIXTH);
+        assert_eq!(findings(&world).is_empty(), behaviour == Behaviour::V6);
     }
 }

@@ -53,7 +53,7 @@ fn anna_opening() -> AccountOpening {
 
 /// Returns a book with the bank's cash account and Anna's account.
 fn book_with_anna() -> Book {
-    book_with_anna_at_version(Behaviour::FIRST)
+    book_with_anna_at_version(Behaviour::V1)
 }
 
 fn book_with_anna_at_version(version: Behaviour) -> Book {
@@ -87,8 +87,8 @@ fn retried_opening_must_match_the_original() {
         // Omitted fields are not compared.
         (AccountOpening { limit: zero, opening_credit: zero, ..base }, Exists),
     ];
-    let mut book = book_with_anna_at_version(Behaviour::FIFTH);
-    let mut version_4_book = book_with_anna_at_version(Behaviour::FOURTH);
+    let mut book = book_with_anna_at_version(Behaviour::V5);
+    let mut version_4_book = book_with_anna_at_version(Behaviour::V4);
     for (opening, expected) in cases {
         assert_eq!(open(&mut book, &[opening])[0].account, expected, "{opening:?}");
         assert_eq!(open(&mut version_4_book, &[opening])[0].account, Exists);

@@ -163,7 +163,7 @@ fn special_fund_pays_listed_payees_and_returns_the_remainder() {
 
 #[test]
 fn held_funds_of_an_ended_rule_are_returned_only_after_release() {
-    for (version, remaining) in [(Behaviour::THIRD, 0), (Behaviour::FOURTH, 60_000)] {
+    for (version, remaining) in [(Behaviour::V3, 0), (Behaviour::V4, 60_000)] {
         let mut bank = Bank::of(version);
         let until = Some(day("2026-12-31"));
         let rule = SpendingRule { until, rest_to: Some(BANK), ..SpendingRule::default() };

@@ -161,7 +161,7 @@ impl BalanceTimeline {
         let step = self.steps.get(index).zip(self.net_movements.get(index));
         let Some(((on, _), net_movements)) = step else { return 0 };
         let reversed = self.reversals.iter().filter(|reversal| reversal.since() <= by);
-        (reversed.map(|reversal| reversal.moved(*on)).sum::<i128>() - net_movements).max(0)
+        (reversed.map(|reversal| reversal.net_amount_on(*on)).sum::<i128>() - net_movements).max(0)
     }
 
     /// Adds withdrawn interest back to the balances before `until`, so that withdrawing it does not reduce

@@ -6,6 +6,13 @@ use crate::{Accruing, BalancesByTier, DepositStatus, DepositTerms, EarnedInPerio
 use fen_terms::Day;
 
 #[doc(hidden)]
+impl crate::ReversedPayment {
+    pub fn moved(&self, on: Day) -> i128 {
+        self.net_amount_on(on)
+    }
+}
+
+#[doc(hidden)]
 impl BalancesByTier {
     pub fn is_nothing(&self) -> bool {
         self.is_zero()

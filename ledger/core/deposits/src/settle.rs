@@ -72,7 +72,7 @@ pub(crate) fn calculate_postings(
             withdrawn_interest: result.non_earning_interest.withdrawn_interest,
         });
     };
-    let mut term = TermDepositCalculation::calculate(deposit, movements, matures_on, withdrawals)?;
+    let mut term = TermDepositCalculator::calculate(deposit, movements, matures_on, withdrawals)?;
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after_maturity(&deposit.terms, after);
         let result = term.after_maturity(after, &terms, (matures_on, ends_on)).calculate_postings()?;
@@ -234,7 +234,7 @@ pub(crate) struct EarlyWithdrawnAmount {
 }
 
 /// The calculation state of a term deposit up to maturity.
-pub(crate) struct TermDepositCalculation<'a> {
+pub(crate) struct TermDepositCalculator<'a> {
     deposit: &'a Deposit,
     /// The maturity date, or the deposit's end date if that is earlier.
     end_date: Day,
@@ -249,7 +249,7 @@ pub(crate) struct TermDepositCalculation<'a> {
     intervals: Vec<TermDepositInterval>,
 }
 
-impl<'a> TermDepositCalculation<'a> {
+impl<'a> TermDepositCalculator<'a> {
     /// Calculates the deposit's whole term.
     pub(crate) fn calculate(
         deposit: &'a Deposit,
@@ -278,7 +278,7 @@ impl<'a> TermDepositCalculation<'a> {
         let keeps_earning = deposit.terms.term.is_some() && deposit.terms.early.is_some();
         let is_fully_withdrawn =
             early_withdrawals.last().is_some_and(|withdrawal| withdrawal.amount.is_none());
-        let mut term = TermDepositCalculation {
+        let mut term = TermDepositCalculator {
             deposit,
             end_date,
             posts_interest_at_end: end_date == matures_on || is_fully_withdrawn || !keeps_earning,
@@ -467,7 +467,7 @@ pub(crate) fn visit_interest_periods(
             .calculate_postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
-    let term = TermDepositCalculation::calculate(
+    let term = TermDepositCalculator::calculate(
         deposit,
         &deposit.movements,
         matures_on,

@@ -457,7 +457,7 @@ impl ReversedPayment {
     }
 
     /// Returns the net amount that the payment and its reversal moved on a day.
-    pub fn moved(&self, on: Day) -> i128 {
+    pub fn net_amount_on(&self, on: Day) -> i128 {
         let part = |day: Day, amount: i128| if day == on { amount } else { 0 };
         part(self.paid_on, self.amount) + part(self.back_on, self.amount.saturating_neg())
     }

@@ -129,7 +129,7 @@ impl Plain {
     /// Returns the accrual rate per tick of an instalment's period and the amount that it applies to: the
     /// principal outstanding before the instalment or, if interest is fixed at the outset, the interest
     /// itself, spread over the days of the period.
-    pub fn running(&self, row: &Instalment) -> (TickRate, Money) {
+    pub fn accrual_rate_and_base(&self, row: &Instalment) -> (TickRate, Money) {
         let days = u64::try_from(row.from.days_until(row.due)).unwrap_or(0).max(1);
         if self.amortisation == Amortisation::Bullet {
             return (TickRate::of_days(days), row.interest);

@@ -2,6 +2,8 @@
 
 #![allow(missing_docs, reason = "compatibility aliases are documented under their current names")]
 
+use crate::instalment::Instalment;
+use crate::ticks::TickRate;
 use crate::{Currency, Day, Money, Plain, RoundingMode};
 use num_bigint::BigUint;
 
@@ -9,6 +11,10 @@ use num_bigint::BigUint;
 impl Plain {
     pub fn is_sure(&self, disbursed_on: Day) -> bool {
         self.always_has_schedule(disbursed_on)
+    }
+
+    pub fn running(&self, row: &Instalment) -> (TickRate, Money) {
+        self.accrual_rate_and_base(row)
     }
 }
 

@@ -61,7 +61,7 @@ impl KeyPositions<'_> {
     }
 
     /// Returns an empty range: no positions remain.
-    pub fn remaining(&self) -> std::ops::Range<u64> {
+    pub fn unsearched_range(&self) -> std::ops::Range<u64> {
         0..0
     }
 }

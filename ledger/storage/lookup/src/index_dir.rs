@@ -445,7 +445,7 @@ impl KeyPositions<'_> {
     }
 
     /// Returns the covered positions that have not been yielded yet.
-    pub fn remaining(&self) -> Range<u64> {
+    pub fn unsearched_range(&self) -> Range<u64> {
         let runs = &self.runs[self.unvisited_runs.clone()];
         match (runs.first(), runs.last()) {
             (Some(first), Some(last)) => first.covered_range().start..last.covered_range().end,

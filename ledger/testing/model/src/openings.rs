@@ -28,7 +28,7 @@ impl Model {
         if let Some(existing) = self.current_account(request.account.id) {
             let outcome = existing::compare_with_existing_account(&request.account, &existing, clock);
             if outcome.status == Status::Exists
-                && self.behaviour_version >= Behaviour::FIFTH
+                && self.behaviour_version >= Behaviour::V5
                 && let Some(status) = self.limit_or_opening_balance_mismatch(request, clock)
             {
                 return rejected(account_status(status));

@@ -52,7 +52,7 @@ pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure>
     let bar = progress_bar_for(path);
     let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
     let check = match &bank {
-        Some(bank) => bank.payment_files().with_progress(&on_step).dry_run(
+        Some(bank) => bank.payment_files().with_progress_callback(&on_step).dry_run(
             path,
             &processing_rules,
             message_id.as_deref(),

@@ -142,7 +142,7 @@ fn format_date(date: BusinessDate) -> String {
 /// Runs the command.
 pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        StandingInstructionCommand::Create(arguments) => create(arguments, json),
+        StandingInstructionCommand::Create(arguments) => create_standing_instructions(arguments, json),
         StandingInstructionCommand::List { location } => {
             let bank = location.open_existing()?;
             let instructions =
@@ -192,7 +192,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
 }
 
-fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Failure> {
+fn create_standing_instructions(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Failure> {
     let path = &arguments.file;
     let processing_rules = load_processing_rules(arguments.rules.as_deref())?;
     let bank = arguments.location.open()?;
@@ -204,7 +204,7 @@ fn create(arguments: &CreateInstructionArguments, json: bool) -> Result<Exit, Fa
     };
     let bar = ProgressBar::hidden();
     let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
-    let result = bank.payment_files().with_progress(&on_step).create_standing_instructions(
+    let result = bank.payment_files().with_progress_callback(&on_step).create_standing_instructions(
         path,
         &processing_rules,
         &recurring,

@@ -55,7 +55,8 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let bank = arguments.location.open()?;
     let bar = progress_bar_for(path);
     let on_step = |step: FileProgressEvent<'_>| show_progress(&bar, step);
-    let (files, by) = (bank.payment_files().with_progress(&on_step), (&*arguments.by, message_id.as_deref()));
+    let (files, by) =
+        (bank.payment_files().with_progress_callback(&on_step), (&*arguments.by, message_id.as_deref()));
     let on_repeats = match (arguments.confirm_repeats, arguments.only_new) {
         (true, _) => DuplicatePolicy::PayAgain,
         (false, true) => DuplicatePolicy::PayOnlyNew,

@@ -255,7 +255,7 @@ impl Bank {
                 .await
                 .unwrap_err();
             let id = infer_error_code_from_message(&pending, ErrorCode::InvalidRequest)
-                .proposal()
+                .pending_proposal_id()
                 .unwrap_or_else(|| panic!("{pending}"));
             let Ok(AccessReply::Proposals(all)) =
                 self.access_request("wu", &AccessControlRequest::ListProposals).await

@@ -554,7 +554,7 @@ fn ledger_initiated_payments_need_no_role() {
 #[test]
 fn rejection_is_distinguishable_from_other_responses() {
     let rejection = AccessDenial::Unauthenticated { operation: Operation::WriteOff };
-    let response = encode_forbidden_response(&rejection, Behaviour::SIXTH);
+    let response = encode_forbidden_response(&rejection, Behaviour::V6);
     assert_eq!(parse_rejection(&response), Some(rejection.to_string()));
     for other in [
         &b""[..],

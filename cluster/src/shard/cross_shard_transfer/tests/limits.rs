@@ -82,7 +82,7 @@ fn no_transfer_can_exhaust_a_clearing_account() {
 #[test]
 fn large_transfer_from_before_the_upgrade_completes_and_can_be_retried() {
     let mut environment = CrossShardFixture::new();
-    (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour_version(shard, Behaviour::FIFTH));
+    (1..=SHARD_COUNT).for_each(|shard| environment.set_behaviour_version(shard, Behaviour::V5));
     let large = sample_transfer(
         50,
         open_unconstrained_account(&mut environment),

@@ -143,7 +143,7 @@ macro_rules! reports {
             }),*];
 
             /// Returns the report's operation name.
-            pub fn op(&self) -> &'static str {
+            pub fn operation_name(&self) -> &'static str {
                 match self {
                     $(Self::$name { .. } => $op,)*
                 }
@@ -184,7 +184,7 @@ macro_rules! reports {
                 let fields = match self {
                     $(Self::$name($request) => $request.to_json_fields(),)*
                 };
-                format!("{{\"op\":\"{}\"{fields}}}", self.op())
+                format!("{{\"op\":\"{}\"{fields}}}", self.operation_name())
             }
 
             /// Splits the request into several, each with a bounded number of ids.
@@ -526,7 +526,7 @@ mod tests {
             }),
             Report::Vintages(PortfolioQuery::default()),
         ];
-        assert!(reports.iter().map(Report::op).eq(Report::OPERATION_NAMES.iter().copied()));
+        assert!(reports.iter().map(Report::operation_name).eq(Report::OPERATION_NAMES.iter().copied()));
         for report in reports {
             assert_eq!(Report::from_line(&report.to_request_line()), Ok(report));
         }

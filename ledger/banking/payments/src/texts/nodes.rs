@@ -9,7 +9,7 @@ use super::{FILE_NAMES, HAS_LOANS_MARKER_FILE};
 use crate::encrypted;
 use crate::ids::FileIds;
 use crate::ledger::LedgerError;
-use fen_connection::{RemittanceChunk, RemittanceNodes};
+use fen_connection::{RemittanceNodes, RemittanceUploadChunk};
 use std::cell::RefCell;
 use std::fs;
 use std::io::{self, BufReader, Read};
@@ -47,7 +47,13 @@ pub(crate) fn replicate_texts(
         }
         let next = offset + content.len() as u64;
         let is_loan_file = directory.join(HAS_LOANS_MARKER_FILE).exists();
-        match nodes.store(RemittanceChunk { payment_file_key, is_loan_file, offset, content, total_bytes }) {
+        match nodes.store(RemittanceUploadChunk {
+            payment_file_key,
+            is_loan_file,
+            offset,
+            content,
+            total_bytes,
+        }) {
             Ok(failed_nodes) => missing = failed_nodes,
             Err(error) => return Ok(Err(error.into())),
         }

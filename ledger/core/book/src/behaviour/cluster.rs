@@ -6,99 +6,99 @@ rules! {
     pub,
 
     /// Takings loans, guarantees, collateral and groups are supported.
-    supports_microfinance since SIXTH;
+    supports_microfinance since V6;
     /// A shard's authorisation counts every money movement, including posting a reservation, a linked chain
     /// as one, and the daily total; accounts without a limit and removing limits require permission to set
     /// limits.
-    authorises_all_money_movements since FIFTH;
+    authorises_all_money_movements since V5;
     /// The cluster directory authorises each payment file command as its own operation.
-    authorises_file_commands_by_operation since FIFTH;
+    authorises_file_commands_by_operation since V5;
     /// Grants can have a daily limit, which is checked across all shards and payment files.
-    enforces_daily_limits since FIFTH;
+    enforces_daily_limits since V5;
     /// A grant can have a daily limit or the relay role.
-    supports_extended_grants since FIFTH;
+    supports_extended_grants since V5;
     /// A proposal can carry the proposer's reason.
-    records_proposal_reasons since FIFTH;
+    records_proposal_reasons since V5;
     /// An approved proposal that the ledger rejects is recorded as rejected.
-    records_rejected_proposals since FIFTH;
+    records_rejected_proposals since V5;
     /// The cluster directory records commands that fail an assertion, so that a shard can skip them.
-    skips_failed_commands since FIFTH;
+    skips_failed_commands since V5;
     /// A deposit product can have the terms for which `DepositTerms::has_extended_fields` is true.
-    supports_extended_deposit_terms since FIFTH;
+    supports_extended_deposit_terms since V5;
     /// A lookup of the payee's account and its reservations lists a cross-shard reservation under the id that the
     /// payer gave it.
-    shows_payer_ids_of_reservations since FIFTH;
+    shows_payer_ids_of_reservations since V5;
     /// The gateway checks the customers of receivable holders on other shards.
-    checks_remote_receivable_holders since FIFTH;
+    checks_remote_receivable_holders since V5;
     /// The gateway recognises the reversal of a sale whose receivable is on another shard.
-    reverses_sales_across_shards since FIFTH;
+    reverses_sales_across_shards since V5;
     /// A new id is checked against the other shards.
-    keeps_ids_unique_across_shards since FIFTH;
+    keeps_ids_unique_across_shards since V5;
     /// The legs of a cross-shard reversal are marked, so that limits and fees do not apply to them.
-    marks_cross_shard_reversals since FIFTH;
+    marks_cross_shard_reversals since V5;
     /// A client cannot post or void the payee's leg of a cross-shard reservation.
-    hides_internal_reservations since FIFTH;
+    hides_internal_reservations since V5;
     /// A cross-shard payment has a single record on each side.
-    posts_one_record_per_side since FIFTH;
+    posts_one_record_per_side since V5;
     /// A step that ends a reservation takes another id if its own is in use.
-    avoids_step_id_collisions since FIFTH;
+    avoids_step_id_collisions since V5;
     /// A reservation that a shard split recreates is not counted as spending again.
-    preserves_spending_across_splits since FIFTH;
+    preserves_spending_across_splits since V5;
     /// Replacing a spending rule with one that allows more needs the same approval as ending it.
-    requires_approval_to_relax_rules since SIXTH;
+    requires_approval_to_relax_rules since V6;
     /// Rescheduling a loan, and reversing a loan event that has no amount, count towards the officer's limits.
-    counts_loan_changes_towards_limits since SIXTH;
+    counts_loan_changes_towards_limits since V6;
     /// A reversal that takes held funds needs approval.
-    requires_approval_to_reverse_held_funds since SIXTH;
+    requires_approval_to_reverse_held_funds since V6;
     /// A shard checks a read against its own grants if they are newer than the gateway's.
-    authorises_reads_on_shards since SIXTH;
+    authorises_reads_on_shards since V6;
     /// A receivable's payment to another shard carries its value date and is made before the next day is closed.
-    pays_remote_holders_on_the_due_date since SIXTH;
+    pays_remote_holders_on_the_due_date since V6;
 
     /// The shard to which a loan, receivable or decision id hashes (its home shard) holds either the object or a
     /// forwarding record that points to it.
-    forwards_ids_from_home_slots since SIXTH;
+    forwards_ids_from_home_slots since V6;
 
     /// A cross-shard transfer has a maximum amount, so that no customer can fill a clearing account.
-    limits_cross_shard_amounts since SIXTH;
+    limits_cross_shard_amounts since V6;
     /// An incoming payment is rejected permanently if an undecided outgoing payment has its id.
-    reserves_ids_of_undecided_payments since SIXTH;
+    reserves_ids_of_undecided_payments since V6;
     /// Several shards can be read at one point in time, and the trial balance omits clearing accounts.
-    reads_consistent_cuts since SIXTH;
+    reads_consistent_cuts since V6;
 
     /// No part of a request is executed if any part needs approval.
-    authorises_requests_as_a_whole since SIXTH;
+    authorises_requests_as_a_whole since V6;
     /// The id of a rejected post or void is never accepted later, on any shard.
-    burns_ids_of_rejected_posts since SIXTH;
+    burns_ids_of_rejected_posts since V6;
     /// A cross-shard reservation cannot be posted while the payer's account is closed.
-    rejects_cross_shard_posts_of_closed_payers since SIXTH;
+    rejects_cross_shard_posts_of_closed_payers since V6;
     /// A cross-shard reservation cannot be posted while the payee's account is closed.
-    rejects_cross_shard_posts_to_closed_payees since SIXTH;
+    rejects_cross_shard_posts_to_closed_payees since V6;
     /// A loan product's limits on exposure and borrowers apply to the sum of all shards.
-    limits_products_across_shards since SIXTH;
+    limits_products_across_shards since V6;
     /// A receivable keeps earning its discount after a split has separated the bank's account from the debtor.
-    accrues_discounts_across_splits since SIXTH;
+    accrues_discounts_across_splits since V6;
 
     /// Closed loans and old decisions leave memory. Checkpoints list them, and a digest hashes large tables by page.
-    retires_closed_loans since SIXTH;
+    retires_closed_loans since V6;
     /// The journal's id index lists ascending ids as ranges, which earlier releases cannot read.
-    indexes_ascending_ids_as_ranges since SIXTH;
+    indexes_ascending_ids_as_ranges since V6;
     /// A shard's log entries omit the bytes that all records of a command share.
-    compresses_log_entries since SIXTH;
+    compresses_log_entries since V6;
     /// One log record can accept a range of cross-shard payments, which it names by their timestamps.
-    accepts_payment_ranges since SIXTH;
+    accepts_payment_ranges since V6;
     /// A node passes a request's bulk priority on to the shard's leader.
-    forwards_bulk_priority since SIXTH;
+    forwards_bulk_priority since V6;
     /// Errors between nodes carry their cause, which earlier releases would show as part of the message.
-    sends_error_causes since SIXTH;
+    sends_error_causes since V6;
     /// Checkpoints store the pages of accounts and loans packed by column, which earlier releases cannot read.
-    packs_checkpoint_pages_by_column since SIXTH;
+    packs_checkpoint_pages_by_column since V6;
 
     /// Changes to customer records are ordered by the log of the customer's shard.
-    logs_customer_records since SIXTH;
+    logs_customer_records since V6;
 
     /// The cluster directory's leader balances replicas and leaders, and a split can be cancelled.
-    balances_replicas since SIXTH;
+    balances_replicas since V6;
     /// A ledger's first loan without a date opens the UTC day of the clock on every shard, not 1970-01-01.
-    dates_first_loan_by_clock since SIXTH;
+    dates_first_loan_by_clock since V6;
 }

@@ -7,7 +7,7 @@ rules! {
 
     /// Loans can be assigned to an officer and a branch, and have promises to pay and reminders. Day-end
     /// settles the promises and records the portfolio at each month-end.
-    supports_collections since SIXTH;
+    supports_collections since V6;
     /// A journal voucher needs maker-checker approval, whatever its amount.
-    requires_voucher_approval since SIXTH;
+    requires_voucher_approval since V6;
 }

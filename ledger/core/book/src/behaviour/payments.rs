@@ -6,64 +6,64 @@ rules! {
     pub(crate),
 
     /// A spending rule whose last day has passed cannot be set.
-    rejects_expired_spending_rules since FOURTH;
+    rejects_expired_spending_rules since V4;
     /// When a spending rule ends, held or reserved funds are transferred later rather than with the remainder.
-    defers_held_remainders since FOURTH;
+    defers_held_remainders since V4;
     /// Postings by the bank, amounts owed and payments in another currency do not count as spending. Releasing a
     /// reservation that predates a limit or rule does not reduce the amount spent under it.
-    counts_spending_by_origin since FIFTH;
+    counts_spending_by_origin since V5;
     /// Each member of a linked chain is checked against the spending of the members before it.
-    counts_chain_members_sequentially since FIFTH;
+    counts_chain_members_sequentially since V5;
     /// Pending credits count towards a customer's balance limit.
-    counts_pending_credits_in_balance_limit since FIFTH;
+    counts_pending_credits_in_balance_limit since V5;
     /// A new spending rule starts with nothing spent, and the account for its remaining balance may be on another
     /// shard.
-    resets_spending_with_new_rule since FIFTH;
+    resets_spending_with_new_rule since V5;
     /// The balance that remains when a spending rule ends can also be paid to an account on another shard.
-    pays_remainders_across_shards since FIFTH;
+    pays_remainders_across_shards since V5;
     /// A reversal ignores limits, rules, holds and states, and the reversed payment no longer counts as
     /// spending.
-    exempts_reversals_from_limits since FIFTH;
+    exempts_reversals_from_limits since V5;
     /// A customer's state applies to all their accounts, whether or not the record lists them. A currency
     /// exchange or the sale of a receivable is reversed atomically. Automatic postings cannot be reversed or
     /// given another value date; an amount that was never paid cannot be reversed.
-    validates_client_transfers since FIFTH;
+    validates_client_transfers since V5;
     /// A customer who still holds anything cannot be closed; for a closed customer no deposit, receivable or
     /// repaid loan can start again.
-    checks_customer_closure since FIFTH;
+    checks_customer_closure since V5;
     /// A customer's spending is tracked per currency, and an account's payments count from when the account was
     /// added to the customer's record.
-    tracks_customer_record_changes since FIFTH;
+    tracks_customer_record_changes since V5;
     /// An account that is opened in a chain is subject to its customer's record at once.
-    applies_customer_record_to_new_accounts since FIFTH;
+    applies_customer_record_to_new_accounts since V5;
     /// Opening an account again returns `exists`, regardless of the agreements on it.
-    ignores_agreements_on_account_retry since FIFTH;
+    ignores_agreements_on_account_retry since V5;
     /// A repeated request to open an account does not return `exists` if it has an opening balance or limit that
     /// the account never had.
-    compares_opening_on_account_retry since FIFTH;
+    compares_opening_on_account_retry since V5;
     /// A repeated request to register a payment file does not return `exists` if it has a different total.
-    compares_sum_on_file_retry since FIFTH;
+    compares_sum_on_file_retry since V5;
     /// Reversals and claim collections by the bank incur no fee and do not reactivate a dormant account; an
     /// account closed by a reservation is reopened only by voiding it.
-    exempts_cross_shard_bank_payments since FIFTH;
+    exempts_cross_shard_bank_payments since V5;
     /// A transfer effective on a closed day is rejected once its month is closed to value dates.
-    rejects_late_entries_in_closed_periods since FIFTH;
+    rejects_late_entries_in_closed_periods since V5;
     /// Once any command has named a caller, the absence of a caller is also recorded periodically, so that a
     /// reader finds it nearby.
-    repeats_anonymous_caller_records since FIFTH;
+    repeats_anonymous_caller_records since V5;
     /// Confirming a claim or accepting recourse for a part is checked and counted as a payment; a customer
     /// who may not pay cannot transfer a part.
-    checks_commitments_as_payments since FIFTH;
+    checks_commitments_as_payments since V5;
     /// The state of each party's customer is checked before a receivable is confirmed or assigned.
-    checks_receivable_parties since FIFTH;
+    checks_receivable_parties since V5;
     /// A claim records the amount that was held on the debtor's account when it was confirmed.
-    records_holds_at_confirmation since FIFTH;
+    records_holds_at_confirmation since V5;
     /// The discount on claims that the bank bought accrues daily.
-    accrues_receivable_discounts since FIFTH;
+    accrues_receivable_discounts since V5;
     /// A sale that was reported as failed is completed if its payment arrives after all.
-    settles_sales_paid_after_failure since FIFTH;
+    settles_sales_paid_after_failure since V5;
     /// The payment for a sale that reverses another sale refers to the original payment.
-    tracks_reversed_sales since FIFTH;
+    tracks_reversed_sales since V5;
     /// Reversing a sale to the bank cancels the discount of that sale, not that of the bank's oldest part.
-    cancels_discount_of_reversed_sale since SIXTH;
+    cancels_discount_of_reversed_sale since V6;
 }

@@ -416,7 +416,7 @@ impl Decisions {
 
     /// Passes the complete decision state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.write_digest_input(Behaviour::FIRST, sink);
+        self.write_digest_input(Behaviour::V1, sink);
     }
 
     /// Like [`Decisions::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.

@@ -10,7 +10,7 @@ use crate::non_money::CALLER_CODE;
 use crate::quantity::{RecordNumber, Timestamp};
 
 /// The first behaviour version that records callers.
-const CALLERS_RECORDED_SINCE: Behaviour = Behaviour::SECOND;
+const CALLERS_RECORDED_SINCE: Behaviour = Behaviour::V2;
 
 impl Book {
     /// Sets the caller of subsequent commands. Names longer than [`CALLER_NAME_BYTES_MAX`] bytes are truncated when

@@ -26,6 +26,6 @@ impl EventBehaviourVersions {
     /// Returns the version of an event, or the first version if none was recorded.
     pub(crate) fn version_of_event(&self, sequence: u64) -> Behaviour {
         let entry = self.0.iter().rfind(|(first, _)| *first <= sequence);
-        entry.map_or(Behaviour::FIRST, |(_, behaviour)| *behaviour)
+        entry.map_or(Behaviour::V1, |(_, behaviour)| *behaviour)
     }
 }

@@ -217,7 +217,7 @@ impl LoanAction {
         if matches!(self, Self::SellAt { .. } | Self::WaiveDebt { .. } | Self::Settle { .. }) {
             return Behaviour::since(Behaviour::supports_waivers_and_sale_prices);
         }
-        self.opening().map_or(Behaviour::FIRST, |opening| opening.terms.needs())
+        self.opening().map_or(Behaviour::V1, |opening| opening.terms.needs())
     }
 
     /// Returns the requested amount, if the action moves money or sets an amount.

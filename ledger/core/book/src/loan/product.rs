@@ -218,7 +218,7 @@ impl SpecifiedTerms {
     pub fn required_behaviour(&self) -> Behaviour {
         let is_newer_day_count =
             matches!(self.day_count, Some(DayCount::BondBasis | DayCount::EurobondBasis));
-        if is_newer_day_count { Behaviour::SECOND } else { Behaviour::FIRST }
+        if is_newer_day_count { Behaviour::V2 } else { Behaviour::V1 }
     }
 }
 
@@ -229,7 +229,7 @@ impl Product {
             return Behaviour::since(Behaviour::supports_pricing_rules);
         }
         let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();
-        if has_extended_fields { Behaviour::SECOND } else { self.terms.needs() }
+        if has_extended_fields { Behaviour::V2 } else { self.terms.needs() }
     }
 
     pub(super) fn bank_retains_a_share(&self) -> bool {

@@ -47,7 +47,7 @@ fn same_content_requires_same_totals() {
     ] {
         let command = register(other);
         assert_eq!(apply_and_get_status(&mut batches, &command), BatchStatus::ExistsWithDifferentContent);
-        let legacy_reply = batches.apply_with_behaviour(Behaviour::FOURTH, &command, Timestamp::new(9));
+        let legacy_reply = batches.apply_with_behaviour(Behaviour::V4, &command, Timestamp::new(9));
         assert_eq!(legacy_reply.outcome.status, BatchStatus::Exists);
     }
     // A different submitter or date does not make it a different file.

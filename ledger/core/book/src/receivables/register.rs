@@ -337,7 +337,7 @@ impl Receivables {
 
     /// Adds a part of a claim to a holder. `reserving_assignment_link` identifies the assignment for which the part is
     /// reserved.
-    pub(crate) fn add_part(
+    pub(crate) fn add_claim_share(
         &mut self,
         index: u32,
         (holder, guarantor_link, reserving_assignment_link): (AccountId, u32, u32),
@@ -572,7 +572,7 @@ impl Receivables {
 
     /// Passes the complete receivables state to a callback as bytes. Equal books produce equal bytes.
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.write_digest_input(Behaviour::FIRST, sink);
+        self.write_digest_input(Behaviour::V1, sink);
     }
 
     /// Like [`Receivables::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
@@ -610,7 +610,7 @@ mod tests {
                 next_processing_day: NO_PROCESSING_DAY,
                 ..Claim::default()
             });
-            receivables.add_part(index, (holders[0], 0, 0), 1_000);
+            receivables.add_claim_share(index, (holders[0], 0, 0), 1_000);
         }
         let mut state = 7_u32;
         let mut random = |end: u32| {
@@ -627,7 +627,7 @@ mod tests {
                 ClaimPartFilter { holder: from, guarantor: None, reserving_assignment_link: 0 },
                 amount,
             ) {
-                receivables.add_part(index, (to, guarantor, 0), portion);
+                receivables.add_claim_share(index, (to, guarantor, 0), portion);
             }
             for holder in holders {
                 let holder_parts = receivables.parts_of(index).filter(|part| part.holder == holder);

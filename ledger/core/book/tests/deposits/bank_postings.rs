@@ -44,7 +44,7 @@ fn bank_postings_cannot_be_reversed_or_revalued() {
 
 #[test]
 fn closed_control_account_does_not_block_day_end() {
-    for version in [Behaviour::FOURTH, Behaviour::NEWEST] {
+    for version in [Behaviour::V4, Behaviour::NEWEST] {
         let mut bank = Bank::with_behaviour(version);
         bank.put_product(&terms(PostingEvery::Month, Compounding::WhenPosted));
         bank.open(day("2026-01-01"), false);
@@ -79,7 +79,7 @@ fn closed_control_account_does_not_block_day_end() {
 /// earns only 14.00.
 #[test]
 fn reversed_interest_is_not_income() {
-    for (version, expense, income) in [(Behaviour::NEWEST, -1_400, 0), (Behaviour::FOURTH, -2_800, 1_400)] {
+    for (version, expense, income) in [(Behaviour::NEWEST, -1_400, 0), (Behaviour::V4, -2_800, 1_400)] {
         let mut bank = Bank::with_behaviour(version);
         bank.put_product(&terms(PostingEvery::Month, Compounding::None));
         bank.open(day("2026-02-01"), false);

@@ -28,7 +28,7 @@ impl Bank {
     /// Returns whether the behaviour version supports agreements. Logs of the first versions contain no
     /// deposits or related operations.
     fn supports_agreements(&self) -> bool {
-        self.book.behaviour() >= Behaviour::THIRD
+        self.book.behaviour() >= Behaviour::V3
     }
 
     fn annual_rate(&mut self) -> AnnualRate {

@@ -264,12 +264,8 @@ fn deposits_follow_the_accounting_rules() {
 fn backdated_interest_check_detects_behaviour_version_5_defect() {
     let detects = |seed: u64| {
         let sequence = DepositScenario::random(seed);
-        backdated_interest_mismatch(
-            &sequence,
-            &sequence.run(RunVariant::Plain, Behaviour::FIFTH),
-            Behaviour::FIFTH,
-        )
-        .is_some()
+        backdated_interest_mismatch(&sequence, &sequence.run(RunVariant::Plain, Behaviour::V5), Behaviour::V5)
+            .is_some()
     };
     assert!((0..100).step_by(2).any(detects));
 }

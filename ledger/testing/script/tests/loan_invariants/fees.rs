@@ -61,7 +61,7 @@ fn late_fee_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
             // With interest on the balance, the instalment can change until it is due.
             let [low, high] = [unpaid(was).min(unpaid(row)), unpaid(was).max(unpaid(row))];
             // Before behaviour version 6, the base was the instalment as planned at the last event.
-            let low = if step.after.loan.contract.behaviour < Behaviour::SIXTH { low.min(1) } else { low };
+            let low = if step.after.loan.contract.behaviour < Behaviour::V6 { low.min(1) } else { low };
             (if low > 0 { amount + of(low) } else { 0 })..=amount + of(high) + 1
         });
         let added = (row.due.fees - was.due.fees).get();

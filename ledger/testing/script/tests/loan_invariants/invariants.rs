@@ -96,7 +96,7 @@ impl LoanTransition<'_> {
         let is_charged = self.product.settlement_day == SettlementDay::BearsInterest;
         // A documented limitation: deferred flat interest of an older loan accrues in the period that bills it.
         let contract = &self.after.loan.contract;
-        let is_older_flat = self.has_flat_interest() && contract.behaviour < Behaviour::SIXTH;
+        let is_older_flat = self.has_flat_interest() && contract.behaviour < Behaviour::V6;
         let periods = 1 + if is_older_flat { i32::from(contract.terms.grace.interest) } else { 0 };
         let of = |view: &LoanView| {
             // Principal that was paid in advance still accrues if interest follows the schedule.
@@ -410,7 +410,7 @@ fn proration_interest_max(state: &ObservedLoanState) -> i128 {
 /// A further draw on a flat loan adds about the interest of the days until the last due date.
 fn flat_draw_interest_is_bounded(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    let is_current = step.after.loan.contract.behaviour >= fen_book::Behaviour::SIXTH;
+    let is_current = step.after.loan.contract.behaviour >= fen_book::Behaviour::V6;
     if !step.has_flat_interest()
         || !is_current
         || step.was_settled
@@ -430,7 +430,7 @@ fn flat_draw_interest_is_bounded(step: &LoanTransition<'_>) -> InvariantResult {
 /// A lower rate does not raise flat interest, and a higher one raises it at most in proportion.
 fn flat_interest_follows_the_rate(step: &LoanTransition<'_>) -> InvariantResult {
     let (before, after) = (&step.before.view, &step.after.view);
-    let is_current = step.after.loan.contract.behaviour >= Behaviour::SIXTH;
+    let is_current = step.after.loan.contract.behaviour >= Behaviour::V6;
     let sets_only_rate =
         step.operation.is_some_and(|event| event.options.len() == 1 && event.option("rate").is_some());
     if !step.has_flat_interest()

@@ -243,13 +243,8 @@ pub(crate) fn seed_range(variable: &str, default: &str) -> std::ops::Range<u64> 
 fn find_failure_for_seed(seed: u64) -> Option<String> {
     let (setup, steps) = random_sequence(seed);
     // Every third loan exists before the corrected rules take effect, unless it could not be disbursed.
-    let is_existing =
-        seed.is_multiple_of(3) && InvariantCheckedLoan::disburse(&setup, Behaviour::FIFTH).is_ok();
-    minimized_failure(
-        &setup,
-        &steps,
-        if is_existing { (Behaviour::FIFTH, Behaviour::NEWEST) } else { NEWEST },
-    )
+    let is_existing = seed.is_multiple_of(3) && InvariantCheckedLoan::disburse(&setup, Behaviour::V5).is_ok();
+    minimized_failure(&setup, &steps, if is_existing { (Behaviour::V5, Behaviour::NEWEST) } else { NEWEST })
 }
 
 #[test]
@@ -367,7 +362,7 @@ fn invariants_detect_the_defects_of_behaviour_version_5() {
     ];
     for (defect, invariant, setup, kinds) in defects {
         let detects = |steps: &Vec<Step>| {
-            let violations = run(&setup, steps, (Behaviour::FIFTH, Behaviour::FIFTH));
+            let violations = run(&setup, steps, (Behaviour::V5, Behaviour::V5));
             violations.iter().any(|violation| violation.invariant == invariant)
         };
         let steps = (0..20).map(|seed| seeded_steps(kinds, seed)).find(detects);
@@ -382,7 +377,7 @@ fn random_sequences_violate_the_invariants_under_behaviour_version_5() {
     let mut unviolated = vec!["L2", "L3", "L4", "L5", "L6", "L7", "L8"];
     for seed in 0..200 {
         let (setup, steps) = random_sequence(seed);
-        let violations = run(&setup, &steps, (Behaviour::FIFTH, Behaviour::FIFTH));
+        let violations = run(&setup, &steps, (Behaviour::V5, Behaviour::V5));
         unviolated.retain(|name| violations.iter().all(|violation| violation.invariant != *name));
         if unviolated.is_empty() {
             return;

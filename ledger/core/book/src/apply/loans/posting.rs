@@ -77,7 +77,7 @@ impl Book {
         let ledger = versions.current().ledger;
         let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
         let build_legs = match self.loans.behaviour {
-            Behaviour::FIRST => match_legs_in_role_order,
+            Behaviour::V1 => match_legs_in_role_order,
             before if !before.releases_suspended_income_by_type() => legs_before_v5,
             _newest => write_legs_for_change,
         };

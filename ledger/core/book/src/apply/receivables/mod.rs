@@ -190,7 +190,7 @@ impl Book {
             kind: u16::from(Hand::Confirmed.number()),
             ..Assignment::default()
         });
-        self.receivables.add_part(claim_index, (request.supplier, 0, 0), amount);
+        self.receivables.add_claim_share(claim_index, (request.supplier, 0, 0), amount);
         self.count_commitment_as_spending(promise, request.amount, timestamp);
         AgreementStatus::Receivable(Status::Created)
     }
@@ -387,7 +387,11 @@ impl Book {
             amount,
         );
         for (guarantor, amount) in taken {
-            self.receivables.add_part(claim_index, (from, guarantor, assignment.saturating_add(1)), amount);
+            self.receivables.add_claim_share(
+                claim_index,
+                (from, guarantor, assignment.saturating_add(1)),
+                amount,
+            );
         }
     }
 
@@ -402,7 +406,7 @@ impl Book {
         };
         for (guarantor, amount) in self.receivables.remove_from_oldest_parts(claim_index, selector, amount) {
             if !is_paid {
-                self.receivables.add_part(claim_index, (from, guarantor, 0), amount);
+                self.receivables.add_claim_share(claim_index, (from, guarantor, 0), amount);
                 continue;
             }
             let guarantor = match existing.kind() {
@@ -417,7 +421,7 @@ impl Book {
                 _ => guarantor,
             };
             let guarantor = self.receivables.skip_holder_as_guarantor(to, guarantor);
-            self.receivables.add_part(claim_index, (to, guarantor, 0), amount);
+            self.receivables.add_claim_share(claim_index, (to, guarantor, 0), amount);
         }
     }
 

@@ -52,7 +52,7 @@ fn encode_agreement(
     writer.u128(product_id);
     writer.u32(version);
     writer.write_specified_terms(loan_terms);
-    if behaviour > Behaviour::FIRST {
+    if behaviour > Behaviour::V1 {
         writer.u16(behaviour.get());
     }
     writer.bytes
@@ -148,7 +148,7 @@ impl InternedLoanAgreements {
             let mut reader = FieldReader::new(&bytes);
             let (product_id, version) = (reader.u128()?, reader.u32()?);
             let loan_terms = reader.read_specified_terms()?;
-            let behaviour = if reader.is_at_end() { Behaviour::FIRST } else { Behaviour::new(reader.u16()?) };
+            let behaviour = if reader.is_at_end() { Behaviour::V1 } else { Behaviour::new(reader.u16()?) };
             let product = product(product_id, version).filter(|_| reader.is_at_end())?;
             let contract = product.contract_for_behaviour(&loan_terms, behaviour).ok()?;
             agreements.add(bytes.clone(), product, version, &loan_terms, &contract);

@@ -72,7 +72,7 @@ impl LoanRegister {
 
     /// Moves the ids of a batch of old events into the stored indexes, and adds the loans that they opened.
     /// Returns `false` if no full page of events is old enough.
-    pub(crate) fn index_old_events(&mut self, horizon: Day) -> bool {
+    pub(crate) fn move_old_event_ids_to_stored_index(&mut self, horizon: Day) -> bool {
         let (table, page_len) = (&self.events.table, per_page::<EventRecord>());
         // A value date only approximates an event's age. Storing an id early or late changes no result.
         let is_old = |end: &usize| {
