@@ -23,16 +23,16 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
-const BATCH: usize = 8_189;
-/// Entries per page.
-const PAGE: u32 = 8_189;
+const BATCH_SIZE: usize = 8_189;
+/// Entries per statement page.
+const PAGE_SIZE: u32 = 8_189;
 const IN_FLIGHT: usize = 8;
 const ACCOUNTS: u64 = 10_000;
-const HOT: AccountId = AccountId::new(1);
+const HOT_ACCOUNT: AccountId = AccountId::new(1);
 /// An account that appears only in the first ten transfers.
-const QUIET: AccountId = AccountId::new(2);
+const DORMANT_ACCOUNT: AccountId = AccountId::new(2);
 /// An account that appears in one page's worth of transfers, evenly spread.
-const SPREAD: AccountId = AccountId::new(3);
+const PERIODIC_ACCOUNT: AccountId = AccountId::new(3);
 
 struct Rng(u64);
 
@@ -51,17 +51,17 @@ impl Rng {
 
 fn transfer(number: u64, config: &BenchConfig) -> Transfer {
     let mut rng = Rng(number.wrapping_mul(0x1234_5678_9abc_def1));
-    let is_spread = number.is_multiple_of((config.transfer_count / u64::from(PAGE)).max(2));
+    let is_spread = number.is_multiple_of((config.transfer_count / u64::from(PAGE_SIZE)).max(2));
     let debit = match number {
-        0..10 => QUIET,
-        _ if is_spread => SPREAD,
+        0..10 => DORMANT_ACCOUNT,
+        _ if is_spread => PERIODIC_ACCOUNT,
         _ => AccountId::new(u128::from(4 + rng.next() % (ACCOUNTS - 3))),
     };
     let id = if config.uses_random_ids { rng.next_u128() } else { u128::from(number) + 1 };
     Transfer {
         id: TransferId::new(id),
         debit_account_id: debit,
-        credit_account_id: HOT,
+        credit_account_id: HOT_ACCOUNT,
         amount: Amount::new(u128::from(1 + rng.next() % 1_000)),
         user_data_128: Rng(number).next_u128(),
         ledger: LedgerCode::new(156),
@@ -70,9 +70,10 @@ fn transfer(number: u64, config: &BenchConfig) -> Transfer {
     }
 }
 
+/// Returns the path and size of every file under a directory.
 fn files(directory: &Path) -> Vec<(PathBuf, u64)> {
     let mut all = Vec::new();
-    for entry in fs::read_dir(directory).expect("a directory").flatten() {
+    for entry in fs::read_dir(directory).expect("failed to list a benchmark directory").flatten() {
         let Ok(metadata) = entry.metadata() else { continue };
         if metadata.is_dir() {
             all.extend(files(&entry.path()));
@@ -83,27 +84,28 @@ fn files(directory: &Path) -> Vec<(PathBuf, u64)> {
     all
 }
 
-fn bytes_in(directory: &Path) -> u64 {
+fn directory_bytes(directory: &Path) -> u64 {
     if directory.exists() { files(directory).iter().map(|(_, bytes)| bytes).sum() } else { 0 }
 }
 
+/// Returns the number of bytes that this process has written to storage.
 fn written() -> u64 {
-    let io = fs::read_to_string("/proc/self/io").expect("/proc/self/io is readable");
+    let io = fs::read_to_string("/proc/self/io").expect("failed to read /proc/self/io");
     let line = io
         .lines()
         .find_map(|line| line.strip_prefix("write_bytes: "))
-        .expect("/proc/self/io has write_bytes");
-    line.parse().expect("a number")
+        .expect("/proc/self/io has no write_bytes line");
+    line.parse().expect("write_bytes in /proc/self/io is not a number")
 }
 
 /// Formats a ratio with one decimal.
-fn ratio(amount: u64, divisor: u64) -> String {
+fn format_ratio(amount: u64, divisor: u64) -> String {
     let tenths = amount * 10 / divisor.max(1);
     format!("{}.{}", tenths / 10, tenths % 10)
 }
 
 /// The results of one run, for the final table.
-struct Run {
+struct RunResult {
     elapsed: Duration,
     /// Size in bytes of all files except the log.
     stored_bytes: u64,
@@ -120,7 +122,7 @@ struct BenchConfig {
 
 fn open(dir: &Path, secondary_indexes: bool) -> Ledger {
     let options = Options { secondary_indexes, ..Options::default() };
-    Ledger::open_with(dir, &options).expect("the directory is not locked")
+    Ledger::open_with(dir, &options).expect("failed to open the benchmark ledger")
 }
 
 /// Posts all transfers and returns the elapsed time.
@@ -132,12 +134,12 @@ fn ingest(ledger: &Ledger, config: &BenchConfig) -> Duration {
         ..Account::default()
     };
     let accounts: Vec<Account> = (1..=ACCOUNTS).map(account).collect();
-    for batch in accounts.chunks(BATCH) {
-        ledger.create_accounts(batch).expect("opened");
+    for batch in accounts.chunks(BATCH_SIZE) {
+        ledger.create_accounts(batch).expect("failed to create the benchmark accounts");
     }
     let numbers: Vec<u64> = (0..config.transfer_count).collect();
     let batches: Vec<Vec<Transfer>> = numbers
-        .chunks(BATCH)
+        .chunks(BATCH_SIZE)
         .map(|batch| batch.iter().map(|number| transfer(*number, config)).collect())
         .collect();
     let start = Instant::now();
@@ -146,12 +148,12 @@ fn ingest(ledger: &Ledger, config: &BenchConfig) -> Duration {
         if in_flight.len() == IN_FLIGHT
             && let Some(first) = in_flight.pop_front()
         {
-            first.wait().expect("answered");
+            first.wait().expect("failed to apply a batch of transfers");
         }
-        in_flight.push_back(ledger.submit(Body::Transfers(batch)).expect("taken"));
+        in_flight.push_back(ledger.submit(Body::Transfers(batch)).expect("failed to submit a batch of transfers"));
     }
     for ticket in in_flight {
-        ticket.wait().expect("answered");
+        ticket.wait().expect("failed to apply a batch of transfers");
     }
     start.elapsed()
 }
@@ -170,8 +172,8 @@ fn median(mut samples: Vec<Duration>) -> Duration {
 fn drop_caches(directory: &Path) {
     for (path, _) in files(directory) {
         if let Ok(file) = File::open(&path) {
-            file.sync_all().expect("synced");
-            fadvise(&file, 0, None, Advice::DontNeed).expect("advised");
+            file.sync_all().expect("failed to sync a ledger file");
+            fadvise(&file, 0, None, Advice::DontNeed).expect("failed to evict a file from the page cache");
         }
     }
 }
@@ -193,26 +195,26 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
         |name: &str, took: String, target: &str| table.push([name.to_owned(), took, target.to_owned()]);
     let ledger = open(dir, true);
     for (name, account_id, limit, target) in [
-        ("last 10 of the hot account", HOT, 10, ""),
-        ("last 10 of an account whose only 10 entries are the oldest", QUIET, 10, ""),
-        ("last 8,189 of the hot account", HOT, PAGE, "10,000 us"),
-        ("last 8,189 of an account, spread over the whole history", SPREAD, PAGE, "10,000 us"),
+        ("last 10 of the hot account", HOT_ACCOUNT, 10, ""),
+        ("last 10 of an account whose only 10 entries are the oldest", DORMANT_ACCOUNT, 10, ""),
+        ("last 8,189 of the hot account", HOT_ACCOUNT, PAGE_SIZE, "10,000 us"),
+        ("last 8,189 of an account, spread over the whole history", PERIODIC_ACCOUNT, PAGE_SIZE, "10,000 us"),
     ] {
         let (period, direction) = (Period::All, Direction::NewestFirst);
         let statement = StatementQuery { account_id, period, direction, after: None, limit };
-        let page = time_runs(101, || (), |_| ledger.statement(&statement).expect("a page"));
+        let page = time_runs(101, || (), |_| ledger.statement(&statement).expect("failed to read a statement page"));
         record(name, percentiles(page), target);
     }
     let mut rng = Rng(5);
     let sample: Vec<Transfer> =
         (0..400).map(|_| transfer(rng.next() % config.transfer_count, config)).collect();
     let found =
-        time_runs(sample.len(), || (), |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"));
+        time_runs(sample.len(), || (), |at| ledger.lookup_transfers(&[sample[at].id]).expect("failed to look up a transfer"));
     record("one transfer by id, warm", percentiles(found), "");
     let found = time_runs(
         sample.len(),
         || drop_caches(dir),
-        |at| ledger.lookup_transfers(&[sample[at].id]).expect("found"),
+        |at| ledger.lookup_transfers(&[sample[at].id]).expect("failed to look up a transfer"),
     );
     record("one transfer by id, cold", percentiles(found), "p99 1,000 us");
     let by_reference = |at: usize| {
@@ -221,20 +223,20 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
             limit: 10,
             ..TransferSearch::default()
         };
-        let found = ledger.search_transfers(&search).expect("found");
+        let found = ledger.search_transfers(&search).expect("failed to search by reference");
         assert_eq!(found.transfers.len(), 1, "each reference matches exactly one transfer");
     };
     record("one transfer by reference, warm", percentiles(time_runs(sample.len(), || (), by_reference)), "");
     let start = Instant::now();
-    let audit = ledger.audit().expect("audited");
+    let audit = ledger.audit().expect("failed to audit the benchmark ledger");
     assert!(audit.faults.is_empty(), "{:?}", audit.faults);
     let took = u64::try_from(start.elapsed().as_micros()).unwrap_or(u64::MAX);
-    record("full audit", format!("{} M transfers/s", ratio(config.transfer_count, took)), "5 M/s");
+    record("full audit", format!("{} M transfers/s", format_ratio(config.transfer_count, took)), "5 M/s");
     table
 }
 
-fn run(config: &BenchConfig, runs_queries: bool) -> Run {
-    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a directory for the bench");
+fn run(config: &BenchConfig, runs_queries: bool) -> RunResult {
+    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("failed to create the benchmark directory");
     let before = written();
     let ledger = open(dir.path(), config.secondary_indexes);
     let elapsed = ingest(&ledger, config);
@@ -246,15 +248,15 @@ fn run(config: &BenchConfig, runs_queries: bool) -> Run {
     let index_lag = start.elapsed();
     drop(ledger);
     let bytes_written = written() - before;
-    let bytes_of = |name: &str| bytes_in(&dir.path().join(name));
-    let part = |name: &str| ratio(bytes_of(name), config.transfer_count);
+    let bytes_of = |name: &str| directory_bytes(&dir.path().join(name));
+    let part = |name: &str| format_ratio(bytes_of(name), config.transfer_count);
     println!(
         "indexes {}: {} k transfers/s, index lag {} ms; bytes written per transfer {}; at rest: \
          journal {}, secondary indexes {}, log {}, checkpoints {}",
         if config.secondary_indexes { "on " } else { "off" },
         u128::from(config.transfer_count) / elapsed.as_millis().max(1),
         index_lag.as_millis(),
-        ratio(bytes_written, config.transfer_count),
+        format_ratio(bytes_written, config.transfer_count),
         part("journal"),
         part("lookup"),
         part("log"),
@@ -262,12 +264,12 @@ fn run(config: &BenchConfig, runs_queries: bool) -> Run {
     );
     let stored_bytes = bytes_of("journal") + bytes_of("lookup");
     let config = if runs_queries { run_queries(dir.path(), config) } else { Vec::new() };
-    Run { elapsed, stored_bytes, written_bytes: bytes_written, query_results: config }
+    RunResult { elapsed, stored_bytes, written_bytes: bytes_written, query_results: config }
 }
 
 /// Prints each metric next to its target.
-fn table(transfers: u64, without: &[Run], with: &[Run]) {
-    let median_elapsed = |runs: &[Run]| median(runs.iter().map(|run| run.elapsed).collect());
+fn table(transfers: u64, without: &[RunResult], with: &[RunResult]) {
+    let median_elapsed = |runs: &[RunResult]| median(runs.iter().map(|run| run.elapsed).collect());
     let (without, slower) = (median_elapsed(without), median_elapsed(with));
     let Some(last) = with.last() else { return };
     let percent = 100.0 * (slower.as_secs_f64() / without.as_secs_f64() - 1.0);
@@ -275,12 +277,12 @@ fn table(transfers: u64, without: &[Run], with: &[Run]) {
         ["what".to_owned(), "measured".to_owned(), "aim".to_owned()],
         [
             "journal and all indexes on disk, bytes per transfer".to_owned(),
-            ratio(last.stored_bytes, transfers),
+            format_ratio(last.stored_bytes, transfers),
             "64".to_owned(),
         ],
         [
             "write amplification per 128-byte record, including log and checkpoints".to_owned(),
-            ratio(last.written_bytes, transfers * 128),
+            format_ratio(last.written_bytes, transfers * 128),
             "3".to_owned(),
         ],
         [

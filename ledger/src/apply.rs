@@ -59,7 +59,7 @@ pub(crate) struct ApplyThread {
     /// A checkpoint starts once this many bytes have been logged since the previous one.
     pub(crate) checkpoint_interval_bytes: u64,
     pub(crate) progress: ApplyProgress,
-    /// Rebuilds the shard after a command has failed.
+    /// The storage from which the shard is rebuilt after a command has failed.
     pub(crate) recovery_storage: RecoveryStorage,
     pub(crate) index_files: IdIndexFiles,
 }
@@ -84,7 +84,7 @@ pub(crate) struct ApplyProgress {
     chunks_awaiting_seal: VecDeque<Arc<Chunk>>,
     /// The number of chunks that the seal thread has not finished yet.
     sealing_chunk_count: usize,
-    /// The entries waiting to be applied. `current_command` is the current one.
+    /// The logged commands waiting to be applied. `current_command` is the one being applied.
     queued_commands: VecDeque<DurableCommand>,
     current_command: Option<DurableCommand>,
 }

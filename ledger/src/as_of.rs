@@ -63,7 +63,7 @@ fn next_timestamp(close: Timestamp) -> Timestamp {
 /// The result of one attempt to read the book.
 enum AsOfReadAttempt<T> {
     Done(T),
-    /// More chunks were sealed in the meantime, up to this one.
+    /// More chunks were sealed in the meantime, up to but excluding this chunk number.
     MoreChunksSealed(u32),
 }
 

@@ -74,7 +74,7 @@ struct BalanceRecount {
     limits: BTreeMap<AccountId, Amount>,
 }
 
-const ERRORS_MAX: usize = 1_000;
+const AUDIT_ERRORS_MAX: usize = 1_000;
 
 fn chunk_of_record(number: RecordNumber) -> u32 {
     u32::try_from(number.get() / CHUNK_RECORDS as u64).unwrap_or(u32::MAX)
@@ -116,9 +116,9 @@ enum RecountError {
 }
 
 impl Audit {
-    /// Records a problem, up to a maximum of 1,000.
+    /// Records a problem that the audit found, up to a maximum of 1,000.
     fn record_error(&mut self, message: String) {
-        if self.faults.len() < ERRORS_MAX && !self.faults.contains(&message) {
+        if self.faults.len() < AUDIT_ERRORS_MAX && !self.faults.contains(&message) {
             self.faults.push(message);
         }
     }
@@ -238,7 +238,7 @@ impl BalanceRecount {
         }
     }
 
-    /// Processes the next record.
+    /// Adds the next journal record to the recount.
     fn process_record(&mut self, record: &Transfer, slot_of: impl Fn(AccountId) -> Option<AccountSlot>) {
         if record.flags.contains(TransferFlags::NON_MONEY) {
             self.process_non_money_record_part(record);
@@ -437,7 +437,7 @@ impl Shard {
     /// Runs the complete audit in one call.
     pub fn audit(&self) -> Audit {
         let result = self.audit_sums().check_loans(|first| Ok(self.audit_loan_states(first)));
-        result.expect("auditing a directly held shard cannot fail")
+        result.expect("the loan check cannot fail, because its callback always returns Ok")
     }
 
     /// Checks up to [`AUDIT_BATCH_LOANS`] loans in order of creation, starting at `first`, and reports those that do not

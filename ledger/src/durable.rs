@@ -55,7 +55,7 @@ impl Default for Options {
     }
 }
 
-/// The running ledger.
+/// The backend of an on-disk ledger: its threads and the channels to them.
 pub(crate) struct DurableBackend {
     submissions: Option<Sender<SubmittedCommand>>,
     read_requests: Sender<ReadRequest>,
@@ -224,7 +224,7 @@ impl DurableBackend {
         self.recovery_report
     }
 
-    pub(crate) fn unreadable(&self) -> &[MalformedEntry] {
+    pub(crate) fn malformed_entries(&self) -> &[MalformedEntry] {
         &self.malformed_entries
     }
 
@@ -233,7 +233,7 @@ impl DurableBackend {
     }
 
     /// Returns the handle that reports why the ledger stopped, once it has.
-    pub(crate) fn stop(&self) -> &StopReason {
+    pub(crate) fn stop_reason(&self) -> &StopReason {
         &self.stop_reason
     }
 

@@ -106,7 +106,7 @@ pub fn export<P: HistorySource>(history: &P, request: ExportRequest) -> LedgerRe
 /// The maximum number of lines on a page.
 pub const LINES_MAX: u32 = 8_189;
 /// The maximum number of records scanned for one page, whether or not they match.
-const RECORDS_PER_PAGE: u64 = 1 << 19;
+const PAGE_SCAN_RECORDS_MAX: u64 = 1 << 19;
 
 /// A request for one page of an export.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -147,7 +147,7 @@ pub fn page(
     let below = page_request.below.unwrap_or(size).min(size);
     let from =
         if page_request.from.is_zero() { start.first_record(history.journal()) } else { page_request.from };
-    let mut end = below.min(RecordNumber::new(from.get().saturating_add(RECORDS_PER_PAGE)));
+    let mut end = below.min(RecordNumber::new(from.get().saturating_add(PAGE_SCAN_RECORDS_MAX)));
     let mut tail = Vec::new();
     if history.journal().is_some() && from < start.tail_start {
         end = end.min(start.tail_start);

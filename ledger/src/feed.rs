@@ -178,7 +178,7 @@ fn record_to_change(record: Transfer) -> Change {
     }
 }
 
-/// The part of a page that comes from the book.
+/// The part of a feed page that is read from the in-memory book.
 struct UnsealedFeedPart {
     /// The accounts from the position onwards, as many as the page can need.
     accounts: Vec<Account>,
@@ -202,7 +202,7 @@ fn record_number_before(position: &FeedPosition) -> Option<RecordNumber> {
     position.records_read.checked_sub(1).map(RecordNumber::new)
 }
 
-fn read_tail_page(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
+fn read_feed_tail(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
     let accounts_max = usize::try_from(CHANGES_MAX).unwrap_or(usize::MAX);
     let total = to_u64(book.accounts().len());
     let slots = (from.accounts_read.min(total)..total).take(accounts_max);
@@ -247,7 +247,7 @@ fn read_tail_page(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
     }
 }
 
-/// A page under construction.
+/// A feed page under construction.
 struct FeedPageBuilder {
     request: FeedRequest,
     accounts: std::vec::IntoIter<Account>,
@@ -292,7 +292,7 @@ impl FeedPageBuilder {
         }
     }
 
-    /// Adds a record. Returns `false` if the page fills up first.
+    /// Adds a journal record to the feed page. Returns `false` if the page fills up first.
     fn push_record(&mut self, number: u64, record: Transfer) -> bool {
         if record.flags.contains(TransferFlags::NON_MONEY) {
             return self.push_non_money_record_part(number, &record);
@@ -394,8 +394,8 @@ impl FeedPageBuilder {
     }
 }
 
-/// Builds the page from the book's part and the journal.
-fn finish(
+/// Builds a feed page from its in-memory part and the journal.
+fn build_feed_page(
     journal: Option<&Journal>,
     tail_page: UnsealedFeedPart,
     request: &FeedRequest,
@@ -456,8 +456,8 @@ fn finish(
 /// shard.
 pub fn page(past: &impl HistorySource, request: &FeedRequest) -> LedgerResult<FeedPage> {
     let from = request.from;
-    let tail_page = past.look(move |book| read_tail_page(book, &from))?;
-    finish(past.journal(), tail_page, request)
+    let tail_page = past.look(move |book| read_feed_tail(book, &from))?;
+    build_feed_page(past.journal(), tail_page, request)
 }
 
 // Deprecated names from earlier releases.

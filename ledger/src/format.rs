@@ -13,7 +13,7 @@ pub const LEDGER_FORMAT_VERSION: u32 = 2;
 const FORMAT_FILE_NAME: &str = "FORMAT";
 const FORMAT_FILE_BYTES_MAX: u64 = 4096;
 
-/// The parsed contents of the file.
+/// The parsed contents of the `FORMAT` file.
 pub(crate) struct FormatFile {
     /// Written into every log segment, so that another ledger's log is never mistaken for this one's.
     pub(crate) ledger_identity: u64,
@@ -23,21 +23,21 @@ fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
     LedgerError::Open(error_message(error))
 }
 
-/// Reads the file, or creates it if the directory has none.
-pub(crate) fn check_or_create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
+/// Reads and checks the `FORMAT` file, or creates it if the directory has none.
+pub(crate) fn read_or_create_format_file(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
     match disk.open(Path::new(FORMAT_FILE_NAME)) {
         Ok(file) => {
             let size = file.size().map_err(|error| open_error(&error))?;
             let mut text = vec![0; usize::try_from(size.min(FORMAT_FILE_BYTES_MAX)).unwrap_or_default()];
             file.read_at(&mut text, 0).map_err(|error| open_error(&error))?;
-            parse(&String::from_utf8_lossy(&text))
+            parse_format_file(&String::from_utf8_lossy(&text))
         }
-        Err(error) if error.kind() == ErrorKind::NotFound => create(disk),
+        Err(error) if error.kind() == ErrorKind::NotFound => create_format_file(disk),
         Err(error) => Err(open_error(&error)),
     }
 }
 
-fn parse(text: &str) -> LedgerResult<FormatFile> {
+fn parse_format_file(text: &str) -> LedgerResult<FormatFile> {
     let mut lines = text.lines();
     let version = lines.next().and_then(|line| line.strip_prefix("fen ledger, format "));
     let ledger_identity = lines.next().and_then(|line| line.strip_prefix("identity "));
@@ -67,7 +67,7 @@ fn parse(text: &str) -> LedgerResult<FormatFile> {
     Ok(FormatFile { ledger_identity })
 }
 
-fn create(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
+fn create_format_file(disk: &Arc<dyn Disk>) -> LedgerResult<FormatFile> {
     let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let ledger_identity = u64::try_from(since_epoch.as_nanos() & u128::from(u64::MAX)).unwrap_or(1).max(1);
     let text = format!("fen ledger, format {LEDGER_FORMAT_VERSION}\nidentity {ledger_identity:016x}\n");

@@ -19,7 +19,7 @@ const MAGIC: [u8; 8] = *b"FENIDS01";
 const ENTRIES_PER_IO: usize = 1 << 15;
 const ENTRY_BYTES: u64 = 8;
 
-/// The start of a file. The buckets and the repeated entries follow.
+/// The header of an id index file. The buckets and the repeated entries follow.
 #[derive(FromBytes, IntoBytes, Immutable)]
 #[repr(C)]
 struct IdIndexFileHeader {
@@ -35,7 +35,7 @@ const HEADER_BYTES: u64 = size_of::<IdIndexFileHeader>() as u64;
 /// The index files of a data directory. See the module documentation.
 pub(crate) struct IdIndexFiles(pub(crate) Arc<dyn Disk>);
 
-fn path_of(kind: IdIndexKind) -> PathBuf {
+fn id_index_path(kind: IdIndexKind) -> PathBuf {
     Path::new(ID_INDEX_DIRECTORY).join(kind.name())
 }
 
@@ -43,7 +43,7 @@ impl IdIndexFiles {
     /// Writes the book's large indexes that have no file, or all of them if `replace` is set.
     pub(crate) fn store(&self, book: &Book, replace: bool) {
         for kind in IdIndexKind::ALL.into_iter().filter(|kind| book.has_large_index(*kind)) {
-            let path = path_of(kind);
+            let path = id_index_path(kind);
             if (replace || self.0.open(&path).is_err())
                 && let Err(error) = self.write(&path, &book.stored_index(kind))
             {
@@ -105,7 +105,7 @@ impl IdIndexFiles {
 impl StoredIndexSource for IdIndexFiles {
     /// Loads a stored index. Removes an unreadable file, so that it is written again when the ledger is closed.
     fn load(&self, kind: IdIndexKind) -> Option<StoredIndex<'static>> {
-        let path = path_of(kind);
+        let path = id_index_path(kind);
         let result = self.read(&path);
         if let Some(error) = result.as_ref().err().filter(|error| error.kind() != ErrorKind::NotFound) {
             tracing::warn!(path = %path.display(), %error, "cannot read a stored id index; rebuilding it");

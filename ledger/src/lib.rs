@@ -274,7 +274,7 @@ impl Ledger {
         match &self.backend {
             Backend::Durable(durable) => {
                 let receiver = durable.submit(body, actor.cloned())?;
-                Ok(Ticket { receiver, stop_reason: durable.stop().clone() })
+                Ok(Ticket { receiver, stop_reason: durable.stop_reason().clone() })
             }
             Backend::Memory(memory) => {
                 let (reply, receiver) = oneshot::channel();
@@ -305,7 +305,7 @@ impl Ledger {
         };
         body.check()?;
         let submitted = durable.try_submit(body, actor.cloned())?;
-        Ok(submitted.map(|receiver| Ticket { receiver, stop_reason: durable.stop().clone() }))
+        Ok(submitted.map(|receiver| Ticket { receiver, stop_reason: durable.stop_reason().clone() }))
     }
 
     /// Returns the number of commands that all clients have submitted since the ledger was opened. Bulk jobs
@@ -350,7 +350,7 @@ impl Ledger {
     pub fn unreadable_entries(&self) -> &[MalformedEntry] {
         match &self.backend {
             Backend::Memory(_) => &[],
-            Backend::Durable(durable) => durable.unreadable(),
+            Backend::Durable(durable) => durable.malformed_entries(),
         }
     }
 

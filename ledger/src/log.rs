@@ -32,7 +32,7 @@ pub(crate) struct SubmittedCommand {
     pub(crate) reply_sender: oneshot::Sender<LedgerResult<Reply>>,
 }
 
-/// A command that is durable.
+/// A command that is durable in the log, with its position and timestamp.
 pub(crate) struct DurableCommand {
     pub(crate) submission: SubmittedCommand,
     pub(crate) index: LogIndex,

@@ -30,7 +30,7 @@ use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Number of accounts read between two commands.
+/// Number of accounts that the indexer reads between two commands.
 const ACCOUNTS_PER_INDEX_READ: u32 = 4_096;
 /// How often to check for new accounts or an index that needs rebuilding.
 const INDEX_POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -217,7 +217,7 @@ enum ReferenceQueryStage<'a> {
     Index(KeyPositions<'a>, VecDeque<u64>),
 }
 
-/// See [`sealed_transfers`].
+/// An iterator over the sealed transfers that match a filter. See [`sealed_transfers`].
 pub(crate) struct SealedTransferIter<'a> {
     journal: &'a Journal,
     filter: QueryFilter,
@@ -272,7 +272,7 @@ impl<'a> SealedTransferIter<'a> {
     }
 }
 
-/// The result of one step through the stages.
+/// The result of one step of a query over sealed transfers.
 enum QueryStepResult {
     Found(Result<FoundRecord, JournalError>),
     /// No match in this step. Continue with the next.

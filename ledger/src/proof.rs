@@ -71,7 +71,7 @@ pub struct Excerpt {
     pub path: Vec<TreeHash>,
 }
 
-/// The parts of a head that are read from the book. The tree root is calculated afterwards.
+/// The parts of a history head that are read from the book. The tree root is calculated afterwards.
 struct HistoryHeadFields {
     business_date: Option<BusinessDate>,
     clock: Timestamp,
@@ -92,7 +92,7 @@ impl HistoryHeadFields {
 
     fn into_history_head(self, identity: u64, tree: &mut RecordTree<'_>) -> LedgerResult<HistoryHead> {
         let size = tree.size();
-        let root = tree.root(size)?.expect("a tree has a root at its own size");
+        let root = tree.root(size)?.expect("the Merkle tree must have a root for its current size");
         Ok(HistoryHead {
             head: TreeHead { size, root },
             identity,
@@ -175,7 +175,7 @@ impl UnsealedRecords {
         self.full_chunks.iter().find(|chunk| chunk.number == number).map(|chunk| &chunk.records[..])
     }
 
-    /// Returns the number of the first record.
+    /// Returns the number of the first unsealed record.
     fn first_record_number(&self) -> u64 {
         first_record_of(
             self.full_chunks.iter().map(|chunk| chunk.number).min().unwrap_or(self.open_chunk_number),
@@ -188,7 +188,7 @@ impl UnsealedRecords {
         self.chunk_records(chunk)?.get(offset).copied()
     }
 
-    /// Returns all records, oldest first.
+    /// Returns all unsealed records, oldest first.
     pub(crate) fn into_records(self) -> impl Iterator<Item = (RecordNumber, Transfer)> {
         let numbered = |(chunk, records): (u32, Vec<Transfer>)| {
             let numbers = (first_record_of(chunk)..).map(RecordNumber::new);

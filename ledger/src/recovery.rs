@@ -10,7 +10,7 @@
 //! the book is kept.
 
 use crate::error::{LedgerError, LedgerResult, error_message};
-use crate::format::{FormatFile, check_or_create};
+use crate::format::{FormatFile, read_or_create_format_file};
 use crate::index_files::IdIndexFiles;
 use crate::shard::{CheckpointHeader, Shard, touched_ids};
 use crate::skipped::{SkippedCommand, SkippedCommandList, skipped_command_error};
@@ -66,7 +66,7 @@ pub(crate) struct RecoveredLedger {
     /// The bytes of commands replayed, with day-ends weighted by their work.
     pub(crate) replayed_bytes: u64,
     pub(crate) malformed_entries: Vec<MalformedEntry>,
-    /// Rebuilds the book if a command fails.
+    /// The storage from which the book is rebuilt if a command fails.
     pub(crate) recovery_storage: RecoveryStorage,
 }
 
@@ -81,7 +81,7 @@ pub(crate) struct RecoveryStorage {
 /// The book as rebuilt up to and including a failed entry.
 pub(crate) struct RebuiltShard {
     pub(crate) shard: Shard,
-    /// The final result of that entry.
+    /// The final result of the log entry that failed.
     pub(crate) failed_entry_reply: LedgerResult<Reply>,
     pub(crate) replayed_bytes: u64,
     /// The chunks that are full but not sealed.
@@ -94,7 +94,7 @@ fn open_error(error: &dyn std::fmt::Display) -> LedgerError {
 
 /// Recovers a data directory. Commands that fail an assertion are skipped; see the module documentation.
 pub(crate) fn recover(disk: &Arc<dyn Disk>) -> LedgerResult<RecoveredLedger> {
-    let FormatFile { ledger_identity } = check_or_create(disk)?;
+    let FormatFile { ledger_identity } = read_or_create_format_file(disk)?;
     let journal =
         Journal::open(Arc::clone(disk), Path::new("journal")).map_err(|error| open_error(&error))?;
     let recovery_storage = RecoveryStorage {
@@ -197,8 +197,8 @@ impl RecoveryStorage {
         }
     }
 
-    /// Handles a failed replay. The failing entry becomes the next suspect or, if it already was the suspect,
-    /// is listed for skipping.
+    /// Handles a panic during replay. Returns the index of the failing log entry, to be retried. If that
+    /// entry also failed in the previous replay, lists it as skipped and returns `None`.
     fn handle_replay_panic(
         &self,
         replay: LogReplay<'_>,
@@ -237,14 +237,14 @@ struct LogReplay<'a> {
     skipped_commands: &'a SkippedCommandList,
     /// The entry at which the previous replay failed.
     previously_failed_index: Option<u64>,
-    /// The description of the suspect while it is being applied.
+    /// The command at which the previous replay failed, while it is being applied again.
     previously_failed_command: Option<SkippedCommand>,
     is_applying: bool,
     checkpoint_index: u64,
     replayed_entries: u64,
     replayed_bytes: u64,
     malformed_entries: Vec<MalformedEntry>,
-    /// The reply to the last entry.
+    /// The reply to the last log entry replayed.
     last_reply: Option<LedgerResult<Reply>>,
 }
 

@@ -52,7 +52,7 @@ pub type Repairer = Arc<dyn Fn(&JournalError) -> bool + Send + Sync>;
 /// The maximum number of history repairs for one command before it fails.
 const HISTORY_REPAIRS_MAX: usize = 8;
 
-/// A shard. See the module documentation.
+/// A book together with its stored history. See the module documentation.
 pub struct Shard {
     book: Book,
     journal: Arc<Journal>,

@@ -31,19 +31,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 const SKIPPED_LIST_FILE_NAME: &str = "PASSED_OVER";
-const TEMP_FILE_NAME: &str = "PASSED_OVER.new";
+const SKIPPED_LIST_TEMP_FILE_NAME: &str = "PASSED_OVER.new";
 const SKIPPED_LIST_HEADER: &str = "fen passed over, format 1";
 /// The operation name of a day-end.
 const DAY_END_OPERATION: &str = "day_end";
-/// Maximum length of a stored reason.
+/// Maximum length of the assertion message stored for a skipped command.
 const SKIP_REASON_BYTES_MAX: usize = 400;
-/// Maximum size of the list that is read.
+/// Maximum number of bytes read from the file of skipped commands.
 const SKIPPED_LIST_BYTES_MAX: u64 = 16 << 20;
 
 /// A logged command that failed an assertion.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SkippedCommand {
-    /// Its 1-based index in the log.
+    /// The command's 1-based index in the log.
     pub entry: u64,
     /// The operation name as used in JSON, such as `write_off`.
     pub op: String,
@@ -60,13 +60,13 @@ pub struct SkippedCommand {
 }
 
 impl SkippedCommand {
-    /// Creates an entry for a command before it is known to fail.
+    /// Describes a logged command before it is known to fail.
     pub(crate) fn new(entry: u64, command: &Command<'_>) -> Self {
         let (op, digest) = (op(command).to_owned(), hash_command(command));
         Self { entry, op, reason: String::new(), quarantined_task: None, set_aside: None, digest }
     }
 
-    /// Completes the entry after a failure, with the assertion message and the item that a day-end was
+    /// Records how the command failed: the assertion message and the item that a day-end was
     /// processing.
     pub(crate) fn with_failure(self, reason: &str, task: Option<(DayEndTask, u128)>) -> Self {
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
@@ -120,17 +120,17 @@ fn to_legacy_day_end_item(quarantined: Option<(DayEndTask, u128)>) -> Option<(Da
     quarantined.and_then(|(task, id)| Some((task.item()?, id)))
 }
 
-/// One ledger's list. Clones share the same state.
+/// One ledger's list of skipped commands. Clones share the same state.
 #[derive(Clone)]
 pub(crate) struct SkippedCommandList {
     disk: Arc<dyn Disk>,
     commands: Arc<Mutex<Vec<SkippedCommand>>>,
-    /// Whether the list has any entries. A healthy ledger only ever checks this flag.
+    /// Whether any command has been skipped. A healthy ledger only ever checks this flag.
     has_any: Arc<AtomicBool>,
 }
 
 impl SkippedCommandList {
-    /// Loads the list. The file does not exist if nothing has ever failed.
+    /// Loads the list of skipped commands. The file does not exist if nothing has ever failed.
     pub(crate) fn open(disk: &Arc<dyn Disk>) -> LedgerResult<Self> {
         let listed = read(disk.as_ref())?;
         Ok(Self {
@@ -140,12 +140,12 @@ impl SkippedCommandList {
         })
     }
 
-    /// Returns all entries in log order.
+    /// Returns all skipped commands in log order.
     pub(crate) fn all(&self) -> Vec<SkippedCommand> {
         self.commands.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Returns the entries for a log index. A day-end may have several.
+    /// Returns the skipped commands listed for a log index. A day-end may have several.
     pub(crate) fn skipped_at_log_index(&self, entry: u64) -> Vec<SkippedCommand> {
         if !self.has_any.load(Ordering::Acquire) {
             return Vec::new();
@@ -166,7 +166,7 @@ impl SkippedCommandList {
         Some(skipped_command_error(&known))
     }
 
-    /// Durably adds a command to the list.
+    /// Durably adds a command to the list of skipped commands.
     pub(crate) fn add(&self, command: SkippedCommand) -> LedgerResult<()> {
         let SkippedCommand { entry, op, reason, .. } = &command;
         let mut listed = self.commands.lock().unwrap_or_else(PoisonError::into_inner);
@@ -180,13 +180,13 @@ impl SkippedCommandList {
         tracing::error!("entry {entry} of the log, {op}, fails an assertion and is skipped: {reason}");
         listed.push(command);
         listed.sort_by_key(|known| known.entry);
-        write(self.disk.as_ref(), &listed).map_err(|error| LedgerError::Stopped(error_message(&error)))?;
+        write_skipped_commands(self.disk.as_ref(), &listed).map_err(|error| LedgerError::Stopped(error_message(&error)))?;
         self.has_any.store(true, Ordering::Release);
         Ok(())
     }
 }
 
-/// Builds the error returned to the command's sender.
+/// Builds the error returned to the sender of a skipped command.
 pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
     let SkippedCommand { entry, op, reason, .. } = listed;
     LedgerError::Unreadable(Arc::from(format!(
@@ -195,6 +195,7 @@ pub(crate) fn skipped_command_error(listed: &SkippedCommand) -> LedgerError {
     )))
 }
 
+/// Reads the list of skipped commands from its file. A missing file is an empty list.
 fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
     let open_error = |error: &dyn std::fmt::Display| {
         LedgerError::Open(Arc::from(format!("{SKIPPED_LIST_FILE_NAME}: {error}")))
@@ -217,18 +218,19 @@ fn read(disk: &dyn Disk) -> LedgerResult<Vec<SkippedCommand>> {
     lines.map(line).collect()
 }
 
-fn write(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
+/// Replaces the file of skipped commands atomically and durably.
+fn write_skipped_commands(disk: &dyn Disk, listed: &[SkippedCommand]) -> std::io::Result<()> {
     let lines =
         [SKIPPED_LIST_HEADER.to_owned()].into_iter().chain(listed.iter().map(SkippedCommand::to_line));
     let text: String = lines.map(|line| line + "\n").collect();
-    match disk.remove(Path::new(TEMP_FILE_NAME)) {
+    match disk.remove(Path::new(SKIPPED_LIST_TEMP_FILE_NAME)) {
         Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
         Ok(()) | Err(_) => {}
     }
-    let file = disk.create(Path::new(TEMP_FILE_NAME))?;
+    let file = disk.create(Path::new(SKIPPED_LIST_TEMP_FILE_NAME))?;
     file.write_at(text.as_bytes(), 0)?;
     file.sync()?;
-    disk.rename(Path::new(TEMP_FILE_NAME), Path::new(SKIPPED_LIST_FILE_NAME))?;
+    disk.rename(Path::new(SKIPPED_LIST_TEMP_FILE_NAME), Path::new(SKIPPED_LIST_FILE_NAME))?;
     disk.sync_dir(Path::new(""))
 }
 

@@ -1,10 +1,10 @@
 //! Account statements: the paginated entries of a period, with the balance after each entry and the opening
 //! and closing balances.
 //!
-//! The book's thread supplies the entries that are still in memory (`read_tail`). The caller's thread reads the rest
-//! from the journal (`finish`), starting at the page's first record. Periods are first converted to record numbers. The
-//! timestamp at which a business date ended is replicated state and the journal is immutable, so a closing balance is
-//! the same when read years later.
+//! The book's thread supplies the entries that are still in memory (`read_statement_tail`). The caller's
+//! thread reads the rest from the journal (`build_statement`), starting at the page's first record. Periods
+//! are first converted to record numbers. The timestamp at which a business date ended is replicated state
+//! and the journal is immutable, so a closing balance is the same when read years later.
 //!
 //! **Invariants.** The cost of a page is proportional to its lines, plus at most one segment for each of the
 //! two balances. Corrupt parts of history are reported in [`Statement::faults`], and the entries after them
@@ -113,7 +113,7 @@ pub struct Statement {
     pub faults: Vec<Arc<str>>,
 }
 
-/// One end of a period.
+/// The start or end of a period, as a position in the journal.
 #[derive(Clone, Copy)]
 pub(crate) enum PeriodBound {
     /// A specific record.
@@ -208,7 +208,7 @@ impl StatementQuery {
 ///
 /// # Errors
 /// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
-fn read_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<UnsealedStatementPart>> {
+fn read_statement_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Option<UnsealedStatementPart>> {
     let Some(slot) = book.accounts().slot_of(request.account_id) else { return Ok(None) };
     let Some(account) = book.account(request.account_id) else { return Ok(None) };
     if let Some(cursor) = &request.after {
@@ -263,8 +263,8 @@ pub fn statement(history: &impl HistorySource, request: &StatementQuery) -> Ledg
         return by_value::page_by_value_date(history, request, (first, last));
     }
     let owned_request = *request;
-    let tail_part = history.look(move |book| read_tail(book, &owned_request))??;
-    tail_part.map(|tail_part| finish(history.journal(), tail_part, request)).transpose()
+    let tail_part = history.look(move |book| read_statement_tail(book, &owned_request))??;
+    tail_part.map(|tail_part| build_statement(history.journal(), tail_part, request)).transpose()
 }
 
 /// Completes the statement by joining the in-memory part with the journal. An in-memory ledger has no
@@ -272,7 +272,7 @@ pub fn statement(history: &impl HistorySource, request: &StatementQuery) -> Ledg
 ///
 /// # Errors
 /// Returns [`crate::LedgerError::Cursor`] if the cursor does not belong to this statement.
-fn finish(
+fn build_statement(
     journal: Option<&Journal>,
     tail_part: UnsealedStatementPart,
     request: &StatementQuery,
@@ -347,7 +347,7 @@ fn finish(
     Ok(Statement { account, opening, closing, lines: page.lines, next, faults: dedup_messages(errors) })
 }
 
-/// A page being filled.
+/// A statement page under construction.
 struct StatementPageBuilder {
     limit: u32,
     business_days: BankDays,

@@ -11,15 +11,15 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-/// The maximum time to wait for the reason.
+/// The maximum time that a caller waits for the reason why the ledger stopped.
 const STOP_REASON_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// The stop reason, once there is one. Clones share the same state.
+/// The error that stopped the ledger, once there is one. Clones share the same state.
 #[derive(Clone, Default)]
 pub(crate) struct StopReason(Arc<(Mutex<Option<LedgerError>>, Condvar)>);
 
 impl StopReason {
-    /// Records the reason unless one is already recorded.
+    /// Records why the ledger stopped, unless a reason is already recorded.
     pub(crate) fn record(&self, error: LedgerError) {
         let (reason, changed) = &*self.0;
         reason.lock().unwrap_or_else(PoisonError::into_inner).get_or_insert(error);

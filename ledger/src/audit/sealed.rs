@@ -91,7 +91,7 @@ impl SealedAudit {
             self.recount_and_verify_in_background(position, first)
         } else {
             self.recount_records_below(position.first_in_memory_record);
-            verify(&journal, first)
+            verify_sealed_files(&journal, first)
         };
         for error in errors {
             self.recount.record_error(error);
@@ -109,14 +109,14 @@ impl SealedAudit {
             // Hashing the records takes as long as summing them, so run both in parallel.
             let files = scope.spawn(|| {
                 lower_priority();
-                verify(&journal, first)
+                verify_sealed_files(&journal, first)
             });
             let counting = scope.spawn(|| {
                 lower_priority();
                 self.recount_records_below(position.first_in_memory_record);
             });
-            counting.join().expect("summing does not panic");
-            files.join().expect("hashing does not panic")
+            counting.join().expect("the audit thread that recomputes balances panicked");
+            files.join().expect("the audit thread that verifies journal files panicked")
         })
     }
 
@@ -161,7 +161,7 @@ impl SealedAudit {
 }
 
 /// Verifies the files of sealed history and returns the errors.
-fn verify(journal: &Journal, from: RecordNumber) -> Vec<String> {
+fn verify_sealed_files(journal: &Journal, from: RecordNumber) -> Vec<String> {
     let mut errors = Vec::new();
     if from.is_zero() {
         errors.extend(journal.corruption_errors());

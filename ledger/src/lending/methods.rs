@@ -23,7 +23,7 @@ const fn repay_action(account_id: AccountId, amount: Amount) -> LoanAction {
 
 fn accepted_loan_outcome(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
     let LoanReply::Orders(outcomes) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
-    let outcome = *outcomes.first().expect("each event has an outcome");
+    let outcome = *outcomes.first().expect("the reply to a loan operation must contain its outcome");
     let is_accepted = matches!(outcome.status, LoanStatus::Created | LoanStatus::Exists);
     if is_accepted { Ok(outcome) } else { Err(LendingError::Rejected(outcome.status)) }
 }
@@ -37,7 +37,7 @@ fn check_product_registered(
     if is_accepted { Ok(product) } else { Err(LendingError::InvalidProduct(outcome.status)) }
 }
 
-const fn day_end_step(through: Day) -> LoanCommand {
+const fn day_end_command(through: Day) -> LoanCommand {
     LoanCommand::DayEnd { through: BusinessDate::new(through.number()), loans_max: 0 }
 }
 
@@ -83,7 +83,7 @@ macro_rules! lending_methods {
             /// Returns [`LendingError::Rejected`] if the date is too far ahead. After any other error, a retry
             /// resumes.
             pub $($async)? fn close_day(&self, through: Day) -> Result<Day, LendingError> {
-                let command = day_end_step(through);
+                let command = day_end_command(through);
                 loop {
                     if let Some(today) = date_after_day_end(&$run!(self.loans(&command))?)? {
                         return Ok(today);

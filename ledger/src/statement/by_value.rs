@@ -19,7 +19,7 @@ use std::collections::VecDeque;
 #[derive(Clone, Copy, Default)]
 struct BalanceDelta([i128; 4]);
 
-fn to_signed(balances: &Balances) -> [i128; 4] {
+fn signed_balances(balances: &Balances) -> [i128; 4] {
     let signed = |amount: Amount| i128::try_from(amount.get()).unwrap_or(i128::MAX);
     let Balances { debits_pending, debits_posted, credits_pending, credits_posted } = *balances;
     [debits_pending, debits_posted, credits_pending, credits_posted].map(signed)
@@ -27,7 +27,7 @@ fn to_signed(balances: &Balances) -> [i128; 4] {
 
 impl BalanceDelta {
     fn between(before: &Balances, after: &Balances) -> Self {
-        let (before, after) = (to_signed(before), to_signed(after));
+        let (before, after) = (signed_balances(before), signed_balances(after));
         Self(core::array::from_fn(|index| after[index].saturating_sub(before[index])))
     }
 
@@ -36,7 +36,7 @@ impl BalanceDelta {
     }
 
     fn apply_to(self, balances: &Balances) -> Balances {
-        let before = to_signed(balances);
+        let before = signed_balances(balances);
         let [debits_pending, debits_posted, credits_pending, credits_posted] =
             core::array::from_fn(|index| {
                 Amount::new(u128::try_from(before[index].saturating_add(self.0[index])).unwrap_or_default())

@@ -43,7 +43,7 @@ pub(crate) struct EarnedPeriodInterest {
 
 /// The running interest totals of a period.
 struct InterestTotals {
-    /// One minor unit.
+    /// One minor unit of the currency, in the scale of these totals.
     scaled_minor_unit: BigInt,
     /// One minor unit divided by the number of days in the average.
     scaled_minor_unit_per_day: BigInt,
@@ -51,7 +51,7 @@ struct InterestTotals {
     compounded_by_tier: Vec<BigInt>,
     /// The compounded overdraft interest, over `scaled_minor_unit`.
     compounded_overdraft: BigInt,
-    /// The interest by tier, over `scaled_minor_unit` times the scale's denominator.
+    /// The interest by tier, over `scaled_minor_unit` times the [`InterestDenominator`].
     interest_by_tier: Vec<BigInt>,
     /// The overdraft interest, over the same denominator.
     overdraft_interest: BigInt,
@@ -80,8 +80,8 @@ impl InterestTotals {
         }
     }
 
-    /// Adds a breakdown line, if requested. The amount is over `one`, and its interest is over `one` times
-    /// the scale's denominator.
+    /// Adds a breakdown line, if requested. The amount is over `scaled_minor_unit`, and its interest is
+    /// over `scaled_minor_unit` times `scale.denominator`.
     fn add_line(
         &mut self,
         from: Day,
@@ -210,7 +210,7 @@ impl RoundingPeriod<'_> {
         }
     }
 
-    /// Returns the number of days in the average.
+    /// Returns the number of days over which the balance is averaged.
     fn days_in_average(&self) -> i128 {
         i128::from(self.from.max(self.opened_on).days_until(self.to).max(1))
     }

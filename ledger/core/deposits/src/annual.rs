@@ -4,7 +4,7 @@ use core::cmp::Ordering;
 use core::fmt;
 use num_bigint::BigUint;
 
-/// The number of days in a year under that rule, including leap years.
+/// The number of days in a year under Regulation DD, including leap years.
 pub(crate) const DAYS_PER_YEAR: u32 = 365;
 
 /// An average balance, as the sum of the daily balances and the number of days.
@@ -84,7 +84,7 @@ impl AnnualYield {
     }
 }
 
-/// One, in half hundredths of a per cent.
+/// A ratio of one (100 %), in half hundredths of a per cent.
 const ONE_IN_HALF_BASIS_POINTS: i64 = 20_000;
 const YIELD_HALF_BASIS_POINTS_MAX: i64 = ONE_IN_HALF_BASIS_POINTS * 1_000_000;
 

@@ -63,7 +63,7 @@ impl DepositDayCount {
     }
 
     /// Returns the ticks in a number of days that are not tied to specific dates.
-    pub(crate) fn ticks_of_days(self, days: u16) -> i64 {
+    pub(crate) fn days_to_ticks(self, days: u16) -> i64 {
         let ticks = match self {
             Self::Days(DayCount::ActualActual) => 366,
             Self::Days(
@@ -101,7 +101,7 @@ impl DepositDayCount {
                 ticks_to_end(from).cast_signed() - ticks_to_end(to).cast_signed()
             }
             Self::Months => {
-                let ticks_to_end = |day| days_of_months(opened_on, day, end).cast_signed();
+                let ticks_to_end = |day| day_count_by_whole_months(opened_on, day, end).cast_signed();
                 ticks_to_end(from) - ticks_to_end(to)
             }
         }
@@ -110,7 +110,7 @@ impl DepositDayCount {
 
 /// Counts whole months as 30 days, plus the remaining days. For a deposit opened on a 31st, one month end to
 /// the next is a whole month, even though 28 February to 31 March is longer.
-fn days_of_months(opened_on: Day, from: Day, to: Day) -> u64 {
+fn day_count_by_whole_months(opened_on: Day, from: Day, to: Day) -> u64 {
     if opened_on <= from {
         let (before, odd_before, _) = whole_months(opened_on, from);
         let (all, odd, _) = whole_months(opened_on, to);

@@ -25,11 +25,11 @@ pub(crate) struct NonEarningInterest {
     remaining: i128,
     /// The most recent interest payment and its date. It can be withdrawn from the following day.
     last_interest_payment: Option<(Day, i128)>,
-    /// Number of steps of the flow processed so far.
+    /// Number of steps of the balance timeline processed so far.
     processed_step_count: usize,
     /// Withdrawals of paid interest, in date order.
     pub(crate) withdrawn_interest: Vec<(Day, i128)>,
-    /// The total of those withdrawals.
+    /// The total of the withdrawals of paid interest.
     withdrawn_total: i128,
     /// All interest payments, by booking date.
     interest_payments: Vec<(Day, i128)>,
@@ -67,8 +67,8 @@ impl NonEarningInterest {
         remaining
     }
 
-    /// Returns the total interest withdrawn since the flow started, which the flow treats as still on
-    /// deposit.
+    /// Returns the total interest withdrawn since the balance timeline started, which the timeline treats
+    /// as still on deposit.
     pub(crate) fn withdrawn_interest_total(&self) -> i128 {
         self.withdrawn_total
     }
@@ -78,7 +78,7 @@ impl NonEarningInterest {
         Self { remaining: 0, last_interest_payment: None, ..self }
     }
 
-    /// Rebases the state to start at `from` in a flow that never included the amounts withdrawn so far.
+    /// Rebases the state to start at `from` in a timeline that never included the amounts withdrawn so far.
     pub(crate) fn rebased(self, flow: &BalanceTimeline, from: Day) -> Self {
         Self {
             processed_step_count: flow.steps.partition_point(|(on, _)| *on < from),
@@ -199,8 +199,8 @@ impl BalanceTimeline {
         paid
     }
 
-    /// Builds a flow from balances and their start days, in date order. If several share a day, the last one
-    /// applies.
+    /// Builds a timeline from balances and their start days, in date order. If several share a day, the last
+    /// one applies.
     pub(crate) fn from_balances(
         balances: impl IntoIterator<Item = (Day, i128)>,
         half_month_rule: HalfMonthBalance,

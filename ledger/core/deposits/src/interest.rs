@@ -52,7 +52,7 @@ pub fn interest_with_reversals(
             Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
         };
     let total_interest =
-        total_of_kind(&lines, PostingKind::Interest) - total_of_kind(&lines, PostingKind::TakenBack);
+        sum_postings_of_kind(&lines, PostingKind::Interest) - sum_postings_of_kind(&lines, PostingKind::TakenBack);
     let part = early_withdrawal_movement(deposit);
     let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
     let balance =
@@ -97,7 +97,7 @@ fn ledger_postings(
     Ok(calculate_postings(deposit, &deposit.movements, withdrawals)?.postings)
 }
 
-fn total_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
+fn sum_postings_of_kind(lines: &[Posting], kind: PostingKind) -> i128 {
     lines.iter().filter(|line| line.what == kind).map(|line| line.amount).sum()
 }
 
@@ -136,7 +136,7 @@ fn postings_with_corrections(
         lines.extend(planned.postings.iter().filter(|line| line.on >= since && line.on < day));
         planned = postings(&known(Some(day)))?;
         let due: Vec<Posting> = planned.postings.iter().filter(|line| line.on < day).copied().collect();
-        let missing = |kind| total_of_kind(&due, kind) - total_of_kind(&lines, kind);
+        let missing = |kind| sum_postings_of_kind(&due, kind) - sum_postings_of_kind(&lines, kind);
         let interest = missing(PostingKind::Interest) - missing(PostingKind::TakenBack);
         let corrections = [
             (PostingKind::Interest, interest.max(0)),

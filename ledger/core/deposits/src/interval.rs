@@ -30,7 +30,7 @@ pub(crate) struct DepositInterval<'a> {
 pub(crate) struct PostedInterestAndTax {
     pub(crate) posted_on: Day,
     pub(crate) interest: EarnedPeriodInterest,
-    /// Never negative.
+    /// The tax withheld. Never negative.
     pub(crate) tax: i128,
 }
 
@@ -138,7 +138,7 @@ impl DepositInterval<'_> {
         self.terms.overdraft.is_some() || may_be_overdrawn && idle > balance.max(0)
     }
 
-    /// Prepares a period for calculation.
+    /// Builds the rounding period from `from` to `to`, with its compounding dates and rate date.
     pub(crate) fn prepare_rounding_period<'p>(
         &'p self,
         interest_denominator: &'p InterestDenominator,

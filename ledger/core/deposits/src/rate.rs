@@ -56,7 +56,7 @@ impl AnnualRate {
 pub(crate) struct InterestDenominator {
     /// The greatest common divisor of all rates' parts.
     rate_gcd: i128,
-    /// Interest on one unit is `rate / common x ticks / denominator`.
+    /// Interest on one unit is `rate / rate_gcd x ticks / denominator`.
     pub(crate) denominator: BigInt,
 }
 

@@ -51,7 +51,7 @@ pub struct EarnedInPeriod {
 /// A period's net interest in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct PeriodInterest {
-    /// Negative if the holder owes it.
+    /// The net interest. Negative if the holder owes it.
     pub interest: i128,
     /// Tax withheld.
     pub tax: i128,

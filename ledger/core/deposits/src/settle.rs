@@ -171,7 +171,7 @@ fn find_withdrawal_covering_early_amount(deposit: &Deposit, part: i128) -> Optio
     deposit.movements.iter().find(contains_part).copied()
 }
 
-/// Returns the early part as a movement, unless the movements already include it.
+/// Returns the specified early withdrawal amount as a movement, unless the movements already include it.
 pub(crate) fn early_withdrawal_movement(deposit: &Deposit) -> Option<Movement> {
     let part = i128::try_from(deposit.terms.early?.part?.get()).unwrap_or(i128::MAX);
     let on = deposit.closed_on.unwrap_or(deposit.through);
@@ -216,9 +216,9 @@ fn interest_posted_before(postings: &[PostedInterestAndTax], day: Option<Day>) -
 pub(crate) struct TermDepositInterval {
     /// The balances, as if the amounts withdrawn earlier had never been deposited.
     balance_timeline: BalanceTimeline,
-    /// The date range of the stage's postings. The last stage is open-ended.
+    /// The date range of the interval's postings. The last interval is open-ended.
     date_range: (Day, Option<Day>),
-    /// The early withdrawal that ends the stage.
+    /// The early withdrawal that ends the interval.
     ending_withdrawal: Option<EarlyWithdrawnAmount>,
 }
 
@@ -229,7 +229,7 @@ pub(crate) struct EarlyWithdrawnAmount {
     pub(crate) withdrawn_on: Day,
     /// The amount withdrawn.
     pub(crate) amount: i128,
-    /// The interest already posted on that amount.
+    /// The interest already posted on the amount withdrawn.
     pub(crate) interest_posted: i128,
 }
 
@@ -572,7 +572,7 @@ fn forfeited_interest(
         terms.tiers = vec![Tier { above: Money::ZERO, annual_rate }];
         terms.changes = Vec::new();
     }
-    let ticks = terms.effective_day_count().ticks_of_days(early.days);
+    let ticks = terms.effective_day_count().days_to_ticks(early.days);
     simple_interest(&terms, amount, on, ticks).ok_or(DepositStatus::AmountTooLarge)
 }
 

@@ -25,7 +25,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 const SLED_CACHE_BYTES: u64 = 1 << 20;
 const INDEX_DIRECTORY_PREFIX: &str = "index-";
 
-/// The tree and runs of one index kind.
+/// The sled tree and the runs of one index kind.
 #[derive(Clone)]
 struct SingleKindIndex {
     sled_tree: sled::Tree,
@@ -36,7 +36,7 @@ struct SingleKindIndex {
     is_verified: bool,
 }
 
-/// An open index.
+/// An open index directory: its sled database and the index of each kind.
 #[derive(Clone)]
 struct OpenIndex {
     db: sled::Db,
@@ -58,20 +58,20 @@ pub struct Lookup {
     update_lock: Mutex<()>,
 }
 
-fn broken_index(reason: &dyn Display) -> BrokenIndex {
+fn broken_index_error(reason: &dyn Display) -> BrokenIndex {
     BrokenIndex(Arc::from(reason.to_string()))
 }
 
 fn file_error(path: &Path, error: &io::Error) -> BrokenIndex {
-    broken_index(&format!("{}: {error}", path.display()))
+    broken_index_error(&format!("{}: {error}", path.display()))
 }
 
 /// Calls into sled, treating a panic like an error.
 fn catch_sled_panic<T>(call: impl FnOnce() -> sled::Result<T>) -> Result<T, BrokenIndex> {
     match catch_unwind(AssertUnwindSafe(call)) {
         Ok(Ok(value)) => Ok(value),
-        Ok(Err(error)) => Err(broken_index(&error)),
-        Err(_panic) => Err(broken_index(&"its files are corrupt")),
+        Ok(Err(error)) => Err(broken_index_error(&error)),
+        Err(_panic) => Err(broken_index_error(&"its files are corrupt")),
     }
 }
 
@@ -106,7 +106,7 @@ impl OpenIndex {
     fn load_run_lists(mut self) -> Result<Self, BrokenIndex> {
         for indexed in &mut self.indexes_by_kind {
             if let Some(list) = catch_sled_panic(|| indexed.sled_tree.get(RUN_LIST_KEY))? {
-                let runs = decode_run_list(&list).ok_or_else(|| broken_index(&"its run list is corrupt"))?;
+                let runs = decode_run_list(&list).ok_or_else(|| broken_index_error(&"its run list is corrupt"))?;
                 indexed.runs = Arc::new(runs);
             }
             indexed.prepare_directory().map_err(|error| file_error(&indexed.run_directory, &error))?;
@@ -172,12 +172,12 @@ fn verify_runs<S: IndexSource>(runs: &[IndexRun], source: &S) -> Result<(), Inde
     let unit_count = source.unit_count().map_err(|error| source_error(&error))?;
     for run in runs {
         if run.last_unit >= unit_count {
-            return Err(broken_index(&"it covers more records than the ledger contains").into());
+            return Err(broken_index_error(&"it covers more records than the ledger contains").into());
         }
         if source_fingerprint(source, run.first_unit..run.last_unit + 1)?
             .is_some_and(|name| name != run.source_hash)
         {
-            return Err(broken_index(&"it was built from a different ledger").into());
+            return Err(broken_index_error(&"it was built from a different ledger").into());
         }
     }
     Ok(())
@@ -481,15 +481,15 @@ impl Iterator for KeyPositions<'_> {
         match self.read_positions_in_run(&run) {
             Ok(positions) => Some(Ok(positions)),
             // A merge may have removed the run in the meantime. The next reader sees the merged run.
-            Err(reason) if self.is_replaced(&run) => Some(Err(reason)),
+            Err(reason) if self.is_run_replaced(&run) => Some(Err(reason)),
             Err(reason) => Some(Err(self.lookup.mark_broken(reason))),
         }
     }
 }
 
 impl KeyPositions<'_> {
-    /// Returns whether the run has been replaced.
-    fn is_replaced(&self, run: &IndexRun) -> bool {
+    /// Returns whether the run is no longer in use, because it was merged or the index is closed or broken.
+    fn is_run_replaced(&self, run: &IndexRun) -> bool {
         let Some(indexed) = &self.kind_index else { return false };
         match &*lock_ignoring_poison(&self.lookup.state) {
             IndexState::Open(open) => open.indexes_by_kind.iter().any(|current| {

@@ -9,14 +9,14 @@ use std::path::{Path, PathBuf};
 /// The number of entries that are merged between two pauses.
 pub(crate) const ENTRIES_PER_PAUSE: usize = 16_384;
 
-/// A run's file and the error that it caused.
+/// The path of a run's file and the I/O error that occurred on it.
 pub(crate) type MergeError = (PathBuf, io::Error);
 
 fn error_with_path(path: &Path) -> impl Fn(io::Error) -> MergeError {
     |error| (path.to_owned(), error)
 }
 
-/// Writes the entries of `old` as the run `merged`, and returns that with its number of buckets.
+/// Writes the entries of the runs `old` as the run `merged`. Returns `merged` with its bucket count set.
 pub(crate) fn merge_runs(
     old: &[IndexRun],
     merged: IndexRun,

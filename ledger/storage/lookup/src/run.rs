@@ -11,7 +11,8 @@ const ENTRIES_PER_BUCKET: usize = 128;
 /// A stored entry: the key's hash and the position relative to the start of its run.
 pub(crate) type HashedEntry = (u32, u32);
 
-const fn multiply_mix(value: u64) -> u64 {
+/// The output function of the `SplitMix64` generator.
+const fn splitmix64_mix(value: u64) -> u64 {
     let mixed = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
     mixed ^ (mixed >> 31)
@@ -22,11 +23,11 @@ const fn multiply_mix(value: u64) -> u64 {
 pub(crate) fn hash_key(key: u128) -> u32 {
     let half = |half: u128| u64::try_from(half & u128::from(u64::MAX)).unwrap_or(0);
     let (low, high) = (half(key), half(key >> 64));
-    let mixed = multiply_mix(multiply_mix(low.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ high);
+    let mixed = splitmix64_mix(splitmix64_mix(low.wrapping_add(0x9e37_79b9_7f4a_7c15)) ^ high);
     u32::try_from(mixed >> 32).unwrap_or(0)
 }
 
-/// A run: the units from `first_unit` to `last_unit`.
+/// A run of the index: the sorted entries of the units from `first_unit` to `last_unit`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Encode, Decode)]
 pub(crate) struct IndexRun {
     pub(crate) first_unit: u32,
@@ -69,7 +70,7 @@ pub(crate) fn bucket_bits_for(entries: usize) -> Option<u8> {
     (entries > 0).then(|| u8::try_from(buckets.next_power_of_two().trailing_zeros()).unwrap_or(16).min(16))
 }
 
-/// Returns the entries of a unit as those of its run: hashed and sorted.
+/// Hashes the keys of a unit's entries and sorts the entries by hash, as a run stores them.
 pub(crate) fn sorted_by_hash(entries: &[IndexEntry]) -> Vec<HashedEntry> {
     let pack = |(key, position): &IndexEntry| u64::from(hash_key(*key)) << 32 | u64::from(*position);
     let mut packed: Vec<u64> = entries.iter().map(pack).collect();
@@ -82,7 +83,7 @@ fn checksum(key: &[u8], body: &[u8]) -> [u8; 4] {
     crc32c::crc32c_append(crc32c::crc32c(key), body).to_le_bytes()
 }
 
-/// The key of the run list.
+/// The sled key under which the run list is stored.
 pub(crate) const RUN_LIST_KEY: [u8; 1] = [0];
 /// Incremented with every change to [`IndexRun`] or to a run's file. Up to version 2, the entries were in sled too.
 const RUN_LIST_VERSION: u8 = 3;

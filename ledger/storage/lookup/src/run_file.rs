@@ -74,7 +74,7 @@ impl<'a> RunWriter<'a> {
         Ok(())
     }
 
-    /// Writes the table and makes the file durable.
+    /// Writes the bucket table and makes the file durable.
     pub(crate) fn finish(mut self) -> io::Result<()> {
         assert!(
             self.bucket_start_table.len() * WORD_BYTES == bucket_table_bytes(self.run),
