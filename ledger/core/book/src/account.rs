@@ -54,11 +54,11 @@ impl_flags!(AccountFlags, 6);
 pub struct Account {
     /// The account's id.
     pub id: AccountId,
-    /// Reserved by open pending transfers that debit this account.
+    /// The amount reserved by open pending transfers that debit this account.
     pub debits_pending: Amount,
     /// All posted debits.
     pub debits_posted: Amount,
-    /// Reserved by open pending transfers that credit this account.
+    /// The amount reserved by open pending transfers that credit this account.
     pub credits_pending: Amount,
     /// All posted credits.
     pub credits_posted: Amount,

@@ -46,7 +46,7 @@ pub struct CustomerRecord {
     pub ledger: LedgerCode,
     /// The maximum that all accounts together may pay to others per business date.
     pub day_max: Option<Amount>,
-    /// The maximum that they may pay to others per calendar year.
+    /// The maximum that all accounts together may pay to others per calendar year.
     pub year_max: Option<Amount>,
     /// The maximum combined balance.
     pub balance_max: Option<Amount>,

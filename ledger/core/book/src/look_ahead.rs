@@ -38,7 +38,7 @@ impl Book {
         // Decisions are never mixed with other events.
         if self.is_cross_shard_command && transfers.get(next).is_some_and(is_payment_decision) {
             let distances = [INDEX_PREFETCH_DISTANCE, RECORD_PREFETCH_DISTANCE, PAYER_PREFETCH_DISTANCE];
-            self.prefetch_decisions(distances.map(ahead));
+            self.prefetch_cross_shard_resolutions(distances.map(ahead));
             return TRANSFERS_PER_PREFETCH;
         }
         for transfer in ahead(INDEX_PREFETCH_DISTANCE) {
@@ -50,7 +50,7 @@ impl Book {
         TRANSFERS_PER_PREFETCH
     }
 
-    fn prefetch_decisions(&self, [for_index, for_reservation, for_payer]: [&[Transfer]; 3]) {
+    fn prefetch_cross_shard_resolutions(&self, [for_index, for_reservation, for_payer]: [&[Transfer]; 3]) {
         for decision in for_index {
             self.pendings.prefetch_index_entry(hash_of(decision.id.get()));
             self.journal_tail.prefetch_index_entries(decision.id);

@@ -73,7 +73,7 @@ pub struct NonMoneyRecord {
     pub product_id: ProductId,
     /// The effective date, or the business date that started. 1970-01-01 if not applicable.
     pub day: BusinessDate,
-    /// The time it was applied.
+    /// The time at which the command was applied.
     pub stamp: Timestamp,
     /// The encoded command.
     pub body: Vec<u8>,

@@ -67,7 +67,7 @@ pub(crate) struct RestoreIndexBuilder {
 }
 
 /// Builds an index of about `count` entries. Returns `None` if the restore is abandoned.
-fn load_blocks(
+fn build_index_from_blocks(
     blocks: &Receiver<IndexEntryBlock>,
     stored: Option<StoredIndex<'_>>,
     count: usize,
@@ -150,7 +150,7 @@ impl RestoreIndexBuilder {
             let stored = self.stored_index_source.take();
             let load = move || {
                 let stored = stored.and_then(|(source, kind)| source.load(kind));
-                load_blocks(&blocks, stored, count, repeated_hashes).unwrap_or_default()
+                build_index_from_blocks(&blocks, stored, count, repeated_hashes).unwrap_or_default()
             };
             (sender, thread::spawn(load))
         });

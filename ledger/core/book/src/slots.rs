@@ -52,12 +52,12 @@ impl Default for SlotIndex {
 impl SlotIndex {
     /// Creates a table that holds `count` entries without growing.
     pub fn with_capacity(count: usize) -> Self {
-        let bucket_count_log2 = Self::bits_for(count);
+        let bucket_count_log2 = Self::bucket_count_log2_for(count);
         Self { entries: vec![0; 1usize << bucket_count_log2], bucket_count_log2, len: 0 }
     }
 
     /// Returns the base-2 logarithm of the number of buckets for `count` entries.
-    fn bits_for(count: usize) -> u32 {
+    fn bucket_count_log2_for(count: usize) -> u32 {
         let buckets_min = count.saturating_add(count / 3).saturating_add(16);
         buckets_min.next_power_of_two().trailing_zeros().clamp(4, 32)
     }

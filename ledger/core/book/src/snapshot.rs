@@ -235,7 +235,7 @@ impl Book {
             IdIndexKind::Accounts => self.accounts.id_index().as_stored(),
             IdIndexKind::Loans => register.id_index().as_stored(),
             IdIndexKind::LoanEvents => register.events.id_index().as_stored(),
-            IdIndexKind::Borrowers => register.open_loans_by_borrower.to_stored(),
+            IdIndexKind::Borrowers => register.open_loans_by_borrower.to_stored_index(),
         }
     }
 }

@@ -16,7 +16,7 @@ use crate::deposit::sweep::Sweep;
 use crate::error::DecodeError;
 use crate::loan::order::LoanAction;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_ACTION};
+use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_MICROFINANCE_ACTION};
 use crate::purpose::register::PARTIES_MAX;
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
@@ -31,7 +31,7 @@ pub const AGREEMENT_OPERATIONS_MAX: usize = 1_024;
 pub(crate) const TIMESTAMPS_PER_OPERATION: u64 = 8;
 
 /// Number of timestamps reserved for a loan and its credit decision.
-pub(crate) const TIMESTAMPS_PER_LOAN: u64 = TIMESTAMPS_PER_OPERATION.saturating_add(TIMESTAMPS_PER_EVENT);
+pub(crate) const TIMESTAMPS_PER_DECIDED_LOAN: u64 = TIMESTAMPS_PER_OPERATION.saturating_add(TIMESTAMPS_PER_EVENT);
 
 const KIND_PUT_DEPOSIT_PRODUCT: u8 = 101;
 const KIND_AGREEMENT_OPERATIONS: u8 = 102;
@@ -284,7 +284,7 @@ impl AgreementCommand {
 
     /// Returns the number of timestamps that each operation of an encoded command reserves.
     pub(crate) fn timestamps_per_operation(body: &[u8]) -> u64 {
-        if Self::has_microfinance(body) { TIMESTAMPS_PER_ACTION } else { TIMESTAMPS_PER_OPERATION }
+        if Self::has_microfinance(body) { TIMESTAMPS_PER_MICROFINANCE_ACTION } else { TIMESTAMPS_PER_OPERATION }
     }
 
     /// Returns the status with which every book rejects a product that cannot be encoded in the log.
@@ -399,7 +399,7 @@ impl AgreementCommand {
         let (Some(kind), Some(count)) = (reader.u8(), reader.u32()) else { return (0, 0) };
         let count = usize::try_from(count).unwrap_or(usize::MAX);
         let timestamps_per_event = if kind == KIND_LOANS_WITH_DECISIONS {
-            TIMESTAMPS_PER_LOAN
+            TIMESTAMPS_PER_DECIDED_LOAN
         } else {
             Self::timestamps_per_operation(body)
         };

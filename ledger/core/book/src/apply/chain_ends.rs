@@ -46,7 +46,7 @@ impl Book {
         let transfers = self.build_chain_posts_or_voids(event);
         let count = u64::try_from(transfers.len()).unwrap_or(u64::MAX);
         let timestamps = count.saturating_mul(self.timestamps_per_transfer());
-        let outcomes = self.run_transfers::<TransferBatch>(
+        let outcomes = self.apply_client_transfers::<TransferBatch>(
             &transfers,
             Timestamp::new(previous_timestamp.get().saturating_add(timestamps)),
             prefetch,

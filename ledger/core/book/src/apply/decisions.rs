@@ -1,7 +1,7 @@
 //! Applies credit decisions, the loans disbursed with them, and consent withdrawals to the book. Each is
 //! validated first, then written.
 
-use crate::agreement::command::{TIMESTAMPS_PER_LOAN, TIMESTAMPS_PER_OPERATION};
+use crate::agreement::command::{TIMESTAMPS_PER_DECIDED_LOAN, TIMESTAMPS_PER_OPERATION};
 use crate::agreement::lending::DecidedLoan;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::Originator;
@@ -26,11 +26,11 @@ impl Book {
     ) -> Vec<Outcome<Status>> {
         let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
         let mut timestamp =
-            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_LOAN)));
+            Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_DECIDED_LOAN)));
         let mut outcomes = Vec::with_capacity(loans.len());
         for mut loan in loans {
             let decision_timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_OPERATION));
-            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_LOAN));
+            timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_DECIDED_LOAN));
             let decision_status = loan.check_matches_decision().unwrap_or_else(|| {
                 self.record_decision(loan.account_id(), &loan.decision, decision_timestamp)
             });

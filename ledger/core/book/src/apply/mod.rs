@@ -62,10 +62,10 @@ impl Book {
                 Reply::Accounts(run::<AccountBatch>(self, events, timestamp, prefetch))
             }
             Command::CreateTransfers(events) => {
-                Reply::Transfers(self.run_transfers::<TransferBatch>(events, timestamp, prefetch))
+                Reply::Transfers(self.apply_client_transfers::<TransferBatch>(events, timestamp, prefetch))
             }
             Command::CreateTransfersWithBalances(events) => {
-                Reply::Receipts(self.run_transfers::<TransferWithReceiptBatch>(events, timestamp, prefetch))
+                Reply::Receipts(self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, prefetch))
             }
             Command::OpenAccounts(events) => {
                 Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, prefetch))

@@ -216,7 +216,7 @@ impl Book {
         timestamp: Timestamp,
     ) {
         let Account { id, ledger, .. } = *self.accounts.get(payer);
-        let today = self.spending_day(timestamp);
+        let today = self.booking_date_of(timestamp);
         self.count_spending(&SpendingChange {
             account: id,
             account_slot: payer,

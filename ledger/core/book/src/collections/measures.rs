@@ -296,7 +296,7 @@ impl ReportingMonth {
     /// Adds a takings loan to the month's totals, and returns its record with the figures of this month. A
     /// share of each sale falls due as it is collected, so the amount due is the amount collected plus the
     /// growth of the arrears.
-    pub(super) fn tally_takings_loans(
+    pub(super) fn add_takings_loan_to_totals(
         &self,
         loan: &TakingsLoan,
         before: &TakingsLoanCaseRecord,

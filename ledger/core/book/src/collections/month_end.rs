@@ -111,7 +111,7 @@ impl CollectionCaseRegister {
         for key in book.served_takings_loans() {
             let (loan, record) =
                 (book.microfinance.loan(key), self.takings_loan_cases.entry(key).or_default());
-            *record = month.tally_takings_loans(loan, record, &mut tallies);
+            *record = month.add_takings_loan_to_totals(loan, record, &mut tallies);
             let now = record.case;
             self.drop_closed_loan_promises(loan.id, &now);
         }

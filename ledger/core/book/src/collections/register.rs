@@ -58,7 +58,7 @@ pub struct PromiseToPay {
     pub amount: Money,
     /// The amount paid since the promise, while it was open.
     pub paid: Money,
-    /// The state.
+    /// Whether the promise is open, kept, broken or replaced.
     pub state: PromiseState,
     /// Everything that the borrower had paid before the promise.
     pub(super) total_paid_before_promise: Money,
@@ -142,7 +142,7 @@ impl CollectionTables {
         self.records.restore_loaded_page(page);
     }
 
-    /// Restores a page of one of the other two tables.
+    /// Restores a page of one of the two tables other than the case records.
     pub(crate) fn restore_page(&mut self, table: Table, bytes: &[u8]) {
         if table == Table::MonthEndTotals {
             self.month_end_totals.restore_page(bytes);

@@ -130,7 +130,7 @@ pub struct OverdueLoanSelection {
     pub days_past_due_max: u32,
     /// The minimum outstanding principal, in minor units.
     pub principal_min: u64,
-    /// The order.
+    /// The sort order of the work list.
     pub sort: WorkListSortOrder,
 }
 
@@ -151,7 +151,7 @@ pub struct LoanCollectionCase {
     pub branch: String,
     /// The due date of the oldest past-due instalment.
     pub overdue_since: Option<Day>,
-    /// The days since then.
+    /// The number of days since `overdue_since`.
     pub days_past_due: u32,
     /// The past-due amount, with fees and penalties.
     pub overdue: Money,
@@ -167,7 +167,7 @@ pub struct LoanCollectionCase {
     pub promises: Vec<PromiseToPay>,
 }
 
-/// One page of a list.
+/// One page of a list of collection cases.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CasePage {
     /// The number of loans on all pages.
@@ -191,7 +191,7 @@ pub struct CollectionsReportTotal {
     pub measure: Measure,
     /// The bucket, transition or vintage; see [`Measure`].
     pub measure_bucket: i32,
-    /// The total.
+    /// The number of loans and their total amount.
     pub tally: LoanTally,
 }
 
@@ -220,7 +220,7 @@ impl ScanFilter<'_> {
 }
 
 impl<'a> CollectionsView<'a> {
-    /// Returns the state, for a digest.
+    /// Returns the collection case register, for a digest.
     pub fn register(self) -> &'a CollectionCaseRegister {
         self.register
     }
@@ -457,7 +457,7 @@ impl<'a> CollectionsView<'a> {
                 }
                 LoanLocation::TakingsLoan(key) => {
                     let before = self.register.takings_loan_cases.get(&key).copied().unwrap_or_default();
-                    month.tally_takings_loans(book.microfinance.loan(key), &before, &mut current);
+                    month.add_takings_loan_to_totals(book.microfinance.loan(key), &before, &mut current);
                 }
             }
         }

@@ -17,7 +17,7 @@ const IMPORT_CHECK_REJECTIONS: ImportCheckStatuses<Status> = ImportCheckStatuses
     timestamp_must_not_advance: Status::ImportedEventTimestampMustNotAdvance,
 };
 
-/// See [`BatchProcessor`].
+/// The [`BatchProcessor`] for `create_accounts`.
 pub(crate) struct AccountBatch;
 
 /// Returns the first rule on the import flag or timestamp that an account violates.

@@ -19,7 +19,7 @@ pub(crate) struct AccountOpeningPlan {
     transfer: Option<TransferPlan>,
 }
 
-/// See [`BatchProcessor`].
+/// The [`BatchProcessor`] for `open_accounts`.
 pub(crate) struct AccountOpeningBatch;
 
 const fn status_of_account_only(account: CreateAccountStatus) -> OpeningStatus {

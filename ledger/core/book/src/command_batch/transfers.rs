@@ -47,7 +47,7 @@ fn plan_batch_transfer(
     )
 }
 
-/// See [`BatchProcessor`].
+/// The [`BatchProcessor`] for `create_transfers`.
 pub(crate) struct TransferBatch;
 
 impl BatchProcessor for TransferBatch {

@@ -61,7 +61,7 @@ pub(crate) struct RegisteredModel {
     pub(crate) hash: Hash,
     pub(crate) ledger: LedgerCode,
     pub(crate) scale: ScoreScale,
-    /// The number and total amount of all its approvals to date.
+    /// The number and total amount of all the model's approvals to date.
     pub(crate) approval_count: u64,
     pub(crate) approved_amount: u128,
 }

@@ -205,7 +205,7 @@ impl DepositDetails {
         }
     }
 
-    /// Writes the section that is stored after all others.
+    /// Writes the reversals, whose section is stored after all others.
     pub(crate) fn write_reversals(&self, writer: &mut FieldWriter) {
         writer.map(&self.reversals, |writer, ((index, payment), reversal)| {
             writer.u32(*index);

@@ -111,9 +111,9 @@ pub struct DepositProduct {
     pub id: u128,
     /// The product's currency.
     pub ledger: LedgerCode,
-    /// The interest terms of its accounts.
+    /// The interest terms of the product's accounts.
     pub terms: DepositTerms,
-    /// The charges on its accounts.
+    /// The charges on the product's accounts.
     pub charges: Charges,
     /// The number of months without customer activity after which an account becomes dormant. Zero means
     /// never. Certificates never become dormant.

@@ -41,13 +41,13 @@ pub(crate) const NO_PROCESSING_DAY: i32 = i32::MAX;
 pub struct DepositRecord {
     /// The interest posted since opening, less reversals.
     pub(crate) interest_posted: i128,
-    /// The tax withheld from that interest.
+    /// The tax withheld from `interest_posted`.
     pub(crate) tax_withheld: i128,
     /// The non-earning part of the account's balance: interest that does not earn interest yet.
     pub(crate) non_earning_interest: i128,
     /// The deposit's account.
     pub(crate) account: AccountSlot,
-    /// The index of its product version among all versions.
+    /// The index of the deposit's product version among all versions.
     pub(crate) product_version_index: u32,
     /// The opening day.
     pub(crate) opened_on: i32,
@@ -107,7 +107,7 @@ pub struct Deposits {
     product_versions: Vec<DepositProduct>,
     pub(crate) records: DepositTable,
     closing_balances: ClosingBalanceTable,
-    /// The index, plus one, of the head of the free list of steps, which is linked through `next`.
+    /// The index, plus one, of the head of the free list of steps, which is linked through `next_step_link`.
     free_list_head: u32,
     /// The index, plus one, of each account's deposit record.
     record_link_by_account: Vec<u32>,

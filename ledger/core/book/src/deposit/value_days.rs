@@ -45,7 +45,7 @@ impl Default for PackedValueDays {
     }
 }
 
-/// The paged table of records.
+/// The paged table of [`PackedValueDays`] records.
 pub(crate) type PackedValueDaysTable = PagedTable<PackedValueDays, { per_page::<PackedValueDays>() }>;
 
 /// The value days of all deposits. See the module documentation.

@@ -16,22 +16,22 @@ pub struct DepositView {
     pub product_version: u32,
     /// The opening date.
     pub opened_on: Day,
-    /// The maturity date, if it has a fixed term.
+    /// The maturity date, if the deposit has a fixed term.
     pub matures_on: Option<Day>,
-    /// The closing date, if it is closed.
+    /// The closing date, if the deposit is closed.
     pub closed_on: Option<Day>,
-    /// Whether it rolls over at maturity.
+    /// Whether the deposit rolls over at maturity.
     pub renews: bool,
     /// Today's interest-bearing balance in minor units. Negative for an overdraft.
     pub earning: i128,
     /// Interest posted since opening, before tax.
     pub interest: i128,
-    /// Tax withheld from that interest.
+    /// Tax withheld from the interest posted since opening.
     pub tax: i128,
     /// Interest accrued in the current period up to today, before tax. Not posted yet, but rounded as if it
     /// were.
     pub accrued: i128,
-    /// The date since which it is dormant: it makes no payments until the customer gets in touch.
+    /// The date since which the deposit is dormant: it makes no payments until the customer gets in touch.
     pub dormant_since: Option<Day>,
     /// The end-of-day sweep to and from another deposit.
     pub sweep: Option<Sweep>,

@@ -57,7 +57,7 @@ impl Book {
             }
         }
         let name = current_caller.clone();
-        self.record_text(CALLER_CODE, &name);
+        self.write_text_record(CALLER_CODE, &name);
         (self.callers.recorded.name, self.callers.recorded.told_at) = (name, self.journal_tail.next_number());
     }
 

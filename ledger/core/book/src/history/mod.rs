@@ -22,7 +22,7 @@ use fen_terms::Day;
 use zerocopy::IntoBytes;
 
 impl Book {
-    fn write_non_money(&mut self, non_money: &NonMoneyRecord) {
+    fn write_non_money_record(&mut self, non_money: &NonMoneyRecord) {
         assert!(non_money.body.len() <= BODY_MAX, "a single-event command fits in a non-money record");
         let timestamp = self.journal_tail.last_transfer_timestamp();
         for record in non_money.to_journal_records(timestamp) {
@@ -34,7 +34,7 @@ impl Book {
     /// Records an account's new limit.
     pub(crate) fn record_limit_change(&mut self, account_id: AccountId, limit: Amount, timestamp: Timestamp) {
         let ledger = self.accounts.slot_of(account_id).map(|slot| self.accounts.get(slot).ledger);
-        self.write_non_money(&NonMoneyRecord {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(LIMIT_CODE),
             ledger: ledger.unwrap_or_default(),
             about: account_id.get(),
@@ -46,8 +46,8 @@ impl Book {
     }
 
     /// Records that a product is in force.
-    pub(crate) fn record_product(&mut self, product: &Product, timestamp: Timestamp) {
-        self.write_non_money(&NonMoneyRecord {
+    pub(crate) fn record_loan_product(&mut self, product: &Product, timestamp: Timestamp) {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(PRODUCT_CODE),
             ledger: product.ledger,
             about: product.id,
@@ -66,7 +66,7 @@ impl Book {
         timestamp: Timestamp,
     ) {
         let ledger = self.loans.product(product_id).map(|product| product.ledger);
-        self.write_non_money(&NonMoneyRecord {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(EVENT_CODE.saturating_add(order.act.number())),
             ledger: ledger.unwrap_or_default(),
             about: order.loan_id,
@@ -79,7 +79,7 @@ impl Book {
 
     /// Records that a deposit product is in force.
     pub(crate) fn record_deposit_product(&mut self, product: &DepositProduct, timestamp: Timestamp) {
-        self.write_non_money(&NonMoneyRecord {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(DEPOSIT_PRODUCT_CODE),
             ledger: product.ledger,
             about: product.id,
@@ -93,10 +93,10 @@ impl Book {
     /// Records an agreement on an account.
     pub(crate) fn record_agreement(&mut self, order: &AgreementOrder, timestamp: Timestamp) {
         if let AgreementAction::Receivable(receivable) = &order.act {
-            return self.record_receivable(order, receivable.receivable_id, timestamp);
+            return self.record_receivable_event(order, receivable.receivable_id, timestamp);
         }
         let ledger = self.accounts.slot_of(order.account_id).map(|slot| self.accounts.get(slot).ledger);
-        self.write_non_money(&NonMoneyRecord {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(AGREEMENT_CODE),
             ledger: ledger.unwrap_or_default(),
             about: order.account_id.get(),
@@ -112,11 +112,11 @@ impl Book {
     }
 
     /// Records an event on a receivable, under the receivable's id and with its debtor.
-    fn record_receivable(&mut self, order: &AgreementOrder, id: u128, timestamp: Timestamp) {
+    fn record_receivable_event(&mut self, order: &AgreementOrder, id: u128, timestamp: Timestamp) {
         let found = self.receivables.find_claim_index(id).map(|at| self.receivables.claim_at(at));
         let (account_id, ledger) = found.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
         let order = AgreementOrder { account_id, ..order.clone() };
-        self.write_non_money(&NonMoneyRecord {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(AGREEMENT_CODE),
             ledger,
             about: id,
@@ -130,11 +130,11 @@ impl Book {
     /// Records the permissions that apply from now on, for a log owner that uses them for authorisation. At
     /// most [`BODY_MAX`] bytes.
     pub fn record_grants(&mut self, grants: &str) {
-        self.record_text(GRANTS_CODE, grants);
+        self.write_text_record(GRANTS_CODE, grants);
     }
 
-    pub(crate) fn record_text(&mut self, code: u16, text: &str) {
-        self.write_non_money(&NonMoneyRecord {
+    pub(crate) fn write_text_record(&mut self, code: u16, text: &str) {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(code),
             ledger: LedgerCode::default(),
             about: 0,
@@ -147,7 +147,7 @@ impl Book {
 
     /// Records a command that the payment file registry accepted.
     pub(crate) fn record_file_command(&mut self, order: &BatchOrder, timestamp: Timestamp) {
-        self.write_non_money(&NonMoneyRecord {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(FILE_CODE),
             ledger: LedgerCode::default(),
             about: order.key(),
@@ -166,7 +166,7 @@ impl Book {
         self.loans.business_days.begin_business_day(day, last_before);
         let closed = day.plus_days(-1).unwrap_or(day);
         let through = BusinessDate::new(closed.number());
-        self.write_non_money(&NonMoneyRecord {
+        self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(BUSINESS_DATE_CODE),
             ledger: LedgerCode::default(),
             about: 0,

@@ -254,20 +254,20 @@ pub(crate) fn write_legs_for_change(
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<TransferLeg>,
 ) {
-    legs_with_role_pairs(ROLE_PAIRS_V5, slots, change, external, legs);
+    write_legs_with_role_pairs(ROLE_PAIRS_V5, slots, change, external, legs);
 }
 
 /// Writes the transfers that effect a change under behaviour versions 2 to 4.
-pub(crate) fn legs_before_v5(
+pub(crate) fn write_legs_before_v5(
     slots: &ControlAccountSlots,
     change: &Position,
     external: Option<(AccountSlot, Money)>,
     legs: &mut Vec<TransferLeg>,
 ) {
-    legs_with_role_pairs(CONTRA_ROLE_PAIRS, slots, change, external, legs);
+    write_legs_with_role_pairs(CONTRA_ROLE_PAIRS, slots, change, external, legs);
 }
 
-fn legs_with_role_pairs<const COUNT: usize>(
+fn write_legs_with_role_pairs<const COUNT: usize>(
     pairs: [(Role, Role); COUNT],
     slots: &ControlAccountSlots,
     change: &Position,

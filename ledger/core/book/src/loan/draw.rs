@@ -49,7 +49,7 @@ impl LoanLifecycle<'_> {
         let past = if keeps_past { self.first_instalment_for_draw(on) } else { 0 };
         let first_affected = past.saturating_sub(self.schedule_start().prior_instalment_count);
         let offset = self.instalments_before_bullet();
-        let current = self.first_due_after(on);
+        let current = self.first_instalment_due_after(on);
         let deferred_before = self.planned_interest_of_billing_row(current);
         for (index, planned) in after.iter().filter(is_instalment).enumerate() {
             let ordinal = index.saturating_add(offset);
@@ -61,7 +61,7 @@ impl LoanLifecycle<'_> {
         self.raise_last_instalment_amount();
         self.add_down_payments(&before, &after);
         self.sort_rows();
-        self.assign_interest_periods(self.first_due_after(on))?;
+        self.assign_interest_periods(self.first_instalment_due_after(on))?;
         if has_no_period {
             self.set_period_start_after_redraw(on);
         }
@@ -76,7 +76,7 @@ impl LoanLifecycle<'_> {
             self.recalculate_instalments(past, self.actual_balance_cutoff());
         } else if !starts_schedule && !self.changed_periods.spans.is_empty() && !self.is_interest_fixed() {
             // The plan charges every period in full, so recalculate to prorate the rescheduled ones.
-            self.recalculate_instalments(self.first_due_after(on), self.actual_balance_cutoff());
+            self.recalculate_instalments(self.first_instalment_due_after(on), self.actual_balance_cutoff());
         }
         self.apply_instalment_fees(on);
         if self.contract.interest_on == InterestOn::Balance {
@@ -190,7 +190,7 @@ impl LoanLifecycle<'_> {
     /// instalment due on the day of the draw is included.
     fn first_instalment_for_draw(&self, on: Day) -> usize {
         if !self.contract.behaviour.bills_draw_on_same_day_instalment() {
-            return self.first_due_after(on);
+            return self.first_instalment_due_after(on);
         }
         self.instalment_row_indices()
             .filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on < on))

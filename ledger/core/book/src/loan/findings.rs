@@ -102,7 +102,7 @@ impl Loans {
                     let pairs = pairs.zip(compared_amounts(&corrected, product, as_of));
                     let compare =
                         |((name, posted), (_, correct))| LoanAmountDiscrepancy { name, posted, correct };
-                    let recalculated: Vec<_> = pairs.map(compare).filter(is_different).collect();
+                    let recalculated: Vec<_> = pairs.map(compare).filter(differs_from_correct_amount).collect();
                     // If the recalculation reports the exact interest income, drop the non-accrual check's duplicate.
                     if recalculated.iter().any(|difference| difference.name == INTEREST_INCOME_LABEL) {
                         differences.retain(|difference| difference.name != NON_ACCRUAL_INCOME_LABEL);
@@ -112,13 +112,13 @@ impl Loans {
                 Err(status) => rejection = Some(status),
             }
         }
-        differences.retain(is_different);
+        differences.retain(differs_from_correct_amount);
         let is_found = !differences.is_empty() || rejection.is_some();
         is_found.then_some(LoanFinding { loan_id: loan.id, ledger: product.ledger, differences, rejection })
     }
 }
 
-fn is_different(amount: &LoanAmountDiscrepancy) -> bool {
+fn differs_from_correct_amount(amount: &LoanAmountDiscrepancy) -> bool {
     amount.posted != amount.correct
 }
 

@@ -146,7 +146,7 @@ impl LoanLifecycle<'_> {
         if !self.is_interest_fixed() || self.contract.interest_on != InterestOn::Balance {
             return;
         }
-        let future = self.instalment_row_indices().skip(self.first_due_after(on));
+        let future = self.instalment_row_indices().skip(self.first_instalment_due_after(on));
         let deferring: Vec<usize> = future.take_while(|index| self.row_defers_interest(*index)).collect();
         for index in deferring {
             let interest = self.whole_period_interest(index);

@@ -1,4 +1,5 @@
-//! Solves the levels of a loan's remaining instalments after its terms or its principal have changed.
+//! Solves the levels (constant amounts) of a loan's remaining instalments after its terms or its principal
+//! have changed.
 //!
 //! A level is the amount of an instalment that stays constant when its interest differs from the plan. If a loan is
 //! drawn again after an early settlement, its instalments still list the principal that the settlement paid. That
@@ -16,7 +17,8 @@ use fen_terms::{Amortisation, Day, Factor, Grace, Rate, Terms, Timing, level, sc
 use num_traits::Signed;
 
 impl LoanLifecycle<'_> {
-    /// Solves the levels of the instalments from index `first` for the principal that they must repay.
+    /// Solves the levels (constant amounts) of the instalments from index `first` for the principal that they
+    /// must repay.
     pub(super) fn solve_equal_instalment_amounts(
         &mut self,
         first: usize,

@@ -45,9 +45,9 @@ pub struct Effect {
     pub event: EventId,
     /// The effective date.
     pub on: Day,
-    /// The amounts that it paid, waived or wrote off.
+    /// The amounts that the event paid, waived or wrote off.
     pub parts: Parts,
-    /// The amount that it added to (positive) or took from (negative) the overpaid balance.
+    /// The amount that the event added to (positive) or took from (negative) the overpaid balance.
     pub overpaid: Money,
 }
 
@@ -62,9 +62,9 @@ pub struct AppliedCharge {
     pub amount: Money,
     /// The part that was waived.
     pub waived: Money,
-    /// The date from which it is owed.
+    /// The date from which the charge is owed.
     pub due_on: Day,
-    /// The row it is billed with.
+    /// The key of the row with which the charge is billed.
     pub row_key: u32,
 }
 

@@ -51,7 +51,7 @@ impl LoanLifecycle<'_> {
         if !new_principal.is_positive() {
             return Money::ZERO;
         }
-        let index = self.row_for_credit(on);
+        let index = self.row_for_credited_principal(on);
         if let Some(row) = self.rows.get_mut(index) {
             row.due.principal += amount;
             row.credited += amount;
@@ -65,7 +65,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns the index of the first instalment due after a day, or of the last one if it is due on that
     /// day, or else of the extra row.
-    fn row_for_credit(&mut self, on: Day) -> usize {
+    fn row_for_credited_principal(&mut self, on: Day) -> usize {
         let instalment = |row: &Row| row.kind == RowKind::Instalment;
         if let Some(index) = self.rows.iter().position(|row| instalment(row) && row.due_on > on) {
             return index;

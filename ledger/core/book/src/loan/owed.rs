@@ -32,7 +32,7 @@ pub(super) struct LoanBalanceByDay {
     due_date_index_by_row: Vec<usize>,
     /// The scheduled principal of each row, which leaves the balance on its due date.
     scheduled_principal: FenwickTree,
-    /// The part of that principal that was paid in advance.
+    /// The part of each row's scheduled principal that was paid in advance.
     paid_in_advance: FenwickTree,
     /// For each early settlement, its date and the principal that accrues no interest from then on.
     early_settlements: Vec<(Day, FenwickTree)>,

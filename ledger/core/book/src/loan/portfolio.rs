@@ -85,15 +85,15 @@ pub struct ProductPortfolio {
     pub closed: u64,
     /// The loans that were written off or charged off, with the principal lost.
     pub given_up: Slice,
-    /// The amount recovered on those loans.
+    /// The amount recovered on the loans that were written off or charged off.
     pub recovered: Money,
     /// Loans sold, with their principal.
     pub sold: Slice,
     /// The number of loans ever drawn.
     pub drawn_loans: u64,
-    /// The total amount drawn on them.
+    /// The total amount drawn on all loans.
     pub drawn: Money,
-    /// The number of those that were the borrower's first loan with any bank.
+    /// The number of drawn loans that were the borrower's first loan with any bank.
     pub first_time_loans: u64,
     /// The total amount drawn on first-time loans.
     pub first_time_drawn: Money,
@@ -196,7 +196,7 @@ struct PortfolioLoan {
     provision: Money,
     /// The principal lost, if the loan was written off or charged off.
     lost_principal: Option<Money>,
-    /// The amount recovered since then, including the funders' shares.
+    /// The amount recovered since the write-off or charge-off, including the funders' shares.
     recovered: Money,
     category: PortfolioLoanCategory,
 }

@@ -93,7 +93,7 @@ pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Pos
         let accrued =
             if state.posting_behaviour.keeps_interest_before_sale() { sold.accrued } else { Money::ZERO };
         transfer_to_buyer(&mut position, state, (sold.earned, accrued), as_of);
-        state.post_sale_result(&mut position);
+        state.add_sale_gain_to_position(&mut position);
     }
     state.defer_fees(&mut position, product, as_of);
     apply_provision(&mut position, product, classify(state, product, as_of).class);

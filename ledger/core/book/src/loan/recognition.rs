@@ -14,7 +14,7 @@ pub(super) struct RecognisedInterest {
     pub(super) written_off: Money,
 }
 
-/// See [`RecognisedInterest`].
+/// Returns a row's recognised interest; see [`RecognisedInterest`].
 pub(super) fn recognised_interest(row: &Row, until: Day) -> RecognisedInterest {
     let (paid, waived) = (row.paid.interest, row.waived.interest);
     if row.due_on <= until {

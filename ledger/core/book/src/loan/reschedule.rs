@@ -21,7 +21,7 @@ use num_rational::BigRational;
 
 impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment due after a day.
-    pub(super) fn first_due_after(&self, on: Day) -> usize {
+    pub(super) fn first_instalment_due_after(&self, on: Day) -> usize {
         self.instalment_row_indices()
             .filter(|index| self.rows.get(*index).is_some_and(|row| row.due_on <= on))
             .count()
@@ -110,7 +110,7 @@ impl LoanLifecycle<'_> {
             if self.terms.amortisation == Amortisation::Bullet && moved.len() > 1 {
                 return Err(LoanStatus::NoInstalmentDueThatDay);
             }
-            return self.defer_overdue((first, from), moved, on);
+            return self.defer_overdue_instalments((first, from), moved, on);
         }
         self.freeze_interest_of_repaid_loan(on);
         if self.is_settled_early && self.event_behaviour.keeps_settlement_final() {
@@ -305,7 +305,7 @@ impl LoanLifecycle<'_> {
             return Ok(());
         }
         self.switch_bullet_to_daily();
-        let first = self.first_due_after(on);
+        let first = self.first_instalment_due_after(on);
         if !self.restore_plan_if_rate_is_reversed() {
             if self.terms.interest == InterestMethod::Flat && self.terms.amortisation != Amortisation::Bullet
             {
@@ -583,7 +583,7 @@ impl LoanLifecycle<'_> {
 
     /// Adjusts the schedule after a prepayment of principal, to either fewer or smaller instalments.
     pub(super) fn adjust_after_prepayment(&mut self, on: Day) -> Result<(), LoanStatus> {
-        let first = self.first_due_after(on);
+        let first = self.first_instalment_due_after(on);
         match self.contract.prepayment {
             // A bullet loan's interest is fixed for its principal, so fix it again for the remaining
             // principal.

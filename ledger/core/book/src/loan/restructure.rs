@@ -63,7 +63,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Moves an overdue instalment, given by its index and due date, and all later ones to new due dates.
-    pub(super) fn defer_overdue(
+    pub(super) fn defer_overdue_instalments(
         &mut self,
         (first, from): (usize, Day),
         due_dates: Vec<Day>,

@@ -59,7 +59,7 @@ pub struct WriteOffDetails {
     pub on: Day,
     /// The amounts owed on that date.
     pub parts: Parts,
-    /// The amount recovered since.
+    /// The amount recovered since the charge-off or write-off.
     pub recovered: Money,
 }
 

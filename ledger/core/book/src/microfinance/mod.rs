@@ -53,4 +53,4 @@ pub const CROSS_SHARD_GUARANTEE_PAYMENT_CODE: u16 = 9_507;
 pub const TIMESTAMPS_PER_SALE: usize = 8;
 
 /// The number of timestamps per operation, enough for a loan event for each member of a group.
-pub(crate) const TIMESTAMPS_PER_ACTION: u64 = 1_024;
+pub(crate) const TIMESTAMPS_PER_MICROFINANCE_ACTION: u64 = 1_024;

@@ -71,7 +71,7 @@ pub(crate) struct SecurityLinkRequest {
     pub(crate) sequence: u64,
     /// The amount guaranteed or pledged, or zero after a release.
     pub(crate) amount: Money,
-    /// The part of it that is on hold, or that counts against the item's value.
+    /// The part of `amount` that is on hold, or that counts against the item's value.
     pub(crate) amount_on_hold: Money,
     /// The total that the party should have paid for this loan once the request is applied.
     pub(crate) total_to_pay: Money,
@@ -86,11 +86,12 @@ pub(crate) struct SecurityLinkReport {
     pub(crate) total_paid: Money,
     /// The amount that can be called, or the cover from a pledge.
     pub(crate) available_cover: Money,
-    /// Whether the cover has changed since that request. The report is repeated until the next request arrives.
+    /// Whether the cover has changed since the last applied request. The report is repeated until the next
+    /// request arrives.
     pub(crate) is_revalued: bool,
 }
 
-/// The borrower's side of a link.
+/// The borrower's side of a [`SecurityLink`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct RemoteSecurityBorrowerState {
     /// The latest request.
@@ -103,7 +104,7 @@ pub(crate) struct RemoteSecurityBorrowerState {
     pub(crate) available_cover: Option<Money>,
 }
 
-/// The party's side of a link.
+/// The security provider's side of a [`SecurityLink`].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct SecurityProviderCommitment {
     pub(crate) link: SecurityLink,

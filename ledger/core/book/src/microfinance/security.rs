@@ -97,7 +97,7 @@ pub(crate) struct Collateral {
     pub(crate) kind: CollateralKind,
     /// The latest valuations, oldest first.
     pub(crate) valuations: Vec<(Day, Money)>,
-    /// The loans for which it is pledged.
+    /// The loans for which the item is pledged.
     pub(crate) loans: BTreeSet<LoanId>,
 }
 
@@ -112,6 +112,6 @@ impl Collateral {
 pub(crate) struct JointLiabilityGroup {
     /// The members' accounts, the leader's first.
     pub(crate) members: Vec<AccountId>,
-    /// The loans for which it is liable.
+    /// The loans for which the group is liable.
     pub(crate) loans: BTreeSet<LoanId>,
 }

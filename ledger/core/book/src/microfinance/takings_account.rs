@@ -35,7 +35,7 @@ pub(crate) struct SaleReversalRefund {
     pub(crate) sale_date: Option<Day>,
 }
 
-/// See the module documentation.
+/// The takings loans of one account, and which of them each sale repaid. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct TakingsAccount {
     /// The loans, oldest first.

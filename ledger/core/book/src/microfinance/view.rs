@@ -43,7 +43,7 @@ pub struct TakingsLoanSummary {
     pub is_non_accrual: bool,
     /// The provision, before any relief from cover.
     pub provision: Money,
-    /// The principal that was written off, if the loan was.
+    /// The principal that was lost, if the loan was written off.
     pub lost_principal: Option<Money>,
     /// The amount repaid since the write-off.
     pub recovered: Money,
@@ -165,10 +165,10 @@ pub struct AccountSecurityView {
     pub account_id: AccountId,
     /// The currency.
     pub ledger: LedgerCode,
-    /// The guarantees that it has given.
+    /// The guarantees that the account has given.
     pub guarantees: Vec<GuaranteeView>,
-    /// The collateral that it owns.
+    /// The collateral that the account owns.
     pub collateral: Vec<CollateralView>,
-    /// The members of its group, the leader first; empty if it is in none.
+    /// The members of the account's group, the leader first; empty if it is in none.
     pub group_members: Vec<AccountId>,
 }

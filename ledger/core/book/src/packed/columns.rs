@@ -83,7 +83,7 @@ impl PackedRows {
         }
     }
 
-    /// Returns the size of `bits` for this many rows.
+    /// Returns the size of `packed_data` in bytes for this many rows.
     fn packed_bytes(&self, count: usize) -> usize {
         (self.row_bits * count).div_ceil(8) + READ_WINDOW_BYTES
     }

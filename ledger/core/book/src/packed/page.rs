@@ -27,7 +27,7 @@ enum HotOrColdPosition {
     Cold(usize),
 }
 
-/// See the module documentation.
+/// A page whose cold records are packed. See the module documentation.
 pub(crate) struct PackedPage<T> {
     group_layouts: Box<[RecordGroupLayout]>,
     hot_records: Box<[T]>,

@@ -64,7 +64,7 @@ struct BloomFilter {
     words: Vec<u64>,
 }
 
-/// See the module documentation.
+/// An index from ids to slots that is stored in checkpoint pages. See the module documentation.
 #[derive(Default)]
 pub(crate) struct IdIndex {
     levels: Vec<LeafLevel>,

@@ -29,7 +29,7 @@ enum PageResidency {
     Sparse(ResidencyBitmap),
 }
 
-/// See the module documentation.
+/// A paged table whose old records can be evicted from memory. See the module documentation.
 pub(crate) struct TieredTable<T, const PER_PAGE: usize> {
     table: PagedTable<T, PER_PAGE>,
     /// Two stored indexes, whose keys the table's owner chooses.

@@ -100,7 +100,7 @@ pub struct BatchProgress {
     pub position: u64,
     /// Items executed.
     pub taken: u64,
-    /// The amount that they transferred, in the units of the file's total.
+    /// The amount that the executed items transferred, in the units of the file's total.
     pub taken_sum: Amount,
     /// Items rejected.
     pub refused: u64,

@@ -41,9 +41,9 @@ pub struct Instruction {
     pub every: Period,
     /// The last possible due date. `None` means until cancelled.
     pub last_on: Option<BusinessDate>,
-    /// The user who created it.
+    /// The user who created the instruction.
     pub given_by: String,
-    /// The user who cancelled it. Empty in requests.
+    /// The user who cancelled the instruction. Empty in requests.
     pub cancelled_by: String,
 }
 
@@ -108,7 +108,7 @@ pub struct Instructions {
     pub found: Vec<Instruction>,
     /// The most recently started day, or zero if there is none.
     pub begun: BusinessDate,
-    /// The next date after that on which an instruction is due.
+    /// The next date after `begun` on which an instruction is due.
     pub next_on: Option<BusinessDate>,
 }
 

@@ -39,7 +39,7 @@ impl PlanningView<'_> {
         } else {
             (payee.id, Some(payee.code))
         };
-        let today = self.book.spending_day(timestamp);
+        let today = self.book.booking_date_of(timestamp);
         self.first_violated_restriction(&PaymentToCheck {
             payer,
             payee,

@@ -170,7 +170,7 @@ impl PlanningView<'_> {
 }
 
 impl Book {
-    pub(crate) fn spending_day(&self, timestamp: Timestamp) -> Day {
+    pub(crate) fn booking_date_of(&self, timestamp: Timestamp) -> Day {
         Day::from_number(self.loans.business_days.day_of(timestamp).get()).unwrap_or(Day::MAX)
     }
 
@@ -214,12 +214,12 @@ impl Book {
             account_slot,
             ledger: record.ledger,
             is_to_other_customer: customer_id_of(account) != customer_id_of(counterparty),
-            today: self.spending_day(record.timestamp),
+            today: self.booking_date_of(record.timestamp),
             paid: pays,
             returned: refunded,
             is_fully_returned: is_final,
             counted_at,
-            counted_on: self.spending_day(counted_at),
+            counted_on: self.booking_date_of(counted_at),
         })
     }
 }

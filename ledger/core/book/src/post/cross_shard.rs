@@ -93,7 +93,7 @@ impl Book {
     /// reserved shortly before, usually on the same day.
     fn count_spending_on_posting_date(&mut self, plan: &TransferPlan, outgoing: &Pending) {
         let timestamps = [outgoing.transfer.timestamp, plan.record.timestamp];
-        let [reserved_on, posted_on] = timestamps.map(|timestamp| self.spending_day(timestamp));
+        let [reserved_on, posted_on] = timestamps.map(|timestamp| self.booking_date_of(timestamp));
         let has_spending_override =
             self.account_restrictions.spending_timestamps.contains_key(&plan.record.id);
         if reserved_on == posted_on || has_spending_override {

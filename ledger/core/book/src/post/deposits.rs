@@ -110,7 +110,7 @@ impl Book {
             customer_id_of(payee_id) != customer_id_of(payer_id) && self.deposits.charges_for_payments(*index)
         };
         if let Some(index) = payer.filter(is_counted).filter(|_| !paid_at.is_zero()) {
-            let (paid_on, today) = (self.spending_day(paid_at), self.loans.today());
+            let (paid_on, today) = (self.booking_date_of(paid_at), self.loans.today());
             self.deposits.decrement_payment_count(index, paid_on, today);
         }
     }

@@ -112,7 +112,7 @@ pub struct Entry {
     pub number: RecordNumber,
     /// The transfer.
     pub record: Transfer,
-    /// The account's balances after it.
+    /// The account's balances after the transfer.
     pub balances: Balances,
 }
 
@@ -123,7 +123,7 @@ pub struct Position {
     pub account: Account,
     /// The amount by which the account may exceed the balance constraint of its flags.
     pub limit: Amount,
-    /// Its open pending transfers, oldest first.
+    /// The account's open pending transfers, oldest first.
     pub pendings: Vec<OpenPending>,
 }
 

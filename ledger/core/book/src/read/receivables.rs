@@ -8,7 +8,7 @@ use crate::purpose::register::SpendingRuleRemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day_from_number};
 use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
-use crate::receivables::view::{Holding, ReceivableView, to_view};
+use crate::receivables::view::{Holding, ReceivableView, assignment_view};
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_USER_DATA_MARKER};
 
@@ -48,7 +48,7 @@ impl Book {
             handovers: self
                 .receivables
                 .assignments_of(index)
-                .map(|assignment| to_view(&assignment))
+                .map(|assignment| assignment_view(&assignment))
                 .collect(),
         })
     }

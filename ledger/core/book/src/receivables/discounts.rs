@@ -42,7 +42,7 @@ pub(crate) struct EarnedDiscounts {
 impl EarnedDiscounts {
     /// Returns the discount earned by the start of a day, rounded half to even to the minor unit.
     pub(crate) fn discount_earned_by(&self, day: i32) -> i128 {
-        earned_by(&self.by_accrual_period, day)
+        total_discount_earned_by(&self.by_accrual_period, day)
     }
 
     /// Returns the amount to post at the start of a day.
@@ -72,7 +72,7 @@ impl EarnedDiscounts {
 }
 
 /// Returns the discount earned on the accrual entries in `lines` by the start of a day.
-pub(crate) fn earned_by(lines: &DiscountsByAccrualPeriod, day: i32) -> i128 {
+pub(crate) fn total_discount_earned_by(lines: &DiscountsByAccrualPeriod, day: i32) -> i128 {
     let rational = |number: i128| BigRational::from_integer(BigInt::from(number));
     let mut exact = BigRational::zero();
     for ((from, to), discount) in lines {

@@ -42,17 +42,17 @@ pub const DISCOUNT_INCOME_CODE: u16 = 9_056;
 /// Returns the bank's income account for bought receivables in a ledger. Every shard stores its own part of
 /// it.
 pub fn discount_income(ledger: LedgerCode) -> AccountId {
-    AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(ledger.get()) << 8 | INCOME_ROLE)
+    AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(ledger.get()) << 8 | DISCOUNT_INCOME_ROLE)
 }
 
 /// Returns whether an account is a discount income account.
 pub fn is_discount_income(account: AccountId) -> bool {
     let id = account.get();
-    id >> 64 == LOW_64_BITS_MASK && id & 0xff == INCOME_ROLE
+    id >> 64 == LOW_64_BITS_MASK && id & 0xff == DISCOUNT_INCOME_ROLE
 }
 
 /// A role number that no control account of a deposit or loan product uses.
-const INCOME_ROLE: u128 = 0xf6;
+const DISCOUNT_INCOME_ROLE: u128 = 0xf6;
 
 /// The codes of all transfers that pay for parts.
 pub const CLAIM_PAYMENT_CODES: [u16; 3] = [CLAIM_DUE_PAYMENT_CODE, SALE_CODE, RECOURSE_CODE];

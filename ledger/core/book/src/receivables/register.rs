@@ -30,7 +30,7 @@ pub struct Receivables {
     claim_parts: ClaimPartTable,
     pub(super) assignments: AssignmentTable,
     guarantors: LiableAssignorTable,
-    /// The index, plus one, of the head of the free list of parts, which is linked through `next`.
+    /// The index, plus one, of the head of the free list of parts, which is linked through `next_part_link`.
     free_part_list_head: u32,
     pub(super) by_id: BTreeMap<u128, u32>,
     pub(super) assignments_by_id: BTreeMap<u128, u32>,

@@ -76,7 +76,7 @@ pub struct AssignmentView {
     pub has_failed: bool,
 }
 
-pub(crate) fn to_view(assignment: &Assignment) -> AssignmentView {
+pub(crate) fn assignment_view(assignment: &Assignment) -> AssignmentView {
     AssignmentView {
         id: assignment.id,
         how: assignment.kind().unwrap_or(Hand::Passed),

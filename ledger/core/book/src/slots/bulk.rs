@@ -69,7 +69,7 @@ pub(crate) struct BulkLoader {
 #[derive(Default)]
 struct UnplacedEntries {
     duplicate_hash_entries: Vec<u64>,
-    /// Those that would run over the end of their partition.
+    /// The entries that would run over the end of their partition.
     overflow_entries: Vec<u64>,
 }
 
@@ -130,7 +130,7 @@ impl BulkLoader {
         for entry in overflow_entries.into_iter().chain(self.overflow) {
             loaded.add(entry_hash(entry), entry_slot(entry), repeated_hashes);
         }
-        let bits = SlotIndex::bits_for(loaded.index.len + loaded.duplicate_hash_entries.len());
+        let bits = SlotIndex::bucket_count_log2_for(loaded.index.len + loaded.duplicate_hash_entries.len());
         if repeated_hashes == DuplicateHashPolicy::ReturnToCaller && bits < loaded.index.bucket_count_log2 {
             loaded.index.extract_matching(&|_| false);
         }
@@ -269,7 +269,7 @@ mod tests {
         fn only_the_first_slot_of_a_hash_is_indexed_on_request(hashes in hashes(), capacity in 0..60_000_usize) {
             let LoadedIndex { index, duplicate_hash_entries } = load(&hashes, capacity, DuplicateHashPolicy::ReturnToCaller);
             prop_assert_eq!(index.len() + duplicate_hash_entries.len(), hashes.len());
-            prop_assert!(index.bucket_count_log2 <= SlotIndex::bits_for(hashes.len()) + 1);
+            prop_assert!(index.bucket_count_log2 <= SlotIndex::bucket_count_log2_for(hashes.len()) + 1);
             for hash in &hashes {
                 let added: Vec<u32> = (0..).zip(&hashes).filter(|(_, same)| *same == hash).map(|(slot, _)| slot).collect();
                 let returned = duplicate_hash_entries.iter().filter(|(same, _)| same == hash).map(|(_, slot)| *slot);

@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 
 impl Book {
     /// Removes a deposit from the accrual totals before its record changes. The next day-end adds it again.
-    pub(super) fn remove_from_accruals(&mut self, index: u32) {
+    pub(super) fn remove_deposit_from_accruals(&mut self, index: u32) {
         let Some(through) = self
             .deposits
             .accruals
@@ -44,7 +44,7 @@ impl Book {
     }
 
     /// Advances the accrual totals to the start of a day.
-    fn advance_accruals(&mut self, next_day: Day) {
+    fn advance_deposit_accruals(&mut self, next_day: Day) {
         let today = next_day.plus_days(-1).unwrap_or(next_day);
         let through = self.deposits.accruals.accrued_until.unwrap_or(next_day);
         let before = through.plus_days(-1).unwrap_or(through);
@@ -139,7 +139,7 @@ impl Book {
                 .into_iter()
                 .for_each(|index| self.refresh_uncompounded_interest(index));
         }
-        self.advance_accruals(next_day);
+        self.advance_deposit_accruals(next_day);
         let accruals = &self.deposits.accruals;
         let groups =
             accruals.groups.keys().map(|(group, _)| *group).chain(accruals.posted_by_group.keys().copied());

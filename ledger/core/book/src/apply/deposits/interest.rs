@@ -28,7 +28,7 @@ pub(crate) struct DepositAmountsToPost {
     pub(crate) overdraft_interest: i128,
     pub(crate) tax: i128,
     pub(crate) penalty: i128,
-    /// Whether this corrects previously posted interest.
+    /// Whether these amounts correct previously posted interest.
     pub(crate) is_correction: bool,
 }
 
@@ -159,7 +159,7 @@ impl Book {
 
     /// Returns the amounts of the calculated postings in `lines` that have not been posted yet. Each is posted
     /// once, regardless of later postings.
-    fn unposted_amounts(&self, index: u32, lines: &[InterestPosting]) -> DepositAmountsToPost {
+    fn unposted_deposit_amounts(&self, index: u32, lines: &[InterestPosting]) -> DepositAmountsToPost {
         let due = DepositAmountsToPost::from_postings(lines, self.deposits.record(index));
         if !self.behaviour().charges_early_withdrawal_penalty_once() {
             return due;
@@ -234,7 +234,7 @@ impl Book {
                 continue;
             }
             self.loans.business_date = Some(yesterday.max(self.loans.today()));
-            self.remove_from_accruals(index);
+            self.remove_deposit_from_accruals(index);
             let is_term = self.deposits.is_term_deposit(index);
             let is_posted = if is_term {
                 self.settle_term_deposit(index, yesterday, timestamp, prefetch)
@@ -265,7 +265,7 @@ impl Book {
             return !self.behaviour().retries_failed_interest_postings();
         };
         lines.retain(|line| line.on <= today);
-        let due = self.unposted_amounts(index, &lines);
+        let due = self.unposted_deposit_amounts(index, &lines);
         if !self.post_interest_due(index, due, timestamp, prefetch) {
             return false;
         }
@@ -312,7 +312,7 @@ impl Book {
         let is_settled_early =
             terms.term.is_some() && terms.early.is_some() && self.deposits.earns_interest_on(index, today);
         if non_earning_interest.saturating_sub(record.non_earning_interest) < amount && is_settled_early {
-            self.remove_from_accruals(index);
+            self.remove_deposit_from_accruals(index);
             self.deposits.schedule_processing_day(index, today.plus_days(1));
         }
     }
@@ -354,7 +354,7 @@ impl Book {
         let is_early = history.matures_on().is_some_and(|matures_on| today < matures_on);
         let deposit = Deposit { closed_on: is_early.then_some(today), ..history };
         let due = self
-            .unposted_amounts(index, &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?);
+            .unposted_deposit_amounts(index, &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?);
         if self.post_interest_due(index, due, timestamp, prefetch) {
             Ok(())
         } else {

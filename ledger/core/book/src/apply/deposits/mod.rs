@@ -230,7 +230,7 @@ impl Book {
             Ok(today) => today,
             Err(status) => return status,
         };
-        self.remove_from_accruals(index);
+        self.remove_deposit_from_accruals(index);
         let mut timestamp = previous_timestamp;
         match self.post_amounts_due_at_closure(index, today, &mut timestamp, prefetch) {
             Ok(()) => {}

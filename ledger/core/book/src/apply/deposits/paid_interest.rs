@@ -105,7 +105,7 @@ impl Book {
         amount: i128,
         paid_at: Timestamp,
     ) {
-        let (booked_on, today) = (self.spending_day(paid_at), self.loans.today());
+        let (booked_on, today) = (self.booking_date_of(paid_at), self.loans.today());
         let paid_on = self.deposits.specified_value_date(index, payment).unwrap_or(booked_on);
         let opened_on = day_from_number(self.deposits.record(index).opened_on);
         // A payment booked before the deposit was opened is not part of its history, and one with a future

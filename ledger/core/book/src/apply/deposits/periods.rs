@@ -249,8 +249,8 @@ impl Book {
         }
     }
 
-    /// Calculates only the charges. Under the older rules, a balance that is too large earns no interest but
-    /// is still charged.
+    /// Calculates only the charges of a savings period. Under the older rules, a balance that is too large
+    /// earns no interest but is still charged.
     fn calculate_charges_without_interest(
         &self,
         index: u32,

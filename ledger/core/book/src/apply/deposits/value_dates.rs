@@ -164,7 +164,7 @@ impl Book {
             Ok(calculated) => calculated,
             Err(status) => return status,
         };
-        self.remove_from_accruals(deposit_index);
+        self.remove_deposit_from_accruals(deposit_index);
         let mut timestamp = before;
         if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
             return Status::InterestRefused;
@@ -350,7 +350,7 @@ impl Book {
         while let Some((deposit_index, transfer)) =
             self.deposits.sparse_details.next_due_future_dated_transfer(start)
         {
-            self.remove_from_accruals(deposit_index);
+            self.remove_deposit_from_accruals(deposit_index);
             let balance = holder_balance(self.accounts.get(self.deposits.record(deposit_index).account));
             self.deposits.record_closing_balance(deposit_index, balance, start);
             self.deposits.sparse_details.set_future_value_date(deposit_index, transfer, None);

@@ -19,7 +19,7 @@ pub(super) const LOANS_PER_PREFETCH: usize = 32;
 
 impl Book {
     /// Prefetches the data that the next loan operations will read.
-    pub(super) fn prefetch_operations(&self, operations: &[LoanOrder]) {
+    pub(super) fn prefetch_loan_operations(&self, operations: &[LoanOrder]) {
         let Self { loans, accounts, journal_tail, .. } = self;
         let register = &loans.register;
         let operations = operations.get(..LOANS_PER_PREFETCH).unwrap_or(operations);

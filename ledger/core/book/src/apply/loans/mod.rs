@@ -88,7 +88,7 @@ impl Book {
         let registered = self.loans.register_product(product, &self.accounts);
         registered.expect("an activated product has its control accounts");
         self.loans.schedule_repricing(product, &self.accounts);
-        self.record_product(product, last);
+        self.record_loan_product(product, last);
         ProductStatus::Created
     }
 
@@ -110,7 +110,7 @@ impl Book {
                 assert!(operations.is_at_end(), "{DECODE_INVARIANT_MESSAGE}");
                 return outcomes;
             }
-            self.prefetch_operations(&group);
+            self.prefetch_loan_operations(&group);
             for mut operation in group.drain(..) {
                 timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
                 self.prefetch_next_repayment_ids(&operation, timestamp);

@@ -91,12 +91,12 @@ impl Book {
             payer: (voluntary.payer, self.accounts.get(voluntary.payer)),
             payee: (voluntary.payee, Some(code)),
             amount: voluntary.amount,
-            today: self.spending_day(timestamp),
+            today: self.booking_date_of(timestamp),
             repays_own_debt: voluntary.is_for_own_loan,
         })
     }
 
-    /// Counts the payment as spending.
+    /// Counts the voluntary part of a repayment as the payer's spending.
     pub(super) fn add_repayment_to_spending(&mut self, voluntary: &VoluntaryPayment, timestamp: Timestamp) {
         self.count_operation_as_spending((voluntary.payer, voluntary.payee), voluntary.amount, timestamp);
     }
@@ -121,12 +121,12 @@ impl Book {
             account_slot,
             ledger: paid.ledger,
             is_to_other_customer: true,
-            today: self.spending_day(timestamp),
+            today: self.booking_date_of(timestamp),
             paid: None,
             returned: u128::from(paid.user_data_64),
             is_fully_returned: true,
             counted_at: paid.timestamp,
-            counted_on: self.spending_day(paid.timestamp),
+            counted_on: self.booking_date_of(paid.timestamp),
         });
     }
 }

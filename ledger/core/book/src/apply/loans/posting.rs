@@ -13,7 +13,7 @@ use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, plan_as_one_chain, run};
 use crate::loan::control::{
-    Position, TransferLeg, legs_before_v5, match_legs_in_role_order, write_legs_for_change,
+    Position, TransferLeg, write_legs_before_v5, match_legs_in_role_order, write_legs_for_change,
 };
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
@@ -43,7 +43,7 @@ pub(super) struct SharedTransferFields {
     pub(super) day: i32,
 }
 
-/// A change to be posted.
+/// A loan's change to the control accounts and the external account, which is to be posted.
 pub(super) struct LoanChangeToPost<'a> {
     pub(super) product_id: ProductId,
     /// The change to the product's control accounts.
@@ -78,7 +78,7 @@ impl Book {
         let mut leg_buffer = core::mem::take(&mut self.leg_buffer);
         let build_legs = match self.loans.behaviour {
             Behaviour::V1 => match_legs_in_role_order,
-            before if !before.releases_suspended_income_by_type() => legs_before_v5,
+            before if !before.releases_suspended_income_by_type() => write_legs_before_v5,
             _newest => write_legs_for_change,
         };
         build_legs(
@@ -217,7 +217,7 @@ struct PostingTransferChain<'a> {
 }
 
 impl PostingTransferChain<'_> {
-    /// Builds one of the transfers, without a timestamp.
+    /// Builds one transfer of the chain, without a timestamp.
     fn build_transfer(&self, book: &Book, index: usize) -> Transfer {
         let Self { legs, shared_fields, ledger, .. } = *self;
         let leg = &legs[index];
@@ -246,7 +246,7 @@ impl PostingTransferChain<'_> {
         (0..self.legs.len()).map(|index| self.build_transfer(book, index)).collect()
     }
 
-    /// Builds the plan for posting one of the transfers.
+    /// Builds the plan for posting one transfer of the chain.
     fn plan_leg(&self, book: &Book, index: usize) -> TransferPlan {
         let leg = &self.legs[index];
         TransferPlan {

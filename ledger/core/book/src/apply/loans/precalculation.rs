@@ -25,10 +25,11 @@ use std::thread;
 pub(super) const LOANS_PER_BATCH: usize = 64;
 /// The number of batches by which the second thread may be ahead. They should stay in the CPU cache.
 const BATCHES_AHEAD_MAX: usize = 8;
-/// Fewer loans are not worth starting a thread for. With debug assertions, small tests cover this module too.
+/// The minimum number of loans for which a second thread is worth starting. With debug assertions, small
+/// tests cover this module too.
 const PRECALCULATION_LOANS_MIN: usize = if cfg!(debug_assertions) { 2 } else { 1_024 };
 
-/// The results for one loan.
+/// The precalculated day-end results for one loan.
 pub(super) struct PrecalculatedLoan {
     /// The loan's state at the start of the chunk, and the business date that was assumed.
     assumed_state_and_date: (CompactLoanState, Day),
@@ -89,7 +90,7 @@ pub(super) struct PrecalculationInputs {
     behaviour: Behaviour,
 }
 
-/// The results in the order of the loans, in batches of [`LOANS_PER_BATCH`].
+/// The precalculated day-end results in the order of the loans, in batches of [`LOANS_PER_BATCH`].
 pub(super) struct PrecalculatedBatches(Option<Receiver<Vec<Option<PrecalculatedLoan>>>>);
 
 impl PrecalculatedBatches {

@@ -25,7 +25,7 @@ impl Book {
             let state = &self.microfinance;
             if let Some((_, key)) = state.day_end_schedule.first().copied().filter(|(on, _)| *on <= day) {
                 self.current_day_end_task = Some(DayEndTask::Borrower(key.0.get()));
-                *timestamp = self.roll_takings_loan(key, day, *timestamp);
+                *timestamp = self.run_day_end_for_takings_loan(key, day, *timestamp);
             } else if let Some((on, id)) =
                 state.relief_recalculations.first().copied().filter(|(on, _)| *on <= day)
             {
@@ -46,7 +46,7 @@ impl Book {
         budget
     }
 
-    fn roll_takings_loan(
+    fn run_day_end_for_takings_loan(
         &mut self,
         key: TakingsLoanKey,
         evaluation_date: Day,
@@ -57,7 +57,7 @@ impl Book {
             return preceding_timestamp;
         }
         let amount =
-            self.microfinance.loan(key).arrears(evaluation_date).0.min(self.free_funds(key.0, Money::ZERO));
+            self.microfinance.loan(key).arrears(evaluation_date).0.min(self.unencumbered_balance(key.0, Money::ZERO));
         let transfer_code = if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE };
         let details = PostingDetails {
             external_account_change: Some((key.0, amount)),

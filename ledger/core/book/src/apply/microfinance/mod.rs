@@ -19,7 +19,7 @@ use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
 
-/// The result of an operation. The error is any status other than `Created`, including `Exists`.
+/// The result of a microfinance operation. The error is any status other than `Created`, including `Exists`.
 type OperationResult = Result<(), AgreementStatus>;
 
 impl From<MicrofinanceStatus> for AgreementStatus {
@@ -39,7 +39,7 @@ fn check_id(id: u128) -> OperationResult {
 }
 
 impl Book {
-    /// Applies an operation. Its records get the timestamps that follow `after`.
+    /// Applies a microfinance operation. Its records get the timestamps that follow `after`.
     pub(crate) fn apply_microfinance(
         &mut self,
         operation: &AgreementOrder,

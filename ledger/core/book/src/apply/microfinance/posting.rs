@@ -41,7 +41,7 @@ impl Book {
 
     /// Returns the balance that is neither reserved nor held, treating the amount `released` as no longer held. The
     /// overdraft limit is not included, and a closed account has no free funds.
-    pub(super) fn free_funds(&self, slot: AccountSlot, released: Money) -> Money {
+    pub(super) fn unencumbered_balance(&self, slot: AccountSlot, released: Money) -> Money {
         let account = self.accounts.get(slot);
         if account.flags.contains(AccountFlags::CLOSED) || !self.has_overflow_safe_totals(slot) {
             return Money::ZERO;

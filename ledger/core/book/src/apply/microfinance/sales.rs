@@ -114,7 +114,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
     #[inline]
     fn post(book: &mut Book, (plan, refund): &Self::Plan) -> B::Output {
         if let Some(refund) = refund {
-            book.post_refund(plan, **refund);
+            book.post_sale_reversal_refund(plan, **refund);
         }
         let output = B::post(book, plan);
         if plan.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
@@ -164,7 +164,7 @@ fn plan_sale_reversal_refund(
     let is_credit = |record: &&Transfer| record.credit_account_id == transfer.debit_account_id;
     let sale = posted.find_record(payment).filter(is_credit);
     let refund = match sale.or_else(|| posted.find_record(step_id(payment, Step::Leg)).filter(is_credit)) {
-        Some(sale) => account.refund_for_sale(sale, book.spending_day(sale.timestamp)),
+        Some(sale) => account.refund_for_sale(sale, book.booking_date_of(sale.timestamp)),
         None if is_clearing(transfer.credit_account_id) => account.refund_for_unidentified_sale(transfer),
         None => None,
     }?;
@@ -194,7 +194,7 @@ impl Book {
     }
 
     /// Runs a client's transfers, whose timestamps end at `last`.
-    pub(crate) fn run_transfers<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>>(
+    pub(crate) fn apply_client_transfers<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>>(
         &mut self,
         events: &[Transfer],
         last: Timestamp,
@@ -258,7 +258,7 @@ impl Book {
     }
 
     #[cold]
-    fn post_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
+    fn post_sale_reversal_refund(&mut self, reversal: &TransferPlan, refund: SaleReversalRefund) {
         let (slot, evaluation_date) = (reversal.debit, self.loans.today());
         let amount = refund.amount.min(self.microfinance.loan((slot, refund.loan_index)).repaid);
         let preceding_timestamp =

@@ -32,7 +32,7 @@ pub(super) fn require_positive(amount: Amount) -> Result<Money, AgreementStatus>
 
 impl Book {
     /// Returns the slot of an open customer account that can hold a credit balance.
-    pub(super) fn eligible_account_slot(&self, id: AccountId) -> Result<AccountSlot, AgreementStatus> {
+    pub(super) fn microfinance_account_slot(&self, id: AccountId) -> Result<AccountSlot, AgreementStatus> {
         let slot = self.accounts.slot_of(id).ok_or(AgreementStatus::AccountNotFound)?;
         let flags = self.accounts.get(slot).flags;
         let is_closed =
@@ -64,7 +64,7 @@ impl Book {
             return Err(status.into());
         }
         let product = self.loans.product(product_id).ok_or(AgreementStatus::ProductNotFound)?;
-        let slot = self.eligible_account_slot(account_id)?;
+        let slot = self.microfinance_account_slot(account_id)?;
         let has_same_ledger = self.accounts.get(slot).ledger == product.ledger;
         require(has_same_ledger, AgreementStatus::AccountMustHaveTheProductsLedger)?;
         let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
@@ -74,7 +74,7 @@ impl Book {
         require(!has_third_parties && product.limits.regions.is_empty(), Status::ProductNotForTakings)?;
         require(!self.microfinance.has_outstanding_takings_loan(slot), Status::AccountHasATakingsLoan)?;
         let amount = require_positive(terms.amount)?;
-        if let Some(status) = self.first_exceeded_limit(product, account_id, amount, today) {
+        if let Some(status) = self.first_exceeded_lending_limit(product, account_id, amount, today) {
             return Err(AgreementStatus::Loan(status));
         }
         let version = self.loans.product_version(product_id).unwrap_or(0);
@@ -92,7 +92,7 @@ impl Book {
     }
 
     /// Checks the limits of the product and the customer against their ordinary and takings loans together.
-    fn first_exceeded_limit(
+    fn first_exceeded_lending_limit(
         &self,
         product: &Product,
         account: AccountId,
@@ -167,7 +167,7 @@ impl Book {
         let (loan, amount, today) =
             (self.microfinance.loan(key), require_positive(amount)?, self.loans.today());
         require(amount <= loan.amount_owed(), Status::ExceedsOwed)?;
-        require(amount <= self.free_funds(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
+        require(amount <= self.unencumbered_balance(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
         let voluntary = (amount - loan.arrears(today).0).or_zero().to_amount();
         let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
         if !voluntary.is_zero() && payer.flags.contains(AccountFlags::RESTRICTED) {

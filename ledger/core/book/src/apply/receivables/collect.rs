@@ -300,8 +300,8 @@ impl Book {
         ordered.fold(0, |sum: u128, payment| sum.saturating_add(payment.price))
     }
 
-    /// Pays for a part, or reserves it until the gateway has made the cross-shard payment. Returns `false` if
-    /// the payment is rejected.
+    /// Pays for a part of a claim, or reserves it until the gateway has made the cross-shard payment. Returns
+    /// `false` if the payment is rejected.
     fn pay_claim_part(
         &mut self,
         due: &ClaimPartPayment,

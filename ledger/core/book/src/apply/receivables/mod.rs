@@ -327,7 +327,7 @@ impl Book {
         }
     }
 
-    /// Assigns a part to its new holder, or reserves it until its payment has arrived.
+    /// Assigns a part of a claim to its new holder, or reserves it until its payment has arrived.
     fn assign_claim_part(
         &mut self,
         claim_index: u32,

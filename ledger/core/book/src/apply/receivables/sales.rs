@@ -15,7 +15,7 @@ use crate::reversal::reversed_payment_id;
 use crate::transfer::Transfer;
 
 impl Book {
-    /// Builds the payment for a sold part.
+    /// Builds the payment for a sold part of a claim.
     pub(crate) fn build_sale_payment(&self, sale: &Assignment) -> Transfer {
         let claim = self.receivables.claim_at(sale.claim_index);
         let tracks_reversals = self.behaviour().tracks_reversed_sales();

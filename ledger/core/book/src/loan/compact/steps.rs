@@ -24,7 +24,7 @@ pub(crate) struct CompactLoanChange {
 }
 
 impl CompactLoanChange {
-    /// Starts loading the step into the CPU cache.
+    /// Starts loading the change into the CPU cache.
     pub(crate) fn prefetch(&self) {
         prefetch(&self.control_account_change);
         prefetch(&self.new_state);

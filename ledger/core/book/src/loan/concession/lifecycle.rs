@@ -91,7 +91,7 @@ impl LoanLifecycle<'_> {
         self.waive_on_row(self.rows.len().saturating_sub(1), Parts::of(Component::Principal, amount), 0);
         self.sort_rows();
         self.switch_bullet_to_daily();
-        let first = self.first_due_after(on);
+        let first = self.first_instalment_due_after(on);
         self.solve_equal_instalment_amounts(first, self.rate_on(on))?;
         self.recalculate_instalments(first, self.actual_balance_cutoff());
         Ok(())

@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// The number of recent agreements that are scanned before the index is consulted.
 const RECENT_AGREEMENTS_SCANNED_MAX: usize = 16;
 
-/// One agreement.
+/// A product version with the terms that a loan specifies itself, and the resulting contract.
 pub(crate) struct LoanAgreement {
     /// The product id.
     pub(crate) product_id: ProductId,

@@ -69,7 +69,7 @@ impl BlobStore {
         Some((bytes, next_position))
     }
 
-    /// Returns all entries in the order in which they were written.
+    /// Returns all stored blobs in the order in which they were written.
     pub(crate) fn entries(&self) -> impl Iterator<Item = Option<Vec<u8>>> + '_ {
         let mut position = 0_u64;
         let end = u64::try_from(self.blocks.len()).unwrap_or(u64::MAX);

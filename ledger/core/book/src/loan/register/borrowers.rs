@@ -75,13 +75,13 @@ impl OpenLoansByBorrower {
         let mut borrowers = Self { first_loan_by_borrower: index, next_loan_by_loan: SlotIndex::default() };
         let additional = duplicate_hash_entries
             .into_iter()
-            .filter(|(hash, slot)| !borrowers.add_hashed(*hash, *slot, &borrower_of));
+            .filter(|(hash, slot)| !borrowers.add_with_borrower_hash(*hash, *slot, &borrower_of));
         let additional = additional.map(|(_, slot)| slot).collect();
         (borrowers, additional)
     }
 
     /// Returns an index of all open loans by the hash of their customer, such as [`Self::restore`] takes.
-    pub(crate) fn to_stored(&self) -> StoredIndex<'static> {
+    pub(crate) fn to_stored_index(&self) -> StoredIndex<'static> {
         let mut loader = BulkLoader::with_capacity(
             self.first_loan_by_borrower.len().saturating_add(self.next_loan_by_loan.len()),
         );
@@ -121,10 +121,10 @@ impl OpenLoansByBorrower {
 
     /// Adds a loan to its borrower's list. Returns true if it is the first loan on the list.
     pub(crate) fn add(&mut self, slot: LoanSlot, borrower_of: impl Fn(LoanSlot) -> BorrowerKey) -> bool {
-        self.add_hashed(borrower_of(slot).hash(), slot, borrower_of)
+        self.add_with_borrower_hash(borrower_of(slot).hash(), slot, borrower_of)
     }
 
-    fn add_hashed(
+    fn add_with_borrower_hash(
         &mut self,
         hash: u32,
         slot: LoanSlot,
@@ -185,7 +185,7 @@ mod tests {
         let (mut borrowers, additional) = restore_loans(5, borrower_of);
         assert_eq!(additional, [2, 3, 4]);
         assert!(borrowers.open_loan_slots(borrower_of(1), borrower_of).eq([1, 3]));
-        let stored = borrowers.to_stored();
+        let stored = borrowers.to_stored_index();
         let indexed = stored.buckets.iter().filter(|bucket| **bucket != 0).count();
         assert_eq!(
             (indexed, stored.duplicate_hash_entries.len()),

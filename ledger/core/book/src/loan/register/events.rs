@@ -69,7 +69,7 @@ pub(super) fn amount_to_u64(amount: Amount) -> u64 {
     u64::try_from(amount.get()).expect("an amount of a loan event is bounded")
 }
 
-/// Returns the index of the choice plus one, or zero for none.
+/// Returns the index of an advance payment rule plus one, or zero for none.
 pub(super) fn encode_advance_allocation(in_advance: Option<InAdvance>) -> u8 {
     let index = in_advance.and_then(|choice| InAdvance::ALL.iter().position(|other| *other == choice));
     index.and_then(|index| u8::try_from(index.saturating_add(1)).ok()).unwrap_or(0)
@@ -109,10 +109,10 @@ impl LoanEventStore {
                 .first()
                 .copied()
         };
-        self.find_recent(id).or_else(stored)
+        self.find_slot_in_memory(id).or_else(stored)
     }
 
-    fn find_recent(&self, id: EventId) -> Option<EventSlot> {
+    fn find_slot_in_memory(&self, id: EventId) -> Option<EventSlot> {
         if self.highest_ids.is_above_recorded_ids(id) {
             return None;
         }
@@ -181,7 +181,7 @@ impl LoanEventStore {
         self.blobs.write(&writer.bytes)
     }
 
-    /// Adds a record.
+    /// Adds the record of an accepted loan command.
     pub(super) fn add(&mut self, event: EventRecord) -> EventSlot {
         let slot = to_event_slot(self.table.push(event));
         self.index.insert(hash_of(event.id), slot_to_index_value(slot));

@@ -59,7 +59,7 @@ pub(crate) struct LoanRegister {
     pub(crate) open_loans_by_borrower: OpenLoansByBorrower,
     /// The loans without a compact state.
     pub(crate) expanded_loans: BTreeMap<LoanSlot, Loan>,
-    /// Unsettled loans by borrower. See [`residual_balance_loans`].
+    /// Unsettled loans by borrower. See [`unsettled`].
     residual_balance_loans: BTreeSet<(u128, LoanSlot)>,
     /// The slot of the current day-end loan. `find_slot` checks it first, to avoid a cache miss in the id index.
     pub(crate) current_day_end_slot: Option<LoanSlot>,
@@ -113,7 +113,7 @@ impl LoanRegister {
         self.records.len()
     }
 
-    /// Returns all slots.
+    /// Returns the slots of all loans.
     pub(crate) fn slots(&self) -> impl Iterator<Item = LoanSlot> + use<> {
         0..u32::try_from(self.len()).unwrap_or(u32::MAX)
     }

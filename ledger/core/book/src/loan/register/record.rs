@@ -238,7 +238,7 @@ pub(crate) struct OriginationRecord {
     is_first_time_borrower: u32,
 }
 
-/// The facts, indexed by loan slot.
+/// The origination records, indexed by loan slot.
 pub(crate) type OriginationTable = TieredTable<OriginationRecord, { per_page::<OriginationRecord>() }>;
 
 impl From<OriginationData> for OriginationRecord {
@@ -267,7 +267,7 @@ impl From<OriginationRecord> for OriginationData {
 
 /// The storage form of a command whose remaining fields are in the blob store. The form numbers never change.
 pub(crate) const STORAGE_FORM_BLOB: u8 = 0;
-/// The first draw of a loan. Its other fields are in the loan's record, facts and agreement.
+/// The first draw of a loan. Its other fields are in the loan's record, origination data and agreement.
 pub(crate) const STORAGE_FORM_FIRST_DRAW: u8 = 1;
 /// A repayment from the loan's own account.
 pub(crate) const STORAGE_FORM_REPAYMENT: u8 = 2;

@@ -32,7 +32,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Adds the gain on the sale to the buyer's balance, so that the buyer owes the sale price.
-    pub(in crate::loan) fn post_sale_result(&self, position: &mut Position) {
+    pub(in crate::loan) fn add_sale_gain_to_position(&self, position: &mut Position) {
         let Some(sale) = self.sale_price else { return };
         position[Role::Sold] += sale.gain;
         if self.charged_off.is_some() {

@@ -1,6 +1,6 @@
 //! The operations of the receivables register on discounts.
 
-use super::{DiscountsByAccrualPeriod, EarnedDiscounts, earned_by};
+use super::{DiscountsByAccrualPeriod, EarnedDiscounts, total_discount_earned_by};
 use crate::quantity::{AccountId, TransferId};
 use crate::receivables::register::Receivables;
 use crate::receivables::tables::{
@@ -155,7 +155,7 @@ impl Receivables {
         }
         for (holder, earned) in &mut self.discount_income {
             let by_accrual_period = moved.remove(holder).unwrap_or_default();
-            let moved_income = earned_by(&by_accrual_period, day);
+            let moved_income = total_discount_earned_by(&by_accrual_period, day);
             if is_parent {
                 earned.replace_discount_accruals(&by_accrual_period, &DiscountsByAccrualPeriod::new());
                 earned.posted_income = earned.posted_income.saturating_sub(moved_income);

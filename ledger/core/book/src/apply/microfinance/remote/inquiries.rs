@@ -99,7 +99,7 @@ impl Book {
     }
 
     fn group_inquiries(&self, leader: AccountId, others: &[AccountId]) -> SecurityInquiries {
-        let ledger = self.accounts.get(self.eligible_account_slot(leader).ok()?).ledger;
+        let ledger = self.accounts.get(self.microfinance_account_slot(leader).ok()?).ledger;
         let previous = self.microfinance.group_members_of(leader).get(1..).unwrap_or_default();
         let leavers: Vec<&AccountId> = previous.iter().filter(|member| !others.contains(member)).collect();
         let has_leavers = !leavers.is_empty();

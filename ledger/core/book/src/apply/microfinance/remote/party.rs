@@ -50,7 +50,7 @@ impl Book {
     /// Returns the party's account, if it is open and in the loan's currency.
     fn eligible_party_slot(&self, link: &SecurityLink) -> Option<AccountSlot> {
         let ledger = self.loans.product(link.product_id)?.ledger;
-        self.eligible_account_slot(link.provider_account)
+        self.microfinance_account_slot(link.provider_account)
             .ok()
             .filter(|slot| self.accounts.get(*slot).ledger == ledger)
     }
@@ -70,7 +70,7 @@ impl Book {
                     self.microfinance.group_members_of(leader).contains(&link.borrower)
                 });
                 let slot = self.eligible_party_slot(link).filter(|_| is_liable);
-                let funds = slot.map_or(Money::ZERO, |slot| self.free_funds(slot, Money::ZERO));
+                let funds = slot.map_or(Money::ZERO, |slot| self.unencumbered_balance(slot, Money::ZERO));
                 funds.min(Money::from_minor(MONEY_MAX))
             }
         }
@@ -89,7 +89,8 @@ impl Book {
         }
     }
 
-    /// Applies a request once. It collects as much as the party has, and is never rejected.
+    /// Applies a security request from the borrower's shard once. It collects as much as the party has, and
+    /// is never rejected.
     pub(super) fn apply_security_request(
         &mut self,
         link: SecurityLink,
