@@ -96,7 +96,7 @@ impl MeanAndRange {
 /// The resource requirements of one replica, fitted to benchmark runs. Sizes are in bytes and times in seconds.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct CapacityModel {
-    /// The number of runs used for the fit.
+    /// The number of benchmark runs to which the model was fitted.
     pub runs: usize,
     /// Whether the runs had several replicas, and so include consensus, encryption between nodes and the
     /// gateway.

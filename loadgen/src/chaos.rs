@@ -43,7 +43,7 @@ const NODE_COUNT: u16 = 3;
 const RECOVERY_TIMEOUT: Duration = Duration::from_mins(1);
 /// Number of responses to wait for before injecting a fault and again after healing it.
 const RESPONSES_AROUND_EACH_FAULT: u64 = 300;
-/// The interval at which conditions are polled.
+/// The interval at which a chaos run polls for responses or for recovery from a fault.
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// The configuration of a chaos run.
@@ -225,7 +225,7 @@ struct ChaosRunner {
     sandbox: Option<Sandbox>,
     /// The expected balances according to all responses so far.
     expected: ExpectedLedger,
-    /// The number of the next batch.
+    /// The number of the first batch of transfers that the next round sends.
     next_batch_number: u64,
     rng: ChaosRng,
 }

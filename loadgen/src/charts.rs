@@ -100,7 +100,7 @@ pub fn render_line_chart(chart: &TimeSeriesChart<'_>) -> String {
 
 /// Draws measurements over the number of nodes, beside a dashed line for the linear ideal. Each point is the
 /// number of nodes, the measured value and the ideal value.
-pub fn scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
+pub fn render_scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
     let top =
         round_axis_max(points.iter().map(|[_, measured, ideal]| measured.max(*ideal)).fold(0.0, f64::max));
     let nodes_max = points.iter().map(|point| point[0]).fold(1.0, f64::max);
@@ -129,7 +129,7 @@ pub fn scaling_chart(title: &str, unit: &str, points: &[[f64; 3]]) -> String {
 }
 
 /// Draws a bar chart with one bar per name.
-pub fn bar_chart(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
+pub fn render_bar_chart(title: &str, unit: &str, values: &[(&str, f64)]) -> String {
     let top = round_axis_max(values.iter().map(|(_, value)| *value).fold(0.0, f64::max));
     let mut svg = svg_header(title);
     draw_grid_lines(&mut svg, top, unit);
@@ -174,6 +174,6 @@ mod tests {
             })
             .ends_with("</svg>\n")
         );
-        assert!(bar_chart("nothing", "ms", &[]).contains("<title>nothing</title>"));
+        assert!(render_bar_chart("nothing", "ms", &[]).contains("<title>nothing</title>"));
     }
 }

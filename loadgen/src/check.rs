@@ -140,7 +140,7 @@ impl ExpectedLedger {
     /// Returns an error if the ledger or the cluster fails.
     pub fn check_accounts(&self, target: &dyn Target) -> LoadResult<Vec<String>> {
         let mut errors = Vec::new();
-        for numbers in self.workload.account_batches() {
+        for numbers in self.workload.account_number_ranges() {
             let ids: Vec<AccountId> =
                 numbers.clone().map(|number| self.workload.account_id(number)).collect();
             for (number, found) in numbers.zip(target.accounts(&ids)?) {
@@ -196,7 +196,7 @@ mod tests {
         for batch in 0..5 {
             let reply = ledger.submit(workload.body(batch)).unwrap().wait().unwrap();
             let mut rejected = Vec::new();
-            assert_eq!(workload.check_reply(&reply, &mut rejected).unwrap(), 1_000);
+            assert_eq!(workload.collect_rejected_events(&reply, &mut rejected).unwrap(), 1_000);
             rejections.record_batch(batch, rejected);
             expected.add_batch(batch, &rejections);
         }
@@ -239,7 +239,7 @@ mod tests {
         for workload in [&ours, &others] {
             let (reply, mut rejected) =
                 (ledger.submit(workload.body(0)).unwrap().wait().unwrap(), Vec::new());
-            workload.check_reply(&reply, &mut rejected).unwrap();
+            workload.collect_rejected_events(&reply, &mut rejected).unwrap();
             assert!(rejected.is_empty(), "{rejected:?}");
         }
         expected.add_batch(0, &RejectionsByBatch::default());

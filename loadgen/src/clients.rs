@@ -103,7 +103,7 @@ impl ClientReport {
                 status.map(|status| (index, status.name()))
             };
             let rejected: Option<Vec<_>> = rejected.into_iter().map(parse_status).collect();
-            rejections.record_batch(batch, rejected.ok_or_else(|| client_error("unknown status"))?);
+            rejections.record_batch(batch, rejected.ok_or_else(|| client_process_error("unknown status"))?);
         }
         Ok(DriveResult {
             rejections,
@@ -117,7 +117,7 @@ impl ClientReport {
     }
 }
 
-fn client_error(message: &str) -> LoadError {
+fn client_process_error(message: &str) -> LoadError {
     LoadError::ChildProcess(format!("client process failed: {message}"))
 }
 
@@ -167,7 +167,7 @@ pub fn drive_with_client_processes(
             })
             .collect();
         for process in processes {
-            merged.merge(process.join().map_err(|_| client_error("its supervising thread panicked"))??);
+            merged.merge(process.join().map_err(|_| client_process_error("its supervising thread panicked"))??);
         }
         Ok::<(), LoadError>(())
     })?;
@@ -188,24 +188,24 @@ impl ClientProcess {
         let mut command = Command::new(program);
         command.args(["bench", "transfers", "--part", "client"]);
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().map_err(error)?;
-        let line = serde_json::to_string(task).map_err(|error| client_error(&error.to_string()))?;
+        let line = serde_json::to_string(task).map_err(|error| client_process_error(&error.to_string()))?;
         let input = child.stdin.take();
         let process = Self { child };
-        let mut input = input.ok_or_else(|| client_error("no standard input"))?;
+        let mut input = input.ok_or_else(|| client_process_error("no standard input"))?;
         writeln!(input, "{line}").map_err(error)?;
         Ok(process)
     }
 
     fn read_report(mut self, watch: &dyn ProgressObserver) -> LoadResult<ClientReport> {
-        let output = self.child.stdout.take().ok_or_else(|| client_error("no standard output"))?;
+        let output = self.child.stdout.take().ok_or_else(|| client_process_error("no standard output"))?;
         for line in BufReader::new(output).lines() {
-            let line = line.map_err(|error| client_error(&error.to_string()))?;
-            match serde_json::from_str(&line).map_err(|_| client_error(&line))? {
+            let line = line.map_err(|error| client_process_error(&error.to_string()))?;
+            match serde_json::from_str(&line).map_err(|_| client_process_error(&line))? {
                 ClientMessage::Progress(count) => watch.done(count),
                 ClientMessage::FinalReport(report) => return Ok(*report),
             }
         }
-        Err(client_error("exited without a final report"))
+        Err(client_process_error("exited without a final report"))
     }
 }
 
@@ -235,8 +235,8 @@ impl ProgressObserver for ProgressReporter {
 }
 
 fn write_message(message: &ClientMessage) -> LoadResult<()> {
-    let line = serde_json::to_string(message).map_err(|error| client_error(&error.to_string()))?;
-    writeln!(std::io::stdout(), "{line}").map_err(|error| client_error(&error.to_string()))
+    let line = serde_json::to_string(message).map_err(|error| client_process_error(&error.to_string()))?;
+    writeln!(std::io::stdout(), "{line}").map_err(|error| client_process_error(&error.to_string()))
 }
 
 /// Runs as a client process: reads the task, executes it and writes the results.
@@ -245,11 +245,11 @@ fn write_message(message: &ClientMessage) -> LoadResult<()> {
 /// Returns an error if the task cannot be read or the cluster does not respond.
 pub fn run_client_process(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
     let mut line = String::new();
-    std::io::stdin().read_line(&mut line).map_err(|error| client_error(&error.to_string()))?;
+    std::io::stdin().read_line(&mut line).map_err(|error| client_process_error(&error.to_string()))?;
     let task: ClientTask =
-        serde_json::from_str(&line).map_err(|error| client_error(&format!("invalid task: {error}")))?;
+        serde_json::from_str(&line).map_err(|error| client_process_error(&format!("invalid task: {error}")))?;
     let cluster =
-        ClusterTarget::connect_with_reserved_connections(task.dedicated_connection_count, &|| client(&task))?;
+        ClusterTarget::connect_with_dedicated_connections(task.dedicated_connection_count, &|| client(&task))?;
     let load = LoadConfig {
         command_stream: &task.workload,
         clients: task.clients,

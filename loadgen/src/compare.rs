@@ -40,7 +40,7 @@ impl ComparedMetric {
 /// Extracts a metric from a report, if present.
 type MetricFn = fn(&RunReport) -> Option<f64>;
 
-/// Returns the metrics to compare.
+/// Returns the name of each metric to compare, and the function that reads it from a report.
 fn metric_extractors() -> [(&'static str, MetricFn); 15] {
     [
         ("per second", |report| report.transfers_per_second.map(crate::measure::to_f64)),

@@ -333,7 +333,7 @@ pub fn costs_by_bank_size(capacity: &CapacityModel, prices: &Prices) -> Vec<Cost
 /// An input of the cost model, and the cost per account and year if that input were doubled.
 #[derive(Clone, PartialEq, Debug, Serialize)]
 pub struct InputSensitivity {
-    /// The name of the input.
+    /// The name of the cost model's input.
     pub name: &'static str,
     /// The input's value before doubling, in the unit that its name gives.
     pub value: f64,
@@ -342,7 +342,7 @@ pub struct InputSensitivity {
     pub cost_if_doubled: f64,
 }
 
-/// A function that doubles one input.
+/// A function that doubles one input of the cost model.
 type DoubleInputFn = fn(&mut CapacityModel, &mut Prices);
 
 fn double_linear_cost(line: LinearShardCost) -> LinearShardCost {

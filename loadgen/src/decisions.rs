@@ -44,7 +44,7 @@ annual_rate = "9.6"
 periods = 12
 "#;
 
-/// The product used for all loans.
+/// The id of the loan product under which all approved applications are disbursed.
 pub const PRODUCT_ID: ProductId = 103;
 
 /// Generator of loan applications.
@@ -114,7 +114,7 @@ impl ApplicationGenerator {
 
     /// Returns the requested amount, in fen.
     fn requested_amount(&self, case: u64) -> u64 {
-        100_000 + WorkloadRng::for_batch(self.seed, case).next_below(2_900_001)
+        100_000 + WorkloadRng::for_item(self.seed, case).next_below(2_900_001)
     }
 
     /// Returns loan application number `case` as the JSON line that a lender's system would send.

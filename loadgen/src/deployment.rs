@@ -77,7 +77,7 @@ impl Deployment {
     /// Returns an error if the data directory, the ledger, a process or the cluster fails.
     pub fn open(plan: &BenchmarkPlan, host: RunEnvironment<'_>) -> LoadResult<Self> {
         if let Some(external) = host.external_cluster {
-            let cluster = ClusterTarget::connect_with_reserved_connections(
+            let cluster = ClusterTarget::connect_with_dedicated_connections(
                 plan.dedicated_connection_count(),
                 external.client_factory,
             )?;
@@ -103,7 +103,7 @@ impl Deployment {
         };
         let processes = LocalCluster::start(host.fen_binary, &layout.ensure_config_files(data_dir.path())?)?;
         let cluster =
-            ClusterTarget::connect_with_reserved_connections(plan.dedicated_connection_count(), &|| {
+            ClusterTarget::connect_with_dedicated_connections(plan.dedicated_connection_count(), &|| {
                 Ok(processes.client()?)
             })?;
         cluster.block_on(processes.bootstrap(plan.shards))?;
@@ -207,7 +207,7 @@ impl Deployment {
         }
     }
 
-    /// Stops what the run started and returns the data directory.
+    /// Stops the ledger or the nodes that the run started, and returns their data directory.
     pub fn close(self) -> Option<RunDir> {
         match self {
             Self::InProcess(_, data_dir) | Self::LocalNodes { data_dir, .. } => Some(data_dir),

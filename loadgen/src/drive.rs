@@ -113,7 +113,7 @@ pub fn open_accounts(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
-    let batches = workload.account_batches();
+    let batches = workload.account_number_ranges();
     open_account_batches(
         target,
         batches.map(|numbers| numbers.map(|number| workload.account(number)).collect()),
@@ -247,7 +247,7 @@ impl LoadDriver<'_> {
         let mut result = DriveResult::default();
         match self.config.commands_per_second {
             None => self.run_closed_loop(clients, &mut result)?,
-            Some(rate) => self.open_loop_at_rate(clients, rate.max(1), &mut result)?,
+            Some(rate) => self.run_open_loop(clients, rate.max(1), &mut result)?,
         }
         result.client_cpu = thread_cpu();
         Ok(result)
@@ -275,7 +275,7 @@ impl LoadDriver<'_> {
         }
     }
 
-    fn open_loop_at_rate(&self, clients: &[u32], rate: u64, result: &mut DriveResult) -> LoadResult<()> {
+    fn run_open_loop(&self, clients: &[u32], rate: u64, result: &mut DriveResult) -> LoadResult<()> {
         let mut in_flight: VecDeque<PendingBatch> = VecDeque::new();
         for &client in clients.iter().cycle() {
             let Some(batch_number) = self.claim_next_batch_number() else { break };
@@ -310,7 +310,7 @@ impl LoadDriver<'_> {
     ) -> LoadResult<()> {
         let (at, latency) = (self.start.elapsed(), started.elapsed());
         let mut rejected = Vec::new();
-        let events = self.config.command_stream.check_reply(reply, &mut rejected)?;
+        let events = self.config.command_stream.collect_rejected_events(reply, &mut rejected)?;
         let created = events - u64::try_from(rejected.len()).unwrap_or(events);
         result.rejections.record_batch(batch, rejected);
         result.timing.record_response(at, latency, created);

@@ -21,7 +21,7 @@ pub enum LoadError {
     /// The data directory is unusable.
     #[error("{path}: {message}")]
     DataDir {
-        /// The directory.
+        /// The path of the unusable data directory.
         path: PathBuf,
         /// The reason why the directory is unusable, and how to fix it.
         message: String,
@@ -38,7 +38,7 @@ pub enum LoadError {
     /// A file could not be read or written.
     #[error("{path}: {error}")]
     File {
-        /// The file.
+        /// The path of the file that could not be read or written.
         path: PathBuf,
         /// The underlying I/O error.
         error: std::io::Error,

@@ -1,6 +1,6 @@
 //! Renders a report as a single self-contained HTML file.
 
-use crate::charts::{TimeSeriesChart, bar_chart, render_line_chart};
+use crate::charts::{TimeSeriesChart, render_bar_chart, render_line_chart};
 use crate::compare;
 use crate::measure::to_f64;
 use crate::report::{RunReport, format_thousands, rate_unit, report_summary_rows, verification_summary};
@@ -32,16 +32,16 @@ pub fn render_report_page(report: &RunReport) -> String {
     let mut page = render_page_head(&name);
     page += &render_summary(report);
     if !report.time_series.is_empty() {
-        page += &time_series_charts(report);
+        page += &render_time_series_charts(report);
     }
     if !report.phases.is_empty() {
         page += &render_phases(report);
     }
     if let Some(latency) = &report.latency_ms {
-        page += &latency_chart("Command latency", latency);
+        page += &render_latency_chart("Command latency", latency);
     }
     if let Some(latency) = &report.read_latency_ms {
-        page += &latency_chart("Read latency", latency);
+        page += &render_latency_chart("Read latency", latency);
     }
     if !report.disk_bytes_by_directory.is_empty() {
         let parts: Vec<(&str, f64)> = report
@@ -50,7 +50,7 @@ pub fn render_report_page(report: &RunReport) -> String {
             .map(|(name, bytes)| (name.as_str(), to_f64(*bytes) / 1_048_576.0))
             .collect();
         page += "<h2>Disk after the run</h2>\n";
-        page += &bar_chart("Disk after the run", "MiB", &parts);
+        page += &render_bar_chart("Disk after the run", "MiB", &parts);
     }
     page += "<h2>Figures</h2>\n<table>\n";
     for (name, value) in report_summary_rows(report) {
@@ -125,7 +125,7 @@ fn render_summary(report: &RunReport) -> String {
     format!("<p class=\"rate\">{rate}</p>\n<p>Verified: {}.</p>\n", verification_summary(report))
 }
 
-fn time_series_charts(report: &RunReport) -> String {
+fn render_time_series_charts(report: &RunReport) -> String {
     let step_seconds = TIME_SERIES_INTERVAL.as_secs_f64();
     // Drop the last slice: it is usually partial, so its rate would be misleading.
     let complete_slices = &report.time_series[..report.time_series.len().saturating_sub(1).max(1)];
@@ -159,7 +159,7 @@ fn render_phases(report: &RunReport) -> String {
         .map(|phase| (phase.name.as_str(), phase.per_second.map_or(0.0, to_f64)))
         .collect();
     let mut table = "<h2>Throughput by phase</h2>\n".to_owned();
-    table += &bar_chart("Throughput by phase", "/s", &rates);
+    table += &render_bar_chart("Throughput by phase", "/s", &rates);
     table += "<table><tr><th></th><th>operations</th><th>seconds</th><th>per second</th><th>p50 ms</th><th>p99 ms</th></tr>\n";
     for phase in &report.phases {
         let latency = |percentile: fn(&Latency) -> f64| {
@@ -180,10 +180,10 @@ fn render_phases(report: &RunReport) -> String {
     table + "</table>\n"
 }
 
-fn latency_chart(title: &str, latency: &Latency) -> String {
+fn render_latency_chart(title: &str, latency: &Latency) -> String {
     let Latency { p50, p90, p99, p999, max } = *latency;
     let values = [("p50", p50), ("p90", p90), ("p99", p99), ("p99.9", p999), ("max", max)];
-    format!("<h2>{title}</h2>\n{}", bar_chart(title, "ms", &values))
+    format!("<h2>{title}</h2>\n{}", render_bar_chart(title, "ms", &values))
 }
 
 #[cfg(test)]

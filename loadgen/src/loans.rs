@@ -97,7 +97,7 @@ impl Borrowers {
 
     /// Returns the terms of the loan that a borrower takes after `round` earlier loans.
     pub fn loan_terms_for_round(&self, number: u64, round: u64) -> BorrowerLoanTerms {
-        let mut random = WorkloadRng::for_batch(self.seed ^ (round << 32), number);
+        let mut random = WorkloadRng::for_item(self.seed ^ (round << 32), number);
         let principal = 100_000 + random.next_below(2_900_001);
         let periods = [5, 10, 20][usize::try_from(random.next_below(3)).unwrap_or(0)];
         BorrowerLoanTerms { principal, periods, daily_rate_bps: 2 + random.next_below(4) }
@@ -118,7 +118,7 @@ impl Borrowers {
         (self.count + DISBURSEMENT_SPREAD_DAYS - 1 - day) / DISBURSEMENT_SPREAD_DAYS
     }
 
-    /// Returns the loan product.
+    /// Builds the microloan product under which all borrowers' loans are disbursed.
     pub fn loan_product(&self) -> Product {
         let percent = |numerator| Percent::new(numerator, 100);
         let terms = SpecifiedTerms {
@@ -185,7 +185,7 @@ pub fn day_from_march_offset(march_offset: u64) -> Day {
 }
 
 /// Returns the interest rate of a loan.
-pub(crate) fn interest_rate(terms: BorrowerLoanTerms) -> Rate {
+pub(crate) fn daily_interest_rate(terms: BorrowerLoanTerms) -> Rate {
     Rate::daily(Percent::new(terms.daily_rate_bps, 100).expect("a rate in basis points is valid"))
 }
 

@@ -4,7 +4,7 @@ use crate::measure::parse_kb_field_as_bytes;
 use serde::{Deserialize, Serialize};
 use std::path::Path;
 
-/// A description of a machine.
+/// The CPUs, memory, kernel and file system of the machine on which a benchmark ran.
 #[derive(Clone, PartialEq, Eq, Default, Debug, Serialize, Deserialize)]
 pub struct Machine {
     /// The CPU model name.

@@ -64,7 +64,7 @@ pub(crate) fn parse_kb_field_as_bytes(text: &str, name: &str) -> u64 {
 
 /// Returns the bytes sent over the loopback interface by all processes since boot, or `None` if the kernel
 /// does not report it.
-pub fn loopback_bytes() -> Option<u64> {
+pub fn loopback_bytes_sent() -> Option<u64> {
     bytes_sent_by_interface(&std::fs::read_to_string("/proc/net/dev").ok()?, "lo")
 }
 

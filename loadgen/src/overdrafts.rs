@@ -21,7 +21,7 @@ pub(crate) fn open_accounts_with_limits(
     progress: &dyn ProgressObserver,
 ) -> LoadResult<()> {
     progress.step("accounts", workload.accounts);
-    for numbers in workload.account_batches() {
+    for numbers in workload.account_number_ranges() {
         let openings: Vec<AccountOpening> =
             numbers.map(|number| opening_with_overdraft(workload.account(number))).collect();
         // An opening is twice as large as an account.

@@ -14,7 +14,7 @@ use crate::error::{LoadError, LoadResult};
 use crate::measure::{ProcessUsage, to_f64};
 use crate::run_dir::RunDir;
 use crate::target::{ClusterTarget, Target as _};
-use crate::workload::{CNY_LEDGER, account_id, uuid_v7};
+use crate::workload::{CNY_LEDGER, account_id, uuid_v7_from_sequence};
 use affinity::CpuAffinityGuard;
 use fen_api::error::error_code_for_grpc_code;
 use fen_api::wire::ledger_client::LedgerClient;
@@ -117,7 +117,7 @@ impl fmt::Display for OverloadReport {
 
 /// The outcome of one batch of transfers in the overload benchmark.
 #[derive(Clone, Copy)]
-enum CommandOutcome {
+enum OverloadOutcome {
     /// Acknowledged within `GOODPUT_DEADLINE` of its scheduled time.
     WithinDeadline,
     /// Acknowledged, but too late to count as goodput.
@@ -147,21 +147,21 @@ impl OutcomeCounts {
         self.elapsed += other.elapsed;
     }
 
-    fn record_outcome(&mut self, outcome: Result<CommandOutcome, tokio::task::JoinError>) {
-        match outcome.unwrap_or(CommandOutcome::Unknown) {
-            CommandOutcome::WithinDeadline => self.within_deadline += 1,
-            CommandOutcome::Late => self.late += 1,
-            CommandOutcome::Shed => self.shed += 1,
-            CommandOutcome::Unknown => self.unknown += 1,
+    fn record_outcome(&mut self, outcome: Result<OverloadOutcome, tokio::task::JoinError>) {
+        match outcome.unwrap_or(OverloadOutcome::Unknown) {
+            OverloadOutcome::WithinDeadline => self.within_deadline += 1,
+            OverloadOutcome::Late => self.late += 1,
+            OverloadOutcome::Shed => self.shed += 1,
+            OverloadOutcome::Unknown => self.unknown += 1,
         }
     }
 }
 
 /// A function that sends one batch of transfers without retrying. Its argument is the batch's scheduled time.
-type SendCommand = Box<dyn FnMut(Instant) -> Pin<Box<dyn Future<Output = CommandOutcome> + Send>>>;
+type SendBatchFn = Box<dyn FnMut(Instant) -> Pin<Box<dyn Future<Output = OverloadOutcome> + Send>>>;
 
 /// Connects to the leader without the Rust client, which would merge calls and retry them.
-async fn connect_to_leader_without_retries(address: &str, batch: u32) -> LoadResult<SendCommand> {
+async fn connect_to_leader_without_retries(address: &str, batch: u32) -> LoadResult<SendBatchFn> {
     let mut clients = Vec::new();
     for _ in 0..CONNECTION_COUNT {
         let client = LedgerClient::connect(format!("http://{address}")).await;
@@ -176,10 +176,10 @@ async fn connect_to_leader_without_retries(address: &str, batch: u32) -> LoadRes
         ..Transfer::default()
     };
     let (mut transfers, mut sequence) = ((0..batch).map(transfer).collect::<Vec<_>>(), 0);
-    Ok(Box::new(move |due: Instant| -> Pin<Box<dyn Future<Output = CommandOutcome> + Send>> {
+    Ok(Box::new(move |due: Instant| -> Pin<Box<dyn Future<Output = OverloadOutcome> + Send>> {
         for transfer in &mut transfers {
             sequence += 1;
-            transfer.id = TransferId::new(uuid_v7(sequence, 1));
+            transfer.id = TransferId::new(uuid_v7_from_sequence(sequence, 1));
         }
         let kind = wire::PackedRecordKind::Transfers.into();
         let message = wire::PackedBatch { kind, records: records::pack_transfers(&transfers) };
@@ -187,13 +187,13 @@ async fn connect_to_leader_without_retries(address: &str, batch: u32) -> LoadRes
         let mut client = clients[0].clone();
         Box::pin(async move {
             match tokio::time::timeout(RESPONSE_TIMEOUT, client.submit(message)).await {
-                Ok(Ok(reply)) if !are_all_created(reply.get_ref()) => CommandOutcome::Unknown,
-                Ok(Ok(_)) if due.elapsed() <= GOODPUT_DEADLINE => CommandOutcome::WithinDeadline,
-                Ok(Ok(_)) => CommandOutcome::Late,
+                Ok(Ok(reply)) if !are_all_created(reply.get_ref()) => OverloadOutcome::Unknown,
+                Ok(Ok(_)) if due.elapsed() <= GOODPUT_DEADLINE => OverloadOutcome::WithinDeadline,
+                Ok(Ok(_)) => OverloadOutcome::Late,
                 Ok(Err(status)) if error_code_for_grpc_code(status.code()) == ErrorCode::Overloaded => {
-                    CommandOutcome::Shed
+                    OverloadOutcome::Shed
                 }
-                Ok(Err(_)) | Err(_) => CommandOutcome::Unknown,
+                Ok(Err(_)) | Err(_) => OverloadOutcome::Unknown,
             }
         })
     }))
@@ -209,7 +209,7 @@ fn are_all_created(reply: &wire::PackedResults) -> bool {
 /// Sends commands for the plan's duration: one per `interval` if it is set, and otherwise whenever a response
 /// arrives.
 async fn offer_load(
-    send: &mut SendCommand,
+    send: &mut SendBatchFn,
     plan: &OverloadPlan<'_>,
     interval: Option<Duration>,
 ) -> OutcomeCounts {

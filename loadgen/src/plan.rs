@@ -16,7 +16,7 @@ pub(crate) const SHENZHEN_MIGRANT_POPULATION: u64 = 11_679_400;
 /// The maximum number of transfers in a run.
 const TRANSFERS_MAX: u64 = 100_000_000_000;
 
-/// The type of payment file.
+/// The contents and format of the file that the payment file scenario generates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum GeneratedPaymentFileKind {
     /// Loan disbursements, as CSV.
@@ -249,7 +249,7 @@ impl BenchmarkPlan {
         if self.has_connection_per_client { self.clients } else { 0 }
     }
 
-    /// Returns the workload to send.
+    /// Returns the transfer workload that the plan's parameters define.
     pub fn workload(&self) -> Workload {
         let transfer_mix =
             if self.scenario == Scenario::Mixed { TransferMix::TwoPhase } else { TransferMix::Plain };

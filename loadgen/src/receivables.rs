@@ -86,7 +86,7 @@ impl AssignmentStream {
     }
 
     /// Returns the operations that confirm all receivables, in chunks that each fit into one command.
-    pub fn confirm_receivable_batches(&self) -> impl Iterator<Item = Body> + '_ {
+    pub fn confirmation_commands(&self) -> impl Iterator<Item = Body> + '_ {
         let due_on = Day::from_ymd(2099, 12, 31).expect("a day");
         let confirm = move |receivable| {
             let act = ReceivableAction::Confirm {
@@ -110,7 +110,7 @@ impl AssignmentStream {
     fn generate_assignment(&self, number: u64) -> GeneratedReceivableAssignment {
         let pair = number / 2;
         let receivable = pair % self.receivable_count();
-        let mut random = WorkloadRng::for_batch(self.seed, pair);
+        let mut random = WorkloadRng::for_item(self.seed, pair);
         let other_suppliers = self.supplier_count() - 1;
         let next = |from: u64, step: u64| {
             self.receivable_count() + (from - self.receivable_count() + 1 + step) % self.supplier_count()
@@ -157,7 +157,7 @@ impl CommandStream for AssignmentStream {
         )
     }
 
-    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
+    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         let Reply::Agreements(outcomes) = reply else {
             return Err(LoadError::ChildProcess(
                 "unexpected response type for receivable operations".to_owned(),

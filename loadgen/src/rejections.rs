@@ -17,7 +17,7 @@ impl RejectionsByBatch {
         }
     }
 
-    /// Merges in another client's results.
+    /// Adds the rejections that another client recorded.
     pub fn merge(&mut self, mut other: Self) {
         self.rejections.append(&mut other.rejections);
     }

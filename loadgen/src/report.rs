@@ -133,10 +133,10 @@ pub struct RunReport {
     /// The number of log entries replayed on restart.
     pub replayed_entries: Option<u64>,
     /// The number and duration of the day-ends, in the `day-end` and `shenzhen` scenarios.
-    pub day_end: Option<DayEnd>,
+    pub day_end: Option<DayEndSummary>,
     /// The measurements of the payment file scenario.
     #[serde(rename = "file")]
-    pub payment_file: Option<FileRun>,
+    pub payment_file: Option<PaymentFileSummary>,
     /// The phases of a multi-phase scenario.
     pub phases: Vec<Phase>,
     /// Whether the ledger contains exactly what was acknowledged and its audit is clean.
@@ -166,15 +166,15 @@ pub struct Phase {
     pub completed_operations: u64,
     /// The total time spent in the phase.
     pub seconds: f64,
-    /// Operations per second.
+    /// The operations completed per second during the phase.
     pub per_second: Option<u64>,
     /// The latency of the phase's commands.
     pub latency_ms: Option<Latency>,
 }
 
-/// The results of end-of-day processing.
+/// The counts and durations of a benchmark run's day-ends.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
-pub struct DayEnd {
+pub struct DayEndSummary {
     /// The number of business days closed.
     pub days: u64,
     /// The number of loans that day-end processing changed, summed over all days.
@@ -191,7 +191,7 @@ pub struct DayEnd {
 
 /// The results of processing a payment file. The latency of concurrent transfers is in [`RunReport::latency_ms`].
 #[derive(Clone, PartialEq, Default, Debug, Serialize, Deserialize)]
-pub struct FileRun {
+pub struct PaymentFileSummary {
     /// The type of payment file: `csv` or `pain.001` for disbursements, `collection` or `pain.008` for instalments.
     pub kind: String,
     /// The size of the timed payment file.
@@ -317,7 +317,7 @@ pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, Stri
             format!("{} {unit}/s: {done} in {:.2} s", format_thousands(rate), report.elapsed_seconds),
         ));
     }
-    if let Some(DayEnd { days, median_ms, max_ms, command_count, .. }) = report.day_end {
+    if let Some(DayEndSummary { days, median_ms, max_ms, command_count, .. }) = report.day_end {
         let durations = format!("{days} days, median {median_ms:.0} ms, max {max_ms:.0} ms");
         lines.push(("day-end", format!("{durations}; {} chunks", format_thousands(command_count))));
     }
@@ -365,7 +365,7 @@ pub(crate) fn report_summary_rows(report: &RunReport) -> Vec<(&'static str, Stri
     lines
 }
 
-fn payment_file_summary_rows(file: &FileRun, report: &RunReport) -> Vec<(&'static str, String)> {
+fn payment_file_summary_rows(file: &PaymentFileSummary, report: &RunReport) -> Vec<(&'static str, String)> {
     let concurrent = report.latency_ms.unwrap_or_default();
     let baseline = file.idle_transfer_latency_ms;
     let slowdown = crate::measure::ratio_or_zero(concurrent.p99, baseline.p99);

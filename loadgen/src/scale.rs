@@ -53,7 +53,7 @@ pub fn run_scale_benchmark(
 ) -> LoadResult<ScaleReport> {
     plan.validate()?;
     let mut report = ScaleReport::from_plan(plan);
-    for sizes in sizes_by_stage(&plan.cluster_sizes) {
+    for sizes in group_concurrent_sizes(&plan.cluster_sizes) {
         progress.step("start", 1);
         let start = |nodes| ScaleCluster::start(program, nodes, plan);
         let clusters = sizes.into_iter().map(start).collect::<LoadResult<Vec<_>>>()?;
@@ -76,7 +76,7 @@ pub fn run_scale_benchmark(
 
 /// Returns the cluster sizes that run together: first the smallest and the largest, then each other size alone.
 /// `sizes` is in ascending order.
-fn sizes_by_stage(sizes: &[u16]) -> Vec<Vec<u16>> {
+fn group_concurrent_sizes(sizes: &[u16]) -> Vec<Vec<u16>> {
     let [smallest, others @ .., largest] = sizes else { return vec![sizes.to_vec()] };
     std::iter::once(vec![*smallest, *largest]).chain(others.iter().map(|size| vec![*size])).collect()
 }
@@ -160,7 +160,7 @@ mod tests {
 
     #[test]
     fn the_smallest_and_the_largest_cluster_run_together() {
-        assert_eq!(sizes_by_stage(&[3, 6, 12, 24]), [vec![3, 24], vec![6], vec![12]]);
-        assert_eq!(sizes_by_stage(&[6]), [vec![6]]);
+        assert_eq!(group_concurrent_sizes(&[3, 6, 12, 24]), [vec![3, 24], vec![6], vec![12]]);
+        assert_eq!(group_concurrent_sizes(&[6]), [vec![6]]);
     }
 }

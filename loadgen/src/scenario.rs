@@ -58,7 +58,7 @@ pub fn run_scenario(
 }
 
 /// Sets the report's verification result. A run that fails verification reports no throughput.
-fn finalize_report(report: &mut RunReport) {
+fn set_verification_result(report: &mut RunReport) {
     report.verified = report.verification_errors.is_empty();
     if !report.verified {
         report.transfers_per_second = None;
@@ -67,19 +67,19 @@ fn finalize_report(report: &mut RunReport) {
     }
 }
 
-/// Stops what the run started and measures its data directory, which holds `records` transfers or loans.
+/// Stops the deployment and measures its data directory, which holds `records` transfers or loans.
 fn stop_and_measure_disk(report: &mut RunReport, site: Deployment, records: u64) {
     let written = site.resource_usage().bytes_written;
     if let Some(data_dir) = site.close() {
         report.written_bytes_per_record =
             Some(round_to_tenth(ratio_or_zero(to_f64(written), to_f64(records))));
-        measure_directory(report, data_dir.path(), records);
+        measure_disk_usage(report, data_dir.path(), records);
     }
 }
 
 /// Adds a data directory's size to the report: in total, per record and by subdirectory name. The journals of
 /// all replicas and shards, for example, are summed into one entry.
-fn measure_directory(report: &mut RunReport, data_dir: &Path, records: u64) {
+fn measure_disk_usage(report: &mut RunReport, data_dir: &Path, records: u64) {
     report.disk_bytes = disk_bytes(data_dir);
     report.disk_bytes_per_record = round_to_tenth(ratio_or_zero(to_f64(report.disk_bytes), to_f64(records)));
     measure_subdirectory_sizes(&mut report.disk_bytes_by_directory, data_dir);

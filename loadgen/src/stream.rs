@@ -16,7 +16,7 @@ pub trait CommandStream: Sync {
     ///
     /// # Errors
     /// Returns an error if the reply belongs to a different kind of command.
-    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64>;
+    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64>;
 
     /// Returns the accounts that a client looks up after the command, in scenarios with reads.
     fn accounts_to_look_up(&self, _batch: u64) -> Vec<AccountId> {
@@ -40,7 +40,7 @@ impl CommandStream for Workload {
         Body::Transfers(self.batch_transfers(batch))
     }
 
-    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
+    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         let Reply::Transfers(outcomes) = reply else {
             return Err(LoadError::ChildProcess("unexpected response to a transfer batch".to_owned()));
         };

@@ -199,7 +199,7 @@ impl ClusterTarget {
     /// # Errors
     /// Returns an error if no thread can be started or if `client` fails.
     pub fn connect(client: &dyn Fn() -> LoadResult<Client>) -> LoadResult<Self> {
-        Self::connect_with_reserved_connections(0, client)
+        Self::connect_with_dedicated_connections(0, client)
     }
 
     /// Like [`ClusterTarget::connect`], and also gives each of `clients` clients its own connection, on which no other
@@ -207,7 +207,7 @@ impl ClusterTarget {
     ///
     /// # Errors
     /// Same as [`ClusterTarget::connect`].
-    pub fn connect_with_reserved_connections(
+    pub fn connect_with_dedicated_connections(
         clients: u32,
         client: &dyn Fn() -> LoadResult<Client>,
     ) -> LoadResult<Self> {
@@ -233,7 +233,7 @@ impl ClusterTarget {
         Self::connect(&|| Ok(processes.client()?))
     }
 
-    /// Runs a future to completion.
+    /// Runs a future to completion on the connections' runtime.
     pub(crate) fn block_on<T>(&self, future: impl Future<Output = T>) -> T {
         self.shared_connections.block_on(future)
     }

@@ -98,7 +98,7 @@ impl ResponseTimings {
         self.merge(&Self { histogram: later.histogram.clone(), time_series });
     }
 
-    /// Returns the number of responses.
+    /// Returns the number of responses recorded.
     pub fn response_count(&self) -> u64 {
         self.histogram.len()
     }
@@ -137,7 +137,7 @@ pub fn micros_to_millis(microseconds: u64) -> f64 {
 /// The percentiles and maximum of response latency, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Default, Debug, Serialize, Deserialize)]
 pub struct Latency {
-    /// The median.
+    /// The median latency.
     pub p50: f64,
     /// The 90th percentile.
     pub p90: f64,
@@ -145,7 +145,7 @@ pub struct Latency {
     pub p99: f64,
     /// The 99.9th percentile.
     pub p999: f64,
-    /// The maximum.
+    /// The maximum latency.
     pub max: f64,
 }
 

@@ -16,7 +16,7 @@ use std::ops::Range;
 pub const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 
 /// The largest amount of a transfer, in minor units.
-pub const AMOUNT_MAX: u64 = 10_000;
+pub const TRANSFER_AMOUNT_MAX: u64 = 10_000;
 
 const ACCOUNT_AND_TRANSFER_CODE: Code = Code::new(1);
 
@@ -33,7 +33,7 @@ impl WorkloadRng {
 
     /// Creates the generator for one numbered item under a seed: a batch, an account or a borrower.
     /// Generators for different numbers are independent.
-    pub fn for_batch(seed: u64, number: u64) -> Self {
+    pub fn for_item(seed: u64, number: u64) -> Self {
         // The SplitMix64 finaliser maps adjacent numbers to distant states.
         let mut state = seed.wrapping_add(number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15));
         state = (state ^ (state >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
@@ -65,7 +65,7 @@ pub enum IdScheme {
 }
 
 impl IdScheme {
-    /// Returns the scheme's name.
+    /// Returns the id scheme's name on the command line and in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Time => "time",
@@ -87,7 +87,7 @@ pub enum AccountDistribution {
 }
 
 impl AccountDistribution {
-    /// Returns the distribution's name.
+    /// Returns the distribution's name on the command line and in reports.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Uniform => "uniform",
@@ -196,7 +196,7 @@ pub struct GeneratedTransfer {
 }
 
 impl GeneratedTransfer {
-    /// Generates a plain transfer of 1 to [`AMOUNT_MAX`] between two different accounts.
+    /// Generates a plain transfer of 1 to [`TRANSFER_AMOUNT_MAX`] between two different accounts.
     pub fn generate(random: &mut WorkloadRng, hot: AccountDistribution, accounts: u64) -> Self {
         let debit_account = hot.sample_account_number(random, accounts);
         let candidate = hot.sample_account_number(random, accounts);
@@ -205,7 +205,7 @@ impl GeneratedTransfer {
         Self {
             debit_account,
             credit_account,
-            amount: 1 + random.next_below(AMOUNT_MAX),
+            amount: 1 + random.next_below(TRANSFER_AMOUNT_MAX),
             kind: TransferKind::Plain,
         }
     }
@@ -340,7 +340,7 @@ impl Workload {
         match self.record_fields {
             RecordFields::Filled => account_with_random_user_data(
                 plain,
-                &mut WorkloadRng::for_batch(self.seed.rotate_left(32), number),
+                &mut WorkloadRng::for_item(self.seed.rotate_left(32), number),
             ),
             RecordFields::Zero => plain,
         }
@@ -362,20 +362,20 @@ impl Workload {
     }
 
     /// Returns all account numbers, in ranges that each fit into one command.
-    pub fn account_batches(&self) -> impl Iterator<Item = Range<u64>> + use<> {
+    pub fn account_number_ranges(&self) -> impl Iterator<Item = Range<u64>> + use<> {
         let (accounts, step) = (self.account_count(), EVENTS_MAX);
         (0..accounts).step_by(step).map(move |from| from..(from + step as u64).min(accounts))
     }
 
     /// Returns the generated transfers of a batch, with their ids.
     pub fn generate_batch(&self, batch_number: u64) -> BatchTransfers {
-        let rng = WorkloadRng::for_batch(self.seed, batch_number);
+        let rng = WorkloadRng::for_item(self.seed, batch_number);
         BatchTransfers { workload: *self, batch_number, rng, position: 0, previous_transfer: None }
     }
 
     /// Returns the transfer records of a batch.
     pub fn batch_transfers(&self, number: u64) -> Vec<Transfer> {
-        let (mut pending, mut random) = (TransferId::ZERO, WorkloadRng::for_batch(!self.seed, number));
+        let (mut pending, mut random) = (TransferId::ZERO, WorkloadRng::for_item(!self.seed, number));
         self.generate_batch(number)
             .map(|(id, generated)| {
                 let GeneratedTransfer { debit_account, credit_account, .. } = generated;
@@ -419,7 +419,7 @@ pub struct BatchTransfers {
 
 /// Builds a version 7 UUID from a sequence number, as if a thousand ids were issued per millisecond: the
 /// millisecond, a counter within it, then bits that identify the machine.
-pub(crate) fn uuid_v7(sequence: u64, machine: u64) -> u128 {
+pub(crate) fn uuid_v7_from_sequence(sequence: u64, machine: u64) -> u128 {
     let (millisecond, counter) = (u128::from(sequence / 1_000), u128::from(sequence % 1_000));
     (millisecond << 80) | (7 << 76) | (counter << 64) | (2 << 62) | u128::from(machine & (u64::MAX >> 2))
 }
@@ -430,7 +430,7 @@ impl BatchTransfers {
             IdScheme::Time => {
                 let sequence =
                     self.batch_number * u64::from(self.workload.batch_size) + u64::from(self.position) + 1;
-                uuid_v7(sequence, self.workload.seed)
+                uuid_v7_from_sequence(sequence, self.workload.seed)
             }
             IdScheme::Random => (u128::from(self.rng.next_u64()) << 64) | u128::from(self.rng.next_u64()),
         };

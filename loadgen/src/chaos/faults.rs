@@ -83,7 +83,7 @@ impl ChaosFault {
             .chain(Self::FAULTS_NEEDING_SANDBOX.into_iter().filter(move |_| is_sandboxed))
     }
 
-    /// Returns a human-readable description.
+    /// Returns a short description of the fault, for the progress output and the summary.
     pub const fn description(self) -> &'static str {
         match self {
             Self::KillLeader => "leader killed",

@@ -35,7 +35,7 @@ fn borrower_index(number: u64) -> usize {
 }
 
 impl ExpectedLoanTotals {
-    /// Creates empty totals.
+    /// Creates the expected totals before any operation: all balances are zero.
     pub fn new(borrowers: Borrowers) -> Self {
         Self {
             borrowers,
@@ -152,7 +152,7 @@ impl ExpectedLoanTotals {
         Ok(truncate_errors(mismatches))
     }
 
-    /// Returns the interest paid, in fen.
+    /// Returns the expected interest paid on all loans, in fen.
     pub fn total_interest_paid(&self) -> u128 {
         self.interest_paid
     }

@@ -1,6 +1,6 @@
 //! Command streams for borrowers: loan commands, and transfers for earning income and spending the loan.
 
-use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DISBURSEMENT_SPREAD_DAYS, PRODUCT_ID, interest_rate};
+use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DISBURSEMENT_SPREAD_DAYS, PRODUCT_ID, daily_interest_rate};
 use crate::error::{LoadError, LoadResult};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
@@ -38,7 +38,7 @@ pub enum BorrowerAction {
 }
 
 impl BorrowerAction {
-    const fn action_number(self) -> u128 {
+    const fn event_id_tag(self) -> u128 {
         match self {
             Self::Disburse { .. } => 1,
             Self::Repay => 2,
@@ -71,7 +71,7 @@ pub struct BorrowerRange {
     pub first: u64,
     /// The step between borrower numbers.
     pub step: u64,
-    /// The number of borrowers.
+    /// The number of borrowers in the range.
     pub count: u64,
 }
 
@@ -105,7 +105,7 @@ pub struct BorrowerCommands {
 }
 
 impl BorrowerCommands {
-    /// Returns the number of commands.
+    /// Returns the number of commands needed to cover all borrowers in `range`.
     pub fn batch_count(&self) -> u64 {
         self.range.count.div_ceil(u64::from(self.batch_size))
     }
@@ -122,7 +122,7 @@ impl BorrowerCommands {
 
     fn event_id(&self, number: u64) -> u128 {
         let day = u128::from(self.business_date.get().unsigned_abs());
-        (self.action.action_number() << 96)
+        (self.action.event_id_tag() << 96)
             | (day << 64)
             | u128::from(self.borrowers.number_offset + number + 1)
     }
@@ -148,7 +148,7 @@ impl BorrowerCommands {
 
     fn borrower_rng(&self, number: u64) -> WorkloadRng {
         let day = u64::from(self.business_date.get().unsigned_abs());
-        WorkloadRng::for_batch(self.borrowers.seed ^ (day << 40), number)
+        WorkloadRng::for_item(self.borrowers.seed ^ (day << 40), number)
     }
 
     /// Returns the amount that the action moves for borrower `number`, in fen.
@@ -168,7 +168,7 @@ impl BorrowerCommands {
         }
     }
 
-    fn loan_operation(&self, number: u64) -> LoanOrder {
+    fn build_loan_operation(&self, number: u64) -> LoanOrder {
         let amount = Amount::new(u128::from(self.transfer_amount(number)));
         let (earlier_loan_count, action) = match self.action {
             BorrowerAction::Disburse { earlier_loan_count } => {
@@ -179,7 +179,7 @@ impl BorrowerCommands {
                     amount,
                     terms: SpecifiedTerms {
                         periods: Some(terms.periods),
-                        rate: Some(interest_rate(terms)),
+                        rate: Some(daily_interest_rate(terms)),
                         ..SpecifiedTerms::default()
                     },
                     ..Opening::default()
@@ -219,11 +219,11 @@ impl CommandStream for BorrowerCommands {
         if !self.action.is_loan_command() {
             return Body::Transfers(numbers.map(|number| self.build_transfer(number)).collect());
         }
-        let operations = numbers.map(|number| self.loan_operation(number)).collect();
+        let operations = numbers.map(|number| self.build_loan_operation(number)).collect();
         Body::Loans(LoanCommand::Orders(operations).encode())
     }
 
-    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
+    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         if let Reply::Transfers(outcomes) = reply
             && !self.action.is_loan_command()
         {

@@ -22,7 +22,7 @@ use std::time::Duration;
 
 /// The latency limit of a measurement window. The window is abandoned as overloaded once its backlog amounts
 /// to twice this time.
-const LATENCY_MAX: Duration = Duration::from_secs(5);
+const WINDOW_LATENCY_MAX: Duration = Duration::from_secs(5);
 /// The minimum duration of a measurement window, unless the whole measurement is shorter.
 const WINDOW_DURATION_MIN: Duration = Duration::from_secs(6);
 /// The minimum number of commands per shard in a measurement window: one for each of the loan workload's
@@ -106,9 +106,9 @@ fn measure_alternating_load_windows<const LOADS: usize>(
             // Every other round is in reverse order, which cancels a steady drift.
             let index = if round % 2 == 0 { step } else { totals.len() - 1 - step };
             let (workload, rate) = (totals[index].workload, totals[index].rate);
-            let schedule = (rate > 0.0).then(|| SendSchedule::at_rate(rate, duration, LATENCY_MAX));
+            let schedule = (rate > 0.0).then(|| SendSchedule::at_rate(rate, duration, WINDOW_LATENCY_MAX));
             if let Some(schedule) = schedule.filter(|_| plan.workload == ScaleWorkload::CrossShard)
-                && sealing.make_room(load, window_records_max(plan, workload, schedule))?
+                && sealing.ensure_segment_space(load, window_records_max(plan, workload, schedule))?
             {
                 before = counters::scrape_node_counters(cluster)?;
             }
@@ -119,7 +119,7 @@ fn measure_alternating_load_windows<const LOADS: usize>(
                     std::thread::sleep(duration);
                     ScheduledSendResult::default()
                 };
-                counters::drain_deferred_work();
+                counters::wait_for_deferred_work();
                 Ok(result)
             })?;
             let earlier = std::mem::replace(&mut before, counters::scrape_node_counters(cluster)?);
@@ -150,7 +150,7 @@ fn windows_per_rate(plan: &ScalePlan) -> u32 {
     }
     let fits = |count: &u32| {
         let schedule =
-            SendSchedule::at_rate(plan.shard_commands_per_second, plan.duration / *count, LATENCY_MAX);
+            SendSchedule::at_rate(plan.shard_commands_per_second, plan.duration / *count, WINDOW_LATENCY_MAX);
         window_records_max(plan, plan.workload, schedule) < CHUNK_RECORDS
     };
     (count(WINDOW_DURATION_MIN)..u32::MAX).find(fits).unwrap_or(1)

@@ -43,7 +43,7 @@ pub(super) fn measure_cpu_capped_rate(
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
     while let Some(rate) = next_trial_rate(plan.first_capped_rate(), &trials) {
         let _turn = turns.wait_for_turn();
-        wait_until_quiet(plan, cluster)?;
+        wait_until_nodes_idle(plan, cluster)?;
         let window = counters::measure_duration_and_cpu(cluster, || {
             send(SendSchedule::at_rate(rate, plan.duration, plan.p99_max))
         })?;
@@ -70,7 +70,7 @@ pub(super) fn measure_cpu_capped_rate(
 }
 
 /// Waits until followers have caught up and sealing and index merges have ended.
-fn wait_until_quiet(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> {
+fn wait_until_nodes_idle(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult<()> {
     let share_max = f64::from(plan.cpu_quota_percent) / 100.0 * QUIET_QUOTA_FRACTION;
     for _poll in 0..QUIET_POLLS_MAX {
         let window = counters::measure_duration_and_cpu(cluster, || {

@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 
 /// The maximum rounding error in the difference of two readings of a process's CPU time. The kernel reports
 /// user and system time in 10 ms ticks.
-const TICK_ERROR_MAX: Duration = Duration::from_millis(20);
+const CPU_TIME_ERROR_MAX: Duration = Duration::from_millis(20);
 /// The time in which followers and background threads finish the work of the last commands.
 pub(super) const DRAIN_TIME: Duration = Duration::from_millis(500);
 const SCRAPE_TIMEOUT: Duration = Duration::from_mins(1);
@@ -44,7 +44,7 @@ impl CpuSample {
             now.saturating_sub(earlier.time_by_thread.get(thread).copied().unwrap_or_default())
         };
         let threads: Duration = self.time_by_thread.iter().map(used).sum();
-        threads.max(self.total.saturating_sub(earlier.total + TICK_ERROR_MAX))
+        threads.max(self.total.saturating_sub(earlier.total + CPU_TIME_ERROR_MAX))
     }
 }
 
@@ -81,8 +81,8 @@ pub(super) fn measure_duration_and_cpu(
     Ok(MeteredWindow { result, seconds, node_cpu_seconds, generator_cpu_seconds, has_sealed_segment })
 }
 
-/// Waits for [`DRAIN_TIME`].
-pub(super) fn drain_deferred_work() {
+/// Sleeps for [`DRAIN_TIME`], so that followers and background threads finish the work of the last commands.
+pub(super) fn wait_for_deferred_work() {
     std::thread::sleep(DRAIN_TIME);
 }
 

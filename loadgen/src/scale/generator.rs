@@ -11,8 +11,8 @@ use crate::check::truncate_errors;
 use crate::error::LoadResult;
 use crate::target::Target as _;
 use crate::workload::{
-    AMOUNT_MAX, CNY_LEDGER, WorkloadRng, account_with_random_user_data, shard_index_in_new_cluster,
-    transfer_with_random_user_data_and_code, uuid_v7,
+    TRANSFER_AMOUNT_MAX, CNY_LEDGER, WorkloadRng, account_with_random_user_data, shard_index_in_new_cluster,
+    transfer_with_random_user_data_and_code, uuid_v7_from_sequence,
 };
 use fen_book::CHUNK_RECORDS;
 use fen_ledger::{Account, AccountId, Amount, Code, EVENTS_MAX, Transfer, TransferId};
@@ -71,7 +71,7 @@ impl<'a> ClusterLoadGenerator<'a> {
             cluster,
             accounts: generate_accounts_per_shard(cluster.size(), count),
             batch_size: plan.batch_size,
-            rng: WorkloadRng::for_batch(plan.seed, 0),
+            rng: WorkloadRng::for_item(plan.seed, 0),
             issued_id_count: 0,
             transfer_record_counts: vec![0; usize::from(cluster.size())],
             today: 0,
@@ -125,7 +125,7 @@ impl<'a> ClusterLoadGenerator<'a> {
         self.accounts[debit.0][debit.1].debits += amount;
         self.accounts[credit.0][credit.1].credits += amount;
         let plain = Transfer {
-            id: TransferId::new(uuid_v7(self.issued_id_count, 1)),
+            id: TransferId::new(uuid_v7_from_sequence(self.issued_id_count, 1)),
             debit_account_id: self.accounts[debit.0][debit.1].id,
             credit_account_id: self.accounts[credit.0][credit.1].id,
             amount: Amount::new(u128::from(amount)),
@@ -146,7 +146,7 @@ impl<'a> ClusterLoadGenerator<'a> {
         };
         self.transfer_record_counts[shard] += 1;
         self.transfer_record_counts[credit.0] += usize::from(credit.0 != shard);
-        let amount = 1 + self.rng.next_below(AMOUNT_MAX);
+        let amount = 1 + self.rng.next_below(TRANSFER_AMOUNT_MAX);
         self.build_and_record_transfer((shard, payer), credit, amount)
     }
 

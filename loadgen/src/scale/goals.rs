@@ -10,7 +10,7 @@ use super::report::{ScaleGoal, ScaleReport, ScaleRun};
 /// the smallest's.
 const CPU_GROWTH_MAX: f64 = 1.25;
 /// The goal for throughput under a CPU quota: at least this fraction of what linear scaling would give.
-const EFFICIENCY_MIN: f64 = 0.8;
+const SCALING_EFFICIENCY_MIN: f64 = 0.8;
 /// The goal for the CPU time of a cross-shard transfer: at most this multiple of a single-shard transfer's.
 const CROSS_SHARD_COST_MAX: f64 = 2.5;
 
@@ -76,7 +76,7 @@ pub(super) fn finalize_scale_report(plan: &ScalePlan, report: &mut ScaleReport) 
             let (name, growth) =
                 (format!("capped throughput, {sizes}"), ratio_if_both_positive(large, small));
             let linear = f64::from(last.nodes) / f64::from(first.nodes);
-            report.goals.push(evaluate_goal(name, growth, throughput_bound, EFFICIENCY_MIN * linear));
+            report.goals.push(evaluate_goal(name, growth, throughput_bound, SCALING_EFFICIENCY_MIN * linear));
             report.scaling_efficiency = growth.map(|growth| growth / linear);
         }
     }

@@ -16,7 +16,7 @@
 use super::generator::ClusterLoadGenerator;
 use super::pace::{ScheduledSendResult, SendSchedule, ShardCommand};
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offset, interest_rate};
+use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offset, daily_interest_rate};
 use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days};
 use crate::target::Target as _;
@@ -61,7 +61,7 @@ impl TwoInstalmentLoan {
     fn build_disbursement(self, today: u64) -> LoanOrder {
         let terms = SpecifiedTerms {
             periods: Some(self.terms.periods),
-            rate: Some(interest_rate(self.terms)),
+            rate: Some(daily_interest_rate(self.terms)),
             ..SpecifiedTerms::default()
         };
         let amount = Amount::new(u128::from(self.terms.principal));
@@ -86,7 +86,7 @@ impl TwoInstalmentLoan {
 
 /// Creates a loan for a random borrower of a shard, and adds its disbursement and both instalments to the
 /// expected balances.
-fn new_loan(load: &mut ClusterLoadGenerator<'_>, shard: usize) -> TwoInstalmentLoan {
+fn generate_and_record_loan(load: &mut ClusterLoadGenerator<'_>, shard: usize) -> TwoInstalmentLoan {
     let borrower = 1 + load.random_index_below(load.accounts[shard].len() - 1);
     let principal = PRINCIPAL_STEP * (5 + load.rng.next_below(146));
     let terms = BorrowerLoanTerms { principal, periods: 2, daily_rate_bps: 2 + load.rng.next_below(4) };
@@ -142,7 +142,7 @@ pub(super) fn run_loan_workload_window(
         let validation =
             scope.spawn(|| files.iter().map(ShardPaymentFile::validate).collect::<LoadResult<Vec<_>>>());
         let disbursed = load.send_scheduled_commands(first_day, &mut |load, shard, _| {
-            let loans: Vec<TwoInstalmentLoan> = (0..load.batch_size).map(|_| new_loan(load, shard)).collect();
+            let loans: Vec<TwoInstalmentLoan> = (0..load.batch_size).map(|_| generate_and_record_loan(load, shard)).collect();
             let orders = loans.iter().map(|loan| loan.build_disbursement(load.today)).collect();
             batches[shard].push(loans);
             ShardCommand::Loans(LoanCommand::Orders(orders))
@@ -221,7 +221,7 @@ fn write_disbursement_file(
             id,
             account,
             terms: BorrowerLoanTerms { principal, periods, daily_rate_bps },
-        } = new_loan(load, shard);
+        } = generate_and_record_loan(load, shard);
         let (account, loan) = (format_id(account.get()), format_id(id));
         let (number, amount) = (load.issued_id_count, format_decimal(u128::from(principal), 2));
         let _infallible =

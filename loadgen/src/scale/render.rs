@@ -1,7 +1,7 @@
 //! Renders the scale-out report as text and as a self-contained HTML page, from the same sections.
 
 use super::report::{NodeCost, ScaleReport, ScaleRun};
-use crate::charts::scaling_chart;
+use crate::charts::render_scaling_chart;
 use crate::html::{escape_html, render_page_head};
 use crate::report::{format_machine_description, format_thousands};
 use std::fmt::{self, Write as _};
@@ -25,7 +25,7 @@ fn format_optional_number(value: Option<f64>, decimals: usize) -> String {
 }
 
 impl ScaleReport {
-    fn cost_table(&self, workload: &str, cost_of: fn(&ScaleRun) -> Option<&NodeCost>) -> Option<ReportTable> {
+    fn node_cost_table(&self, workload: &str, cost_of: fn(&ScaleRun) -> Option<&NodeCost>) -> Option<ReportTable> {
         let costs = || self.runs.iter().filter_map(|run| Some((run.nodes, cost_of(run)?)));
         let ideal = costs().next()?.1.cpu_us;
         let row = |(nodes, cost): (u16, &NodeCost)| {
@@ -68,7 +68,7 @@ impl ScaleReport {
         })
     }
 
-    fn capped_table(&self) -> Option<ReportTable> {
+    fn cpu_capped_rate_table(&self) -> Option<ReportTable> {
         let row = |run: &ScaleRun| {
             let capped = run.rate_under_cpu_quota.as_ref()?;
             Some(vec![
@@ -108,11 +108,11 @@ impl ScaleReport {
             ]
         });
         let tables = [
-            self.cost_table(&self.workload, |run| run.cost_per_operation.as_ref()),
-            self.cost_table("local transfers on the same cluster", |run| {
+            self.node_cost_table(&self.workload, |run| run.cost_per_operation.as_ref()),
+            self.node_cost_table("local transfers on the same cluster", |run| {
                 run.cost_per_local_transfer.as_ref()
             }),
-            self.capped_table(),
+            self.cpu_capped_rate_table(),
             non_empty_table(
                 "Goals (set for 24 nodes against 3)".to_owned(),
                 &["", "times", "goal", ""],
@@ -123,7 +123,7 @@ impl ScaleReport {
     }
 
     /// Returns the lists that follow the tables, each with its title.
-    fn titled_lists(&self) -> [(&'static str, Vec<String>); 3] {
+    fn summary_sections(&self) -> [(&'static str, Vec<String>); 3] {
         let mut result = Vec::new();
         result.extend(
             self.scaling_efficiency
@@ -179,7 +179,7 @@ impl ScaleReport {
         let mut page = render_page_head(&format!("scale: {}", escape_html(&self.workload)));
         for ReportTable { title, rows, curve } in self.report_tables() {
             let title = escape_html(&title);
-            let chart = curve.map_or(String::new(), |(unit, points)| scaling_chart(&title, unit, &points));
+            let chart = curve.map_or(String::new(), |(unit, points)| render_scaling_chart(&title, unit, &points));
             let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}<table>");
             for (index, row) in rows.iter().enumerate() {
                 let tag = if index == 0 { "th" } else { "td" };
@@ -189,7 +189,7 @@ impl ScaleReport {
             }
             page += "</table>\n";
         }
-        for (title, items) in self.titled_lists() {
+        for (title, items) in self.summary_sections() {
             let items: Vec<String> = items.iter().map(|item| escape_html(item)).collect();
             let _infallible =
                 writeln!(page, "<h2>{title}</h2>\n<ul><li>{}</li></ul>", items.join("</li><li>"));
@@ -216,7 +216,7 @@ impl fmt::Display for ScaleReport {
                 )?;
             }
         }
-        for (title, items) in self.titled_lists() {
+        for (title, items) in self.summary_sections() {
             writeln!(f, "\n{title}\n  {}", items.join("\n  "))?;
         }
         Ok(())

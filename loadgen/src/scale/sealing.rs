@@ -16,14 +16,14 @@ use fen_book::CHUNK_RECORDS;
 pub(super) struct SealingUsage {
     segments_per_shard: u64,
     seconds: f64,
-    /// The mean over all nodes, including their idle usage.
+    /// The CPU seconds used during sealing, averaged over all nodes and including their idle usage.
     node_cpu_seconds: f64,
 }
 
 impl SealingUsage {
     /// Makes room for `record_count` records in every shard's open segment, and seals at least one segment in all.
     /// Returns whether it sealed one. Does nothing in a debug build, which would take minutes.
-    pub(super) fn make_room(
+    pub(super) fn ensure_segment_space(
         &mut self,
         load: &mut ClusterLoadGenerator<'_>,
         record_count: usize,
@@ -34,11 +34,11 @@ impl SealingUsage {
         }
         let cluster = load.cluster;
         load.fill_open_segments()?;
-        counters::drain_deferred_work();
+        counters::wait_for_deferred_work();
         let window = counters::measure_duration_and_cpu(cluster, || {
             load.close_full_segments()?;
             counters::wait_until_sealed(cluster)?;
-            counters::drain_deferred_work();
+            counters::wait_for_deferred_work();
             Ok(ScheduledSendResult::default())
         })?;
         self.segments_per_shard += 1;

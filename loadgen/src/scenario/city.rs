@@ -117,7 +117,7 @@ pub(super) fn simulate_city_month(
     expected_state.record_collected_instalments(DAYS_IN_APRIL);
     let usage = lending.deployment.resource_usage();
     (report.rss_bytes, report.rss_peak_bytes) = (usage.resident_bytes, usage.resident_peak_bytes);
-    month.fill_report(report, elapsed);
+    month.add_results_to_report(report, elapsed);
     report.failover_outage_ms = month.failover_outage_ms;
     report.latency_ms = Some(background.timing.latency_percentiles());
     report.rejections_by_status = background.rejections.counts_by_status();
@@ -208,12 +208,12 @@ impl CityMonthSimulation<'_> {
             })??;
             result
         })?;
-        self.failover_outage_ms = Some(gap_tracker.gap_ms());
+        self.failover_outage_ms = Some(gap_tracker.longest_gap_ms());
         add_to_phase_stats(&mut self.salaries, &result);
         Ok(())
     }
 
-    fn fill_report(&self, report: &mut RunReport, elapsed: Duration) {
+    fn add_results_to_report(&self, report: &mut RunReport, elapsed: Duration) {
         summarize_day_ends(report, &self.day_end_stats);
         let all_stats = [&self.salaries, &self.loans, &self.purchases, &self.peak_shopping_evening];
         report.phases = all_stats.iter().map(|stats| stats.to_phase()).collect();

@@ -4,7 +4,7 @@
 //! Latency is measured from the JSON line with all features to the response confirming that the loan was
 //! decided, recorded and disbursed. It excludes the time that a lender's system needs to produce that line.
 
-use super::{BenchmarkPlan, finalize_report, stop_and_measure_disk};
+use super::{BenchmarkPlan, set_verification_result, stop_and_measure_disk};
 use crate::decisions::ApplicationGenerator;
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{open_accounts, scheduled_send_offset};
@@ -124,7 +124,7 @@ impl DecisionDriver<'_> {
     }
 }
 
-/// Runs the scenario from an empty ledger through to verification.
+/// Runs the credit decision scenario from an empty ledger through to verification.
 ///
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
@@ -192,7 +192,7 @@ pub(super) fn run_decision_scenario(
     let all = warm_up.disbursed_cases.iter().chain(&results.disbursed_cases);
     report.verification_errors = applicants.find_mismatches(site.target(), all.copied())?;
     site.target().audit(&mut report.verification_errors)?;
-    finalize_report(&mut report);
+    set_verification_result(&mut report);
     drop(service);
     let records = report.warm_up_transfers + report.measured_transfers;
     stop_and_measure_disk(&mut report, site, records);

@@ -10,7 +10,7 @@
 //! Files are generated and synced before timing starts, and latencies are measured only after the ledger has
 //! flushed earlier work, so that the benchmark's own writes are not attributed to a file.
 
-use super::{BenchmarkPlan, finalize_report, stop_and_measure_disk};
+use super::{BenchmarkPlan, set_verification_result, stop_and_measure_disk};
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{DriveResult, LoadConfig, drive_load, open_account_batches, open_accounts};
 use crate::error::{LoadError, LoadResult};
@@ -18,7 +18,7 @@ use crate::loans::{BorrowerAction, Borrowers, ExpectedLoanTotals, PRODUCT_ID, da
 use crate::measure::{process_cpu, read_resident_memory, reset_peak_resident_memory};
 use crate::payment_file::{FileSubmission, ProcessedPaymentFile, payment_file_run_error};
 pub use crate::plan::GeneratedPaymentFileKind;
-use crate::report::{FileRun, RunReport, rate_per_second};
+use crate::report::{PaymentFileSummary, RunReport, rate_per_second};
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
 use crate::{NoProgress, ProgressObserver};
 use fen_api::ClusterConnection;
@@ -55,7 +55,7 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(1);
 const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of accounts used by single transfers.
-const CUSTOMER_COUNT: u64 = 1_000;
+const ONLINE_ACCOUNT_COUNT: u64 = 1_000;
 
 impl GeneratedPaymentFileKind {
     const fn borrower_action(self) -> BorrowerAction {
@@ -92,7 +92,7 @@ struct PaymentFileBenchmark<'a> {
     progress: &'a dyn ProgressObserver,
 }
 
-/// Runs the scenario from an empty ledger through to verification.
+/// Runs the payment file scenario from an empty ledger through to verification.
 ///
 /// # Errors
 /// Returns an error if the data directory, the ledger or a process fails. Mismatches between the ledger and
@@ -115,7 +115,7 @@ pub(super) fn run_payment_file_scenario(
         Borrowers { seed: plan.seed, number_offset: plan.account_number_offset(), count, auto_debit: false };
     let transfer_workload = Workload {
         seed: plan.seed,
-        accounts: CUSTOMER_COUNT,
+        accounts: ONLINE_ACCOUNT_COUNT,
         batch_size: 1,
         id_scheme: IdScheme::Time,
         account_distribution: AccountDistribution::Uniform,
@@ -147,7 +147,7 @@ pub(super) fn run_payment_file_scenario(
         progress,
     }
     .run(&mut report)?;
-    finalize_report(&mut report);
+    set_verification_result(&mut report);
     stop_and_measure_disk(&mut report, site, count);
     Ok(report)
 }
@@ -186,7 +186,7 @@ impl PaymentFileBenchmark<'_> {
         progress.step("online only", BASELINE_DURATION.as_secs());
         let baseline_load = LoadConfig {
             duration_max: Some(plan.duration_max.unwrap_or(BASELINE_DURATION)),
-            ..self.online_load(None, 0)
+            ..self.online_load_config(None, 0)
         };
         let baseline = drive_load(self.deployment.target(), &baseline_load, &NoProgress)?;
 
@@ -213,7 +213,7 @@ impl PaymentFileBenchmark<'_> {
         let stop = AtomicBool::new(false);
         let (concurrent, second) = std::thread::scope(|scope| {
             let (online, load) =
-                (self.deployment.target(), self.online_load(Some(&stop), next_unsent_batch(&baseline)));
+                (self.deployment.target(), self.online_load_config(Some(&stop), next_unsent_batch(&baseline)));
             let concurrent = scope.spawn(move || drive_load(online, &load, &NoProgress));
             let second = self.process_at_low_priority(&extra);
             stop.store(true, Ordering::Relaxed);
@@ -223,7 +223,7 @@ impl PaymentFileBenchmark<'_> {
         })?;
         report.latency_ms = Some(concurrent.timing.latency_percentiles());
         report.rejections_by_status = concurrent.rejections.counts_by_status();
-        report.payment_file = Some(FileRun {
+        report.payment_file = Some(PaymentFileSummary {
             kind: plan.payment_file_kind.name().to_owned(),
             bytes: timed.size_bytes,
             validation_seconds: timed_result.validation_time.as_secs_f64(),
@@ -285,7 +285,7 @@ impl PaymentFileBenchmark<'_> {
     }
 
     /// Configures the fixed-rate single transfers whose latency is measured with and without a payment file.
-    fn online_load<'a>(
+    fn online_load_config<'a>(
         &'a self,
         stop_flag: Option<&'a AtomicBool>,
         first_command_number: u64,
@@ -371,7 +371,7 @@ struct PaymentFileItem {
     daily_rate_bps: u64,
 }
 
-fn payment_file_item(borrowers: Borrowers, action: BorrowerAction, borrower_number: u64) -> PaymentFileItem {
+fn build_payment_file_item(borrowers: Borrowers, action: BorrowerAction, borrower_number: u64) -> PaymentFileItem {
     let terms = borrowers.first_loan_terms(borrower_number);
     let amount =
         if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
@@ -395,7 +395,7 @@ fn write_payment_file(
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
     let lines = |numbers: Range<u64>| {
         numbers
-            .map(move |borrower_number| payment_file_item(borrowers, kind.borrower_action(), borrower_number))
+            .map(move |borrower_number| build_payment_file_item(borrowers, kind.borrower_action(), borrower_number))
     };
     match kind {
         GeneratedPaymentFileKind::DisbursementCsv => {

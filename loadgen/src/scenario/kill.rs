@@ -60,7 +60,7 @@ impl<'a> ResponseGapTracker<'a> {
     }
 
     /// Returns the longest gap between responses since the last reset, in milliseconds.
-    pub(super) fn gap_ms(&self) -> f64 {
+    pub(super) fn longest_gap_ms(&self) -> f64 {
         Duration::from_micros(self.longest_gap_us.load(Ordering::Relaxed)).as_secs_f64() * 1_000.0
     }
 
@@ -122,9 +122,9 @@ pub(super) fn kill_nodes_during_load(
     // Verification queries every replica.
     (0..processes.node_count()).try_for_each(|index| processes.start_node(index))?;
     if plan.scenario == Scenario::Restart {
-        report.startup_ms = Some(tracker.gap_ms());
+        report.startup_ms = Some(tracker.longest_gap_ms());
     } else {
-        report.failover_outage_ms = Some(tracker.gap_ms());
+        report.failover_outage_ms = Some(tracker.longest_gap_ms());
     }
     Ok(result)
 }

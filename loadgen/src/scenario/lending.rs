@@ -19,7 +19,7 @@ use crate::loans::{
     day_from_march_offset,
 };
 use crate::measure::{process_cpu, ratio_or_zero, to_f64, wait_for_background_work};
-use crate::report::{DayEnd, RunReport, rate_per_second, round_to_tenth};
+use crate::report::{DayEndSummary, RunReport, rate_per_second, round_to_tenth};
 use crate::target::Target;
 use crate::timing::ResponseTimings;
 use crate::workload::{AccountDistribution, IdScheme, RecordFields, TransferMix, Workload};
@@ -45,7 +45,7 @@ pub(super) const BACKGROUND_TRANSFERS_PER_SECOND: u64 = 1_000;
 
 /// Number of accounts used by background transfers, and also the number of employer and shop accounts, which
 /// are numbered after them.
-const CUSTOMER_COUNT: u64 = 1_000;
+const BACKGROUND_ACCOUNT_COUNT: u64 = 1_000;
 
 /// Runs the steps of a loan scenario, such as disbursement and day-end, against a deployment.
 pub(super) struct LendingRun<'a> {
@@ -68,7 +68,7 @@ pub(super) struct ExpectedLendingState {
 pub(super) fn background_workload(plan: &BenchmarkPlan) -> Workload {
     Workload {
         seed: plan.seed,
-        accounts: CUSTOMER_COUNT,
+        accounts: BACKGROUND_ACCOUNT_COUNT,
         batch_size: 1,
         id_scheme: IdScheme::Time,
         account_distribution: AccountDistribution::Uniform,
@@ -119,7 +119,7 @@ impl<'a> LendingRun<'a> {
                 outcome.status.name()
             )));
         }
-        let others = Workload { accounts: 2 * CUSTOMER_COUNT, ..background_workload(self.plan) };
+        let others = Workload { accounts: 2 * BACKGROUND_ACCOUNT_COUNT, ..background_workload(self.plan) };
         open_accounts(self.deployment.target(), &others, &NoProgress)?;
         self.progress.step("accounts", self.plan.loans);
         open_account_batches(self.deployment.target(), self.borrowers.account_batches(), self.progress)
@@ -133,7 +133,7 @@ impl<'a> LendingRun<'a> {
         selection: BorrowerRange,
     ) -> BorrowerCommands {
         let batch_size = if action.is_loan_command() { self.plan.batch_size } else { events_per_batch_max() };
-        let others = (self.plan.account_number_offset() + CUSTOMER_COUNT, CUSTOMER_COUNT);
+        let others = (self.plan.account_number_offset() + BACKGROUND_ACCOUNT_COUNT, BACKGROUND_ACCOUNT_COUNT);
         BorrowerCommands {
             borrowers: self.borrowers,
             action,
@@ -257,7 +257,7 @@ impl<'a> LendingRun<'a> {
         let meter = CpuMeter::start(self.deployment);
         let result = self.send_and_record_commands(commands, expected_state, self.progress)?;
         let at_last_response = self.deployment.resource_usage();
-        fill_report(report, &result, &meter, self.deployment);
+        add_results_to_report(report, &result, &meter, self.deployment);
         self.measure_memory(report, resident_before);
         self.progress.step("background", 1);
         let (background, settled) = wait();
@@ -449,7 +449,7 @@ pub(super) struct CpuMeter {
 }
 
 impl CpuMeter {
-    /// Starts measuring now.
+    /// Records the CPU time that the ledger and the clients have used so far, as the starting point.
     pub(super) fn start(site: &Deployment) -> Self {
         Self { ledger_cpu_at_start: site.resource_usage().cpu, client_cpu_at_start: process_cpu() }
     }
@@ -473,7 +473,7 @@ pub(crate) struct DayEndStats {
     pub(super) command_count: u64,
 }
 
-fn fill_report(report: &mut RunReport, result: &DriveResult, meter: &CpuMeter, site: &Deployment) {
+fn add_results_to_report(report: &mut RunReport, result: &DriveResult, meter: &CpuMeter, site: &Deployment) {
     (report.cpu_seconds, report.cpu_client_seconds) = meter.total_and_client_seconds(site, result);
     report.measured_transfers = result.created_transfer_count;
     report.elapsed_seconds = result.elapsed.as_secs_f64();
@@ -498,7 +498,7 @@ pub(super) fn summarize_day_ends(report: &mut RunReport, closed: &[DayEndStats])
     durations.sort_unstable();
     let milliseconds =
         |elapsed: Option<&Duration>| elapsed.map_or(0.0, |elapsed| elapsed.as_secs_f64() * 1_000.0);
-    report.day_end = Some(DayEnd {
+    report.day_end = Some(DayEndSummary {
         days: u64::try_from(closed.len()).unwrap_or(0),
         loans_changed: report.measured_transfers,
         command_count: closed.iter().map(|day| day.command_count).sum(),

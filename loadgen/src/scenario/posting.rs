@@ -1,13 +1,13 @@
 //! The transfer scenarios: large batches, single transfers, and pending transfers with concurrent reads.
 
-use super::{BenchmarkPlan, Scenario, finalize_report, kill, stop_and_measure_disk};
+use super::{BenchmarkPlan, Scenario, set_verification_result, kill, stop_and_measure_disk};
 use crate::ProgressObserver;
 use crate::check::ExpectedLedger;
 use crate::clients;
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{DriveResult, LoadConfig, drive_load, open_accounts};
 use crate::error::LoadResult;
-use crate::measure::{loopback_bytes, process_cpu, ratio_or_zero, to_f64, wait_for_background_work};
+use crate::measure::{loopback_bytes_sent, process_cpu, ratio_or_zero, to_f64, wait_for_background_work};
 use crate::overdrafts::open_accounts_with_limits;
 use crate::plan::BalanceRule;
 use crate::report::{RunReport, rate_per_second, round_to_tenth};
@@ -59,7 +59,7 @@ pub(super) fn run_transfer_scenario(
     };
 
     progress.step(plan.scenario.name(), total);
-    let (before, client_before, sent_before) = (site.resource_usage(), process_cpu(), loopback_bytes());
+    let (before, client_before, sent_before) = (site.resource_usage(), process_cpu(), loopback_bytes_sent());
     let result = match (&site, plan.scenario) {
         (Deployment::LocalNodes { processes, cluster, .. }, Scenario::Failover | Scenario::Restart) => {
             let mut processes = processes.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
@@ -71,9 +71,9 @@ pub(super) fn run_transfer_scenario(
         (site, _) => drive_load(site.target(), &load, progress)?,
     };
     let usage = site.resource_usage();
-    fill_report(&mut report, &warm_up, &result);
+    add_results_to_report(&mut report, &warm_up, &result);
     let own_cpu = process_cpu().saturating_sub(client_before);
-    let sent = loopback_bytes().zip(sent_before).map(|(after, before)| after.saturating_sub(before));
+    let sent = loopback_bytes_sent().zip(sent_before).map(|(after, before)| after.saturating_sub(before));
     progress.step("background", 1);
     let (background, settled) = wait_for_background_work(u32::from(plan.replicas), || site.resource_usage());
     report.cpu_seconds = settled.cpu.saturating_sub(before.cpu).as_secs_f64();
@@ -93,7 +93,7 @@ pub(super) fn run_transfer_scenario(
     let expected =
         if site.data_dir().is_some() { expected } else { expected.allow_other_clients_transfers() };
     report.verification_errors = expected.find_mismatches(site.target())?;
-    finalize_report(&mut report);
+    set_verification_result(&mut report);
     stop_and_measure_disk(&mut report, site, expected.expected_transfer_count());
     Ok(report)
 }
@@ -114,7 +114,7 @@ fn base_load_config<'a>(plan: &BenchmarkPlan, workload: &'a Workload) -> LoadCon
     }
 }
 
-pub(super) fn fill_report(report: &mut RunReport, warm_up: &DriveResult, result: &DriveResult) {
+pub(super) fn add_results_to_report(report: &mut RunReport, warm_up: &DriveResult, result: &DriveResult) {
     report.warm_up_transfers = warm_up.created_transfer_count;
     report.measured_transfers = result.created_transfer_count;
     report.elapsed_seconds = result.elapsed.as_secs_f64();

@@ -1,7 +1,7 @@
 //! The receivables scenario: receivables are confirmed, then parts of them are assigned between suppliers as
 //! fast as possible.
 
-use super::{BenchmarkPlan, finalize_report, posting, stop_and_measure_disk};
+use super::{BenchmarkPlan, set_verification_result, posting, stop_and_measure_disk};
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
@@ -11,7 +11,7 @@ use crate::report::RunReport;
 use crate::stream::CommandStream;
 use crate::{NoProgress, ProgressObserver};
 
-/// Runs the scenario from an empty ledger through to verification.
+/// Runs the receivables scenario from an empty ledger through to verification.
 ///
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
@@ -33,9 +33,9 @@ pub(super) fn run_receivables_scenario(
         batch_size: plan.batch_size,
     };
     progress.step("confirm", assignments.receivable_count());
-    for body in assignments.confirm_receivable_batches() {
+    for body in assignments.confirmation_commands() {
         let mut rejected = Vec::new();
-        assignments.check_reply(&site.target().submit(body)?.wait()?, &mut rejected)?;
+        assignments.collect_rejected_events(&site.target().submit(body)?.wait()?, &mut rejected)?;
         if let Some((_, status)) = rejected.first() {
             return Err(LoadError::ChildProcess(format!("confirming a receivable returned status {status}")));
         }
@@ -63,7 +63,7 @@ pub(super) fn run_receivables_scenario(
         progress,
     )?;
     let usage = site.resource_usage();
-    posting::fill_report(&mut report, &warm_up, &result);
+    posting::add_results_to_report(&mut report, &warm_up, &result);
     report.cpu_seconds = usage.cpu.saturating_sub(before.cpu).as_secs_f64();
     if site.is_client_a_separate_process() {
         report.cpu_client_seconds = process_cpu().saturating_sub(client_before).as_secs_f64();
@@ -78,7 +78,7 @@ pub(super) fn run_receivables_scenario(
     }
     site.target().audit(&mut report.verification_errors)?;
     report.verification_errors.extend(expected.find_mismatches(site.target())?);
-    finalize_report(&mut report);
+    set_verification_result(&mut report);
     stop_and_measure_disk(&mut report, site, warm_up.created_transfer_count + result.created_transfer_count);
     Ok(report)
 }

@@ -6,7 +6,7 @@
 //! Every batch whose number came through the pipe must exist; a batch that was in flight must exist either
 //! completely or not at all.
 
-use super::{BenchmarkPlan, measure_directory};
+use super::{BenchmarkPlan, measure_disk_usage};
 use crate::check::ExpectedLedger;
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};
@@ -123,12 +123,12 @@ fn reopen_and_report(plan: &BenchmarkPlan, data_dir: &Path) -> LoadResult<()> {
 }
 
 /// A child process that is killed on drop.
-struct RoleProcess {
+struct RestartChildProcess {
     child: Child,
     stdout_lines: std::io::Lines<BufReader<ChildStdout>>,
 }
 
-impl RoleProcess {
+impl RestartChildProcess {
     fn start(mut command: Command) -> LoadResult<Self> {
         let error = |error: std::io::Error| {
             LoadError::ChildProcess(format!("cannot start the child process: {error}"))
@@ -154,7 +154,7 @@ impl RoleProcess {
     }
 }
 
-impl Drop for RoleProcess {
+impl Drop for RestartChildProcess {
     fn drop(&mut self) {
         self.kill();
     }
@@ -170,9 +170,9 @@ struct AcknowledgedBatches {
 }
 
 /// Runs the load until enough batches are acknowledged, kills it, and reads its remaining output.
-fn load_and_kill(
+fn run_load_then_kill(
     plan: &BenchmarkPlan,
-    mut process: RoleProcess,
+    mut process: RestartChildProcess,
     progress: &dyn ProgressObserver,
 ) -> LoadResult<AcknowledgedBatches> {
     let mut batches = BTreeSet::new();
@@ -210,13 +210,13 @@ pub(super) fn run_restart_scenario(
     let data_dir = RunDir::open(plan.data_dir.as_deref())?;
     let mut report = plan.initial_report(data_dir.path());
     SETUP_DESCRIPTION.clone_into(&mut report.setup_description);
-    let load = RoleProcess::start(build_child_process_command(
+    let load = RestartChildProcess::start(build_child_process_command(
         program,
         plan,
         RestartRole::SendLoad,
         data_dir.path(),
     ))?;
-    let acknowledged = load_and_kill(plan, load, progress)?;
+    let acknowledged = run_load_then_kill(plan, load, progress)?;
     report.measured_transfers =
         u64::try_from(acknowledged.batches.len()).unwrap_or(0) * u64::from(plan.batch_size);
     report.elapsed_seconds = acknowledged.elapsed.as_secs_f64();
@@ -224,7 +224,7 @@ pub(super) fn run_restart_scenario(
     progress.step("restart", 1);
     let started = Instant::now();
     let mut reopened =
-        RoleProcess::start(build_child_process_command(program, plan, RestartRole::Reopen, data_dir.path()))?;
+        RestartChildProcess::start(build_child_process_command(program, plan, RestartRole::Reopen, data_dir.path()))?;
     let line = reopened.read_line()?.unwrap_or_default();
     report.startup_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
     let _status = reopened.child.wait();
@@ -244,7 +244,7 @@ pub(super) fn run_restart_scenario(
     let rate = rate_per_second(acknowledged.acknowledged_transfers, acknowledged.elapsed);
     report.transfers_per_second = rate.filter(|_| report.verified);
     drop(ledger);
-    measure_directory(&mut report, data_dir.path(), expected.expected_transfer_count());
+    measure_disk_usage(&mut report, data_dir.path(), expected.expected_transfer_count());
     Ok(report)
 }
 

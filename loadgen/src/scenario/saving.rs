@@ -11,7 +11,7 @@ use super::lending::{
     BACKGROUND_TRANSFERS_PER_SECOND, CpuMeter, DayEndStats, add_time_series_to_report, background_workload,
     close_days, with_background_load,
 };
-use super::{BenchmarkPlan, finalize_report, stop_and_measure_disk};
+use super::{BenchmarkPlan, set_verification_result, stop_and_measure_disk};
 use crate::check::{self, truncate_errors};
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{LoadConfig, drive_load, open_account_batches, open_accounts};
@@ -67,7 +67,7 @@ impl Savers {
 
     /// Returns a saver's first and second deposit.
     fn deposit_amounts(&self, number: u64) -> [u64; 2] {
-        let mut random = WorkloadRng::for_batch(self.seed, number);
+        let mut random = WorkloadRng::for_item(self.seed, number);
         [100_000 + random.next_below(9_900_000), 1 + random.next_below(100_000)]
     }
 
@@ -103,7 +103,7 @@ impl SaverCommands {
         if self.deposit_index.is_some() { EVENTS_MAX as u64 } else { AGREEMENT_OPERATIONS_MAX as u64 }
     }
 
-    fn deposit_transfer(&self, number: u64, round: usize) -> Transfer {
+    fn build_deposit_transfer(&self, number: u64, round: usize) -> Transfer {
         let id = (1 + round as u128) << 96 | u128::from(self.savers.number_offset + number + 1);
         Transfer {
             id: TransferId::new(id),
@@ -116,7 +116,7 @@ impl SaverCommands {
         }
     }
 
-    fn open_deposit_command(&self, number: u64) -> AgreementOrder {
+    fn build_open_deposit_command(&self, number: u64) -> AgreementOrder {
         let action = AgreementAction::OpenDeposit { product_id: PRODUCT_ID, renews: false };
         AgreementOrder {
             account_id: self.savers.account_id(number),
@@ -130,13 +130,13 @@ impl CommandStream for SaverCommands {
     fn body(&self, batch: u64) -> Body {
         let numbers = batch * self.batch_size()..((batch + 1) * self.batch_size()).min(self.savers.count);
         if let Some(round) = self.deposit_index {
-            return Body::Transfers(numbers.map(|number| self.deposit_transfer(number, round)).collect());
+            return Body::Transfers(numbers.map(|number| self.build_deposit_transfer(number, round)).collect());
         }
-        let orders = numbers.map(|number| self.open_deposit_command(number)).collect();
+        let orders = numbers.map(|number| self.build_open_deposit_command(number)).collect();
         Body::Agreements(AgreementCommand::Orders(orders).encode())
     }
 
-    fn check_reply(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
+    fn collect_rejected_events(&self, reply: &Reply, rejected: &mut Vec<RejectedEvent>) -> LoadResult<u64> {
         if let Reply::Transfers(outcomes) = reply {
             return Ok(collect_rejections(outcomes.iter(), rejected, |outcome| {
                 (outcome.status != CreateTransferStatus::Created).then(|| outcome.status.name())
@@ -160,7 +160,7 @@ fn parse_business_date(text: &str) -> BusinessDate {
 }
 
 /// Returns the savers' deposit product. Each rate change is a pair of an effective date and an annual percentage.
-fn deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
+fn build_deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
     let simple = |rate: &str| DepositTerms::simple(AnnualRate::parse(rate).expect("a rate"));
     let change = |(on, rate): &(&str, &str)| RateChange { on: parse_day(on), tiers: simple(rate).tiers };
     let terms = DepositTerms {
@@ -179,7 +179,7 @@ fn deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
 
 /// Creates or updates the deposit product with these rate changes, and returns how long that took.
 fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Duration> {
-    let body = AgreementCommand::PutProduct(Box::new(deposit_product(changes))).encode();
+    let body = AgreementCommand::PutProduct(Box::new(build_deposit_product(changes))).encode();
     let started = Instant::now();
     let Reply::Agreements(outcomes) = target.submit(Body::Agreements(body))?.wait()? else {
         return Err(LoadError::ChildProcess("unexpected response to a product command".to_owned()));
@@ -194,7 +194,7 @@ fn put_product(target: &dyn Target, changes: &[(&str, &str)]) -> LoadResult<Dura
     Ok(started.elapsed())
 }
 
-/// Runs the scenario from an empty ledger through to verification.
+/// Runs the interest scenario from an empty ledger through to verification.
 ///
 /// # Errors
 /// Returns an error if the data directory, the ledger or the cluster fails. Mismatches between the ledger and
@@ -246,7 +246,7 @@ pub(super) fn run_interest_scenario(
     report.verification_errors = expected_state.check_accounts(target)?;
     report.verification_errors.extend(find_balance_mismatches(target, savers, progress)?);
     target.audit(&mut report.verification_errors)?;
-    finalize_report(&mut report);
+    set_verification_result(&mut report);
     stop_and_measure_disk(&mut report, site, savers.count);
     Ok(report)
 }

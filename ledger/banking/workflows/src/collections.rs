@@ -16,7 +16,7 @@ use fen_json::report::TypedReportQuery;
 use fen_json::responses::Date;
 use fen_terms::Day;
 
-/// Runs a query that has exactly one result.
+/// Runs a report query that has exactly one result.
 fn run_single_report<Q: TypedReportQuery>(
     books: &dyn Connection,
     query: Q,
@@ -41,7 +41,7 @@ pub fn loans_due_soon(books: &dyn Connection, query: LoansDueSoonQuery) -> Resul
     run_single_report(books, report_query::Dues(query))
 }
 
-/// Returns the case of a loan, if the loan exists.
+/// Returns a loan's collections case, if the loan exists.
 ///
 /// # Errors
 /// Same as [`Connection::read`].
@@ -85,7 +85,7 @@ pub fn portfolio_quality(
     require_month_closed(as_of, report.business_date).map(|()| report)
 }
 
-/// Returns the roll rates.
+/// Returns the loan portfolio's roll rates.
 ///
 /// # Errors
 /// Same as [`portfolio_quality`].
@@ -95,7 +95,7 @@ pub fn roll_rates(books: &dyn Connection, query: PortfolioQuery) -> Result<RollR
     require_month_closed(as_of, report.business_date).map(|()| report)
 }
 
-/// Returns the vintage curves.
+/// Returns the loan portfolio's vintage curves.
 ///
 /// # Errors
 /// Same as [`portfolio_quality`].
@@ -113,7 +113,7 @@ pub fn borrower_customer_number(case: &CollectionCase) -> u64 {
     crate::customer::customer_number(case.account_id.0)
 }
 
-fn collection_command(case: &CollectionCase, act: CollectionAction) -> AgreementOrder {
+fn build_collection_command(case: &CollectionCase, act: CollectionAction) -> AgreementOrder {
     AgreementOrder {
         account_id: AccountId::new(case.account_id.0),
         effective_on: BusinessDate::default(),
@@ -140,7 +140,7 @@ pub fn assign_loan_officer(
     };
     let act =
         CollectionAction::Assign { officer: label("officer", officer)?, branch: label("branch", branch)? };
-    execute_agreement_command(books, collection_command(case, act))
+    execute_agreement_command(books, build_collection_command(case, act))
 }
 
 /// Records a promise to pay `minor` units by a day.
@@ -155,7 +155,7 @@ pub fn record_payment_promise(
     due_on: Day,
 ) -> Result<CommandOutcome, CommandError> {
     let act = CollectionAction::Promise { id, amount: Amount::new(minor), due_on };
-    execute_agreement_command(books, collection_command(case, act))
+    execute_agreement_command(books, build_collection_command(case, act))
 }
 
 /// Records a reminder for each loan, and returns the outcomes in order.
@@ -168,7 +168,7 @@ pub fn record_reminders(
 ) -> Result<Vec<CommandOutcome>, CommandError> {
     let mut outcomes = Vec::with_capacity(cases.len());
     for chunk in cases.chunks(AGREEMENT_OPERATIONS_MAX) {
-        let orders = chunk.iter().map(|case| collection_command(case, CollectionAction::Remind)).collect();
+        let orders = chunk.iter().map(|case| build_collection_command(case, CollectionAction::Remind)).collect();
         let results = books.execute_agreement_command(&AgreementCommand::Orders(orders))?;
         outcomes.extend(results.iter().map(CommandOutcome::from));
     }

@@ -15,7 +15,7 @@ use fen_connection::{Connection, ConnectionError};
 pub struct DayEndProgress {
     /// The current business date.
     pub business_date: Option<BusinessDate>,
-    /// The number of loans that changed.
+    /// The number of loans that day-end processing changed.
     pub changed_loan_count: u64,
     /// The reason why the last day was not closed.
     pub rejection: Option<LoanStatus>,

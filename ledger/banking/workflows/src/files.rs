@@ -25,7 +25,7 @@ use fen_connection::RemittanceNodes;
 use fen_payments::booking_dates::RescheduledItems;
 use fen_payments::file_store::{
     FileInspection, FileStore, FileStoreError, Submission, erase_texts_on_all_nodes, format_registry_total,
-    inspect_file as look_at, new_payments_content_hash,
+    inspect_file, new_payments_content_hash,
 };
 use fen_payments::item::{ItemSource, PaymentItem};
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _, known_accounts};
@@ -54,7 +54,7 @@ pub struct PaymentFiles<'b> {
     on_progress: Option<&'b dyn Fn(FileProgressEvent<'_>)>,
 }
 
-/// Work that is due on the business date.
+/// A payment file or standing instructions that are due on the business date.
 #[derive(Debug)]
 pub enum DuePaymentWork<'e> {
     /// A file with items to execute.
@@ -66,9 +66,9 @@ pub enum DuePaymentWork<'e> {
 /// A progress event during file processing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FileProgressEvent<'s> {
-    /// This many more bytes were read.
+    /// The number of bytes read from the file since the previous event.
     BytesRead(u64),
-    /// The file is executing and has made this much progress.
+    /// The file that is being executed, and its progress so far.
     Progress(&'s BatchFile, &'s BatchProgress),
     /// The remittance texts are missing on some nodes. Lists those nodes and the reasons.
     NotReplicated(&'s str),
@@ -77,7 +77,7 @@ pub enum FileProgressEvent<'s> {
 /// A file's contents and the predicted result of submitting it.
 #[derive(Debug)]
 pub struct FileCheckResult {
-    /// Findings from the file alone.
+    /// The findings from checking the file on its own, without the ledger.
     pub inspection: FileInspection,
     /// Items that are booked on a date other than the requested one.
     pub rescheduled_items: Vec<RescheduledItems>,
@@ -102,10 +102,10 @@ pub enum DuplicatePolicy {
     PayOnlyNew,
 }
 
-/// A submitted file.
+/// A submitted payment file, with the findings from checking it.
 #[derive(Debug)]
 pub struct SubmittedFile {
-    /// Its registry entry.
+    /// The file's entry in the ledger's registry of payment files.
     pub registry_entry: BatchEntry,
     /// Findings from checking the file.
     pub inspection: FileInspection,
@@ -120,7 +120,7 @@ pub struct SubmittedFile {
 /// The result of erasing remittance texts.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct EraseRemittanceTextsResult {
-    /// Whether there was anything to erase.
+    /// Whether there were any remittance texts to erase.
     pub had_texts: bool,
     /// The nodes that still have the texts, each with the reason.
     pub unerased_nodes: Vec<String>,
@@ -134,10 +134,10 @@ pub struct LoadedRules {
 }
 
 impl LoadedRules {
-    /// Parses rules.
+    /// Parses the rules for accepting payment files, and keeps their source text.
     ///
     /// # Errors
-    /// Returns an error that includes the location.
+    /// Returns an error with its location in the text if the rules are invalid.
     pub fn parse_rules(bytes: &[u8]) -> Result<Self, RulesError> {
         let source_text = PaymentFileRules::decode(bytes)?;
         Ok(Self { rules: PaymentFileRules::parse(&source_text)?, source_text })
@@ -160,7 +160,7 @@ pub fn now(rules: &PaymentFileRules) -> (Day, u16) {
     rules.local_time(i64::try_from(seconds).unwrap_or(0))
 }
 
-/// The format of a result report.
+/// The format of the report on the outcomes of a payment file's items.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ReportFormat {
     /// One line per item.
@@ -191,7 +191,7 @@ pub fn check_offline(
         linked_transfers_max: EVENTS_MAX,
         skips_duplicates: false,
     };
-    let inspection = look_at(path, &loaded_rules.rules, &submission, on_progress)?;
+    let inspection = inspect_file(path, &loaded_rules.rules, &submission, on_progress)?;
     Ok(FileCheckResult::from_inspection(inspection, loaded_rules, &submission))
 }
 
@@ -285,7 +285,7 @@ impl<'b> PaymentFiles<'b> {
         message_id: Option<&str>,
     ) -> Result<FileCheckResult, PaymentFilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.build_submission(loaded_rules, "", message_id)?);
-        let mut inspection = look_at(path, rules, &submission, &mut |bytes| {
+        let mut inspection = inspect_file(path, rules, &submission, &mut |bytes| {
             self.report_progress(FileProgressEvent::BytesRead(bytes));
         })?;
         if self.business_date()?.is_none() {
@@ -293,9 +293,9 @@ impl<'b> PaymentFiles<'b> {
             check_first_business_date(&inspection, submission.local_time.0)?;
         }
         let mut check = FileCheckResult::from_inspection(inspection, loaded_rules, &submission);
-        if let Some(known) = self.registry_entry(&check.inspection.registry_record)? {
+        if let Some(known) = self.find_registry_entry(&check.inspection.registry_record)? {
             if !known.file.is_same_as(&check.inspection.registry_record) {
-                return Err(FileStoreError::Rejected(content_mismatch(&check.inspection, &known)).into());
+                return Err(FileStoreError::Rejected(content_mismatch_error(&check.inspection, &known)).into());
             }
             check.existing_state = Some(known.state);
             return Ok(check);
@@ -350,7 +350,7 @@ impl<'b> PaymentFiles<'b> {
         let mut on_progress = |bytes| self.report_progress(FileProgressEvent::BytesRead(bytes));
         let inspection =
             self.store.validate_and_store(&self.ledger, path, rules, &submission, &mut on_progress)?;
-        let known = self.registry_entry(&inspection.registry_record)?;
+        let known = self.find_registry_entry(&inspection.registry_record)?;
         let is_new = known.is_none();
         if let (true, Err(error)) = (is_new, check_first_business_date(&inspection, submission.local_time.0))
         {
@@ -389,9 +389,9 @@ impl<'b> PaymentFiles<'b> {
             }
             Err(PaymentFilesError::Rejected(BatchStatus::ExistsWithDifferentContent)) => {
                 let known = self
-                    .registry_entry(&inspection.registry_record)?
+                    .find_registry_entry(&inspection.registry_record)?
                     .ok_or(PaymentFilesError::FileNotFound)?;
-                Err(FileStoreError::Rejected(content_mismatch(&inspection, &known)).into())
+                Err(FileStoreError::Rejected(content_mismatch_error(&inspection, &known)).into())
             }
             Err(error) => Err(error),
         }
@@ -447,12 +447,12 @@ impl<'b> PaymentFiles<'b> {
         Ok(found)
     }
 
-    fn registry_entry(&self, file: &BatchFile) -> Result<Option<BatchEntry>, PaymentFilesError> {
+    fn find_registry_entry(&self, file: &BatchFile) -> Result<Option<BatchEntry>, PaymentFilesError> {
         let entries = self.files_by_message_id(Some(&file.message_id))?;
         Ok(entries.into_iter().find(|entry| entry.file.key == file.key))
     }
 
-    /// Returns all files, newest first.
+    /// Returns the registry entries of all submitted payment files, newest first.
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
@@ -475,7 +475,7 @@ impl<'b> PaymentFiles<'b> {
         Ok(entries)
     }
 
-    /// Looks up a file by its key.
+    /// Looks up a payment file's registry entry by the file's key.
     ///
     /// # Errors
     /// Returns an error if there is no such file.
@@ -491,7 +491,7 @@ impl<'b> PaymentFiles<'b> {
     /// # Errors
     /// Returns an error if the ledger request fails.
     pub fn reload_entry(&self, entry: &BatchEntry) -> Result<BatchEntry, PaymentFilesError> {
-        self.registry_entry(&entry.file)?.ok_or(PaymentFilesError::FileNotFound)
+        self.find_registry_entry(&entry.file)?.ok_or(PaymentFilesError::FileNotFound)
     }
 
     /// Sends a command about a file to the registry.
@@ -563,7 +563,7 @@ impl<'b> PaymentFiles<'b> {
         Ok(out)
     }
 
-    /// Writes the report item by item.
+    /// Writes the report of the outcomes of a file's items to `out`, item by item.
     ///
     /// # Errors
     /// Same as [`Self::render_report`].
@@ -669,7 +669,7 @@ fn check_first_business_date(inspection: &FileInspection, today: Day) -> Result<
 }
 
 /// Builds the error for a file whose message id is already in use.
-fn content_mismatch(inspection: &FileInspection, known: &BatchEntry) -> FileError {
+fn content_mismatch_error(inspection: &FileInspection, known: &BatchEntry) -> FileError {
     if known.file.content == inspection.registry_record.content {
         let describe = |file: &BatchFile| {
             format!("{} items totalling {}", file.items, format_registry_total(file, file.sum))
@@ -697,8 +697,8 @@ pub fn utc_now() -> String {
     format!("{day}T{:02}:{:02}:{:02}Z", seconds_of_day / 3_600, seconds_of_day / 60 % 60, seconds_of_day % 60)
 }
 
-/// Maximum length of a displayed payment reason.
-const REASON_CHARACTERS_MAX: usize = 60;
+/// Maximum length of a displayed payment narrative.
+const NARRATIVE_CHARACTERS_MAX: usize = 60;
 
 /// Replaces line breaks and other control characters with a space, so that adjacent words stay separate.
 pub fn to_single_line(text: &str) -> String {
@@ -716,7 +716,7 @@ pub fn payment_narrative(written: Option<RemittanceInfo>, is_credit: bool) -> Op
     let parts = [counterparty, texts.remittance.join(" "), texts.reference].into_iter();
     let all = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(": ");
     let all = to_single_line(&all);
-    let truncated: String = all.chars().take(REASON_CHARACTERS_MAX).collect();
+    let truncated: String = all.chars().take(NARRATIVE_CHARACTERS_MAX).collect();
     Some(if truncated.len() < all.len() { truncated + "..." } else { truncated })
         .filter(|reason| !reason.is_empty())
 }

@@ -14,7 +14,7 @@ use fen_json::loans::business_date;
 use fen_json::{FieldError, FieldPath, Json, terms};
 use fen_terms::{Day, Percent, Rate};
 
-/// Returns the error for a field.
+/// Builds the validation error for a top-level input field.
 pub fn field_error(field: &str, reason: impl Into<String>) -> FieldError {
     FieldPath::Root.field(field).field_error(reason)
 }
@@ -71,7 +71,8 @@ pub fn to_effective_date(on: Option<Day>) -> Result<BusinessDate, FieldError> {
     }
 }
 
-/// Converts the paying account. Without one, the ledger uses the loan's own account.
+/// Returns the id of the account that pays, or zero if none is given: the ledger then uses the loan's own
+/// account.
 pub fn payer_account_id(account: Option<u128>) -> AccountId {
     account.map(AccountId::new).unwrap_or_default()
 }
@@ -129,11 +130,11 @@ pub(crate) fn validate_agreement_action(action: &AgreementAction) -> Result<(), 
         if *amount == Amount::ZERO {
             return Err(field_error("amount", "must be greater than 0"));
         }
-        check_length("released_by", released_by.len(), PARTIES_MAX)?;
+        check_list_length("released_by", released_by.len(), PARTIES_MAX)?;
     }
     if let AgreementAction::SetRule(rule) = action {
-        check_length("payees", rule.payees.len(), PAYEES_MAX)?;
-        check_length("payee_codes", rule.payee_codes.len(), PAYEES_MAX)?;
+        check_list_length("payees", rule.payees.len(), PAYEES_MAX)?;
+        check_list_length("payee_codes", rule.payee_codes.len(), PAYEES_MAX)?;
     }
     if let AgreementAction::SetCustomer(record) = action {
         let limits = [record.day_max, record.year_max, record.balance_max, record.owed_max];
@@ -144,7 +145,7 @@ pub(crate) fn validate_agreement_action(action: &AgreementAction) -> Result<(), 
     Ok(())
 }
 
-fn check_length(field: &str, count: usize, count_max: usize) -> Result<(), FieldError> {
+fn check_list_length(field: &str, count: usize, count_max: usize) -> Result<(), FieldError> {
     if count > count_max {
         return Err(field_error(field, format!("{count} elements; at most {count_max} are allowed")));
     }

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 /// One interest posting and its calculation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct InterestPosting {
-    /// Balances, days and rates.
+    /// The balances, days and rates from which the interest was calculated.
     pub calculation: InterestBreakdown,
     /// The amount posted, including later corrections. `None` if nothing has been posted yet.
     pub interest: Option<i128>,
@@ -34,7 +34,7 @@ pub struct InterestPosting {
 pub struct InterestReport {
     /// The deposit's currency.
     pub currency: Currency,
-    /// The deposit product.
+    /// The id of the deposit's product.
     pub product_id: String,
     /// The deposit's terms.
     pub terms: DepositTerms,
@@ -60,10 +60,10 @@ pub enum InterestError {
 
 /// Parses a date from a response.
 fn parse_day(text: &str) -> Result<Day, InterestError> {
-    Day::parse(text).ok_or_else(|| invalid_response(&format!("'{text}' is not a valid date")))
+    Day::parse(text).ok_or_else(|| invalid_response_error(&format!("'{text}' is not a valid date")))
 }
 
-fn invalid_response(error: &dyn core::fmt::Display) -> InterestError {
+fn invalid_response_error(error: &dyn core::fmt::Display) -> InterestError {
     InterestError::Terms(format!("cannot parse the ledger's response: {error}"))
 }
 
@@ -81,7 +81,7 @@ struct DepositHistory {
     /// Whether the deposit has stopped earning interest.
     is_closed: bool,
     deposit: Deposit,
-    /// Reversed payments.
+    /// The payments to or from the deposit that were reversed.
     reversals: Vec<ReversedPayment>,
     /// Posted interest by booking date.
     posted_interest_by_date: BTreeMap<Day, i128>,
@@ -101,7 +101,7 @@ fn load_deposit_history(
     let ledger = books.account(account)?.map_or(0, |account| account.ledger.get());
     let currency = Currency::from_number(ledger)
         .ok_or_else(|| InterestError::Terms(format!("ledger {ledger} is not a currency")))?;
-    let mut terms = parse_terms(&view.terms, currency).map_err(|error| invalid_response(&error.reason))?;
+    let mut terms = parse_terms(&view.terms, currency).map_err(|error| invalid_response_error(&error.reason))?;
     if terms.term.is_none() {
         // The ledger does not record which savings withdrawals had notice, so it treats none as early.
         terms.early = None;

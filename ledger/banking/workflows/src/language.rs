@@ -79,24 +79,24 @@ fn spell_chinese_amount(ledger: u32, decimals: u8, units: u128, fraction: u128) 
         "CNY" => "人民币".to_owned(),
         other => other.to_owned(),
     };
-    let mut out = name + &chinese_number(units) + "元";
+    let mut out = name + &spell_chinese_number(units) + "元";
     if decimals != 2 {
-        return if fraction == 0 { out + "整" } else { format!("{out}零{}", chinese_number(fraction)) };
+        return if fraction == 0 { out + "整" } else { format!("{out}零{}", spell_chinese_number(fraction)) };
     }
     let (tenths, hundredths) = (fraction / 10, fraction % 10);
     if tenths > 0 {
-        out += &chinese_number(tenths);
+        out += &spell_chinese_number(tenths);
         out.push('角');
     }
     match hundredths {
         0 => out + "整",
-        _ if tenths == 0 => format!("{out}零{}分", chinese_number(hundredths)),
-        _ => format!("{out}{}分", chinese_number(hundredths)),
+        _ if tenths == 0 => format!("{out}零{}分", spell_chinese_number(hundredths)),
+        _ => format!("{out}{}分", spell_chinese_number(hundredths)),
     }
 }
 
 /// Spells out an integer in the financial numerals used on cheques.
-fn chinese_number(number: u128) -> String {
+fn spell_chinese_number(number: u128) -> String {
     const CHINESE_FINANCIAL_NUMERALS: [char; 10] =
         ['零', '壹', '贰', '叁', '肆', '伍', '陆', '柒', '捌', '玖'];
     const CHINESE_PLACE_UNITS: [&str; 4] = ["", "拾", "佰", "仟"];

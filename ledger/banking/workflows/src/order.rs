@@ -50,7 +50,7 @@ pub enum CommandError {
     InvalidField {
         /// The field's name in `fen exec`.
         field: String,
-        /// Description of the problem.
+        /// The reason why the field's value is invalid.
         reason: String,
     },
     /// The ledger request failed, or the command as a whole was rejected.
@@ -90,7 +90,7 @@ pub fn open_account(
     let Some(limit) = limit else { return first_outcome(&books.create_accounts(&[account])?) };
     let opening = AccountOpening { account, limit: Amount::new(limit), ..AccountOpening::default() };
     let Outcome { timestamp, status } =
-        books.open_accounts(&[opening])?.pop().ok_or_else(unexpected_response)?;
+        books.open_accounts(&[opening])?.pop().ok_or_else(unexpected_response_error)?;
     Ok(CommandOutcome::from(&Outcome { timestamp, status: status.account }))
 }
 
@@ -155,12 +155,12 @@ pub fn change_agreement(
     execute_agreement_command(books, AgreementOrder { account_id, effective_on, act })
 }
 
-fn unexpected_response() -> CommandError {
+fn unexpected_response_error() -> CommandError {
     CommandError::InvalidResponse("its type does not match the command".to_owned())
 }
 
 fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, CommandError> {
-    outcomes.first().map(CommandOutcome::from).ok_or_else(unexpected_response)
+    outcomes.first().map(CommandOutcome::from).ok_or_else(unexpected_response_error)
 }
 
 /// Generates a unique, time-ordered id for callers that do not supply one.
@@ -207,7 +207,7 @@ pub fn loan_number_for_event(books: &dyn Connection, event: u128) -> Result<u128
     first_available_loan_number(books, short_number_from_id(event)..u128::MAX, event)
 }
 
-/// Returns the first of the numbers that is unused or belongs to the event's own loan.
+/// Returns the first candidate loan number that is unused or belongs to the event's own loan.
 fn first_available_loan_number(
     books: &dyn Connection,
     numbers: impl Iterator<Item = u128>,

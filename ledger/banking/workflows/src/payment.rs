@@ -18,7 +18,7 @@ use fen_book::{
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_payments::ids::{FileIds, derive_reversal_id};
 
-/// The default payment code.
+/// The transfer code of an ordinary payment.
 const DEFAULT_PAYMENT_CODE: u16 = 1;
 
 /// A payment order.
@@ -126,7 +126,7 @@ pub fn reverse_whole_operation(
     }
     let mut rejected_attempts = 0;
     loop {
-        let (id, outcome) = try_reverse(books, payment, rejected_attempts)?;
+        let (id, outcome) = try_reverse_payment(books, payment, rejected_attempts)?;
         rejected_attempts += 1;
         if outcome.status != "id_already_failed" || rejected_attempts == REVERSAL_ATTEMPTS_MAX {
             return Ok((id, outcome));
@@ -143,7 +143,7 @@ pub fn reversal_ids(payment: u128) -> Vec<TransferId> {
 
 /// Makes one attempt to reverse a payment and everything that belongs to it. `rejected_attempts` is the
 /// number of previously rejected attempts.
-fn try_reverse(
+fn try_reverse_payment(
     books: &dyn Connection,
     payment: &Transfer,
     rejected_attempts: u64,

@@ -26,7 +26,7 @@ pub enum RepaymentAmount {
 pub struct Repayment {
     /// The idempotency key.
     pub id: u128,
-    /// The loan.
+    /// The id of the loan to repay.
     pub loan: u128,
     /// The amount to repay.
     pub amount: RepaymentAmount,

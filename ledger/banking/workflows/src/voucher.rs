@@ -22,9 +22,9 @@ use serde_json::{Value, json};
 pub struct PostedVoucher {
     /// The voucher. Its narrative is empty if it was erased or replaced.
     pub voucher: Voucher,
-    /// The business date on which it was booked.
+    /// The business date on which the voucher was booked.
     pub booked_on: Day,
-    /// Whether it was reversed.
+    /// Whether the voucher was reversed.
     pub is_reversed: bool,
 }
 
@@ -47,7 +47,8 @@ fn outcome_from_transfer(transfer: &Transfer, status: &str) -> CommandOutcome {
     CommandOutcome::from(&Outcome { timestamp: transfer.timestamp, status })
 }
 
-/// Submits a chain. Returns the index and the outcome of the transfer that decided it.
+/// Submits a chain of linked transfers. Returns the index and the outcome of the transfer that decided the
+/// chain's result.
 fn submit(books: &dyn Connection, chain: &[Transfer]) -> Result<(usize, CommandOutcome), CommandError> {
     let outcomes = books.create_transfers(chain)?;
     let mut outcomes = outcomes.iter().enumerate();
@@ -102,7 +103,7 @@ fn lookup_voucher_legs(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>
 }
 
 /// Returns the transfer that reversed the first leg of a voucher, if there is one.
-fn find_reversal(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
+fn find_voucher_reversal(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
     let ids = (0..REVERSAL_ATTEMPTS_MAX)
         .map(|attempts| reversal_id_after_rejections(TransferId::new(id), attempts));
     Ok(books.transfers(ids.collect())?.into_iter().flatten().next())
@@ -119,7 +120,7 @@ pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, Comman
     if legs.is_empty() {
         return Err(field_error("id", format!("there is no voucher {id}")).into());
     }
-    if let Some(existing) = find_reversal(books, id)? {
+    if let Some(existing) = find_voucher_reversal(books, id)? {
         return Ok((existing.id.get(), outcome_from_transfer(&existing, "exists")));
     }
     let mut rejected_attempts = vec![0; legs.len()];
@@ -192,7 +193,7 @@ pub fn list_vouchers(
         vouchers.push(PostedVoucher {
             voucher,
             booked_on: first,
-            is_reversed: find_reversal(books, id)?.is_some(),
+            is_reversed: find_voucher_reversal(books, id)?.is_some(),
         });
     }
     Ok(vouchers)

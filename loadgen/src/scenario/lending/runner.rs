@@ -5,7 +5,7 @@ use crate::ProgressObserver;
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::error::{LoadError, LoadResult};
 use crate::report::RunReport;
-use crate::scenario::{BenchmarkPlan, Scenario, city, finalize_report, stop_and_measure_disk};
+use crate::scenario::{BenchmarkPlan, Scenario, city, set_verification_result, stop_and_measure_disk};
 
 /// Runs a loan scenario from an empty ledger through to verification.
 ///
@@ -45,7 +45,7 @@ pub(in crate::scenario) fn run_loan_scenario(
     }
     progress.step("check", 1);
     report.verification_errors = lending.find_mismatches(&expected_state)?;
-    finalize_report(&mut report);
+    set_verification_result(&mut report);
     stop_and_measure_disk(&mut report, site, plan.loans);
     Ok(report)
 }

@@ -51,15 +51,15 @@ pub struct ShardComparison {
     pub shards: u32,
     /// The number of loans that each cluster disburses, and of instalments that it collects.
     pub loans: u64,
-    /// The cost of a disbursement. `None` if verification failed.
+    /// The CPU time per disbursement on one shard and on several. `None` if verification failed.
     pub disbursement: Option<ShardingCost>,
-    /// The cost of a repayment. `None` if verification failed.
+    /// The CPU time per repayment on one shard and on several. `None` if verification failed.
     pub repayment: Option<ShardingCost>,
     /// Whether a repayment costs at most 1.25 times as much on several shards.
     pub goal_met: bool,
     /// Whether every operation was accepted, and both ledgers hold exactly what was acknowledged.
     pub verified: bool,
-    /// The failed checks.
+    /// The errors that verification found.
     #[serde(rename = "faults")]
     pub verification_errors: Vec<String>,
 }
@@ -190,7 +190,8 @@ fn window_schedule(loans: u64, batch_size: u32) -> impl Iterator<Item = (usize, 
     })
 }
 
-/// Waits for both clusters' background work, and returns each one's CPU time at the end of its own.
+/// Waits for both clusters' background work, and returns each cluster's CPU time at the end of its own
+/// background work.
 fn cpu_time_once_idle(clusters: &[ComparedCluster<'_>; 2]) -> [Duration; 2] {
     std::thread::scope(|scope| {
         let waits = clusters.each_ref().map(|cluster| {

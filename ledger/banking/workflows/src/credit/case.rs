@@ -44,14 +44,15 @@ impl CreditApplication {
     }
 }
 
-/// The errors in a line: the first in the format of `fen exec`, followed by any others.
+/// The errors in a credit application's input line: the first in the format of `fen exec`, followed by any
+/// others.
 #[derive(Clone, PartialEq, Eq, Serialize, Debug)]
 pub struct ApplicationLineErrors {
     /// The 1-based line number.
     pub line: u64,
-    /// The field name. Empty if the error concerns the entire line.
+    /// The name of the field with the first error. Empty if that error concerns the entire line.
     pub field: String,
-    /// The error message.
+    /// The message of the first error.
     pub reason: String,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "more")]
@@ -65,7 +66,7 @@ struct ApplicationFieldError {
 }
 
 impl ApplicationLineErrors {
-    /// Creates a value with a single error.
+    /// Creates the error list for an input line that has a single error.
     pub fn new(line: u64, field: impl Into<String>, reason: impl Into<String>) -> Self {
         Self { line, field: field.into(), reason: reason.into(), other_errors: Vec::new() }
     }
@@ -103,7 +104,7 @@ pub fn feature_input<'j>(value: &'j Json) -> FeatureInput<'j> {
     }
 }
 
-/// The context for parsing lines.
+/// The policy and the decision times that are needed to parse credit applications.
 pub struct ParseContext<'a> {
     /// The policy, which determines the source that may supply each feature.
     pub policy: &'a Policy,
@@ -112,7 +113,7 @@ pub struct ParseContext<'a> {
     pub decided_at: &'a dyn Fn(Option<&str>) -> u64,
 }
 
-/// A field of an object.
+/// The name and value of a field of a JSON object.
 pub type JsonField<'a> = (Cow<'a, str>, Json<'a>);
 
 /// The fields allowed at the top level of a line that nests its features.

@@ -200,17 +200,17 @@ impl DecisionRecorder<'_> {
         product: Option<ProductId>,
     ) -> Result<RecordedDecision, CommandError> {
         let entry = self.build_ledger_decision((case, id), decision, decider);
-        let loan = product.and_then(|product| disbursement_command((case, id), decision, product));
+        let loan = product.and_then(|product| build_disbursement_command((case, id), decision, product));
         let Some(order) = loan else {
             let account_id = AccountId::new(case.account.unwrap_or(entry.id));
             let act = AgreementAction::Decide(Box::new(entry));
             let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
-            let status = self.execute_single(&AgreementCommand::Orders(vec![order]))?;
+            let status = self.execute_single_operation(&AgreementCommand::Orders(vec![order]))?;
             return Ok(RecordedDecision { recording_status: Some(status), disbursement: None });
         };
         let (loan_id, event_id) = (order.loan_id, order.id);
         let loan = DecidedLoan { decision: entry, order };
-        let status = self.execute_single(&AgreementCommand::Lend(vec![loan]))?;
+        let status = self.execute_single_operation(&AgreementCommand::Lend(vec![loan]))?;
         let AgreementStatus::Loan(status) = status else {
             return Ok(RecordedDecision { recording_status: Some(status), disbursement: None });
         };
@@ -222,8 +222,8 @@ impl DecisionRecorder<'_> {
         })
     }
 
-    /// Executes a command with a single operation and returns its status.
-    fn execute_single(&self, command: &AgreementCommand) -> Result<AgreementStatus, CommandError> {
+    /// Executes an agreement command with a single operation and returns that operation's status.
+    fn execute_single_operation(&self, command: &AgreementCommand) -> Result<AgreementStatus, CommandError> {
         let reply = self.connection.execute(Body::Agreements(command.encode()))?;
         let Reply::Agreements(outcomes) = reply else {
             return Err(CommandError::InvalidResponse("its type does not match the command".to_owned()));
@@ -274,7 +274,7 @@ impl DecisionRecorder<'_> {
 }
 
 /// Builds the disbursement command for an approved application.
-fn disbursement_command(
+fn build_disbursement_command(
     (case, id): (&CreditApplication, &str),
     decision: &Decision,
     product_id: ProductId,
@@ -308,7 +308,7 @@ fn disbursement_command(
 }
 
 impl StoredDecision {
-    /// Reconstructs the original request, with the same switch settings.
+    /// Reconstructs the request of this decision, with the stop switch and the trial limit as they were then.
     pub fn original_request<'r>(&self, request: &DecisionRequest<'r>) -> DecisionRequest<'r> {
         DecisionRequest {
             is_auto_decision_stopped: self.cause == "stopped",

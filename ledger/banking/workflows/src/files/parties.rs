@@ -1,4 +1,4 @@
-//! Who pays and who is paid by a file, for its approver.
+//! A payment file's totals by payer and by payee, for its approver.
 
 use super::{PaymentFiles, PaymentFilesError};
 use fen_book::payment_files::BatchEntry;
@@ -10,13 +10,13 @@ use std::collections::HashMap;
 /// The total of a file's items for one account and currency.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PartyTotal {
-    /// The account.
+    /// The id of the payer's or payee's account.
     pub account: u128,
     /// The ISO 4217 numeric code of the currency.
     pub ledger: u32,
-    /// The number of items.
+    /// The number of the file's items for this account and currency.
     pub item_count: u64,
-    /// Their sum in minor units. A repayment of whatever is due counts as zero.
+    /// The sum of the items' amounts, in minor units. A repayment of whatever is due counts as zero.
     pub amount: u128,
 }
 
@@ -29,7 +29,7 @@ pub struct FileParties {
     pub payees: Vec<PartyTotal>,
 }
 
-fn largest_first(totals: HashMap<(u128, u32), PartyTotal>) -> Vec<PartyTotal> {
+fn sort_totals_descending(totals: HashMap<(u128, u32), PartyTotal>) -> Vec<PartyTotal> {
     let mut totals: Vec<PartyTotal> = totals.into_values().collect();
     totals.sort_unstable_by_key(|total| (Reverse(total.amount), total.account, total.ledger));
     totals
@@ -57,6 +57,6 @@ impl PaymentFiles<'_> {
                 }
             }
         }
-        Ok(FileParties { payers: largest_first(payers), payees: largest_first(payees) })
+        Ok(FileParties { payers: sort_totals_descending(payers), payees: sort_totals_descending(payees) })
     }
 }

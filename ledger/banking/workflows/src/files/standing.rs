@@ -50,7 +50,7 @@ impl PaymentFiles<'_> {
         Ok(self.ledger.standing_instructions(InstructionFilter::All)?)
     }
 
-    /// Cancels an instruction.
+    /// Cancels the standing instruction with this name.
     ///
     /// # Errors
     /// Returns an error if the registry rejects the cancellation.
