@@ -73,7 +73,7 @@ struct EnforcementStart {
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
 struct AccessState {
-    /// Number of changes applied.
+    /// The number of access control changes applied.
     version: u32,
     /// Every principal that was ever granted a role, numbered from 1.
     principals: Vec<Principal>,
@@ -150,7 +150,7 @@ pub enum AccessChange {
     },
     /// Replaces the certificate revocation lists.
     RevokeCertificates {
-        /// The lists in PEM. The gateway has verified that the CA signed them.
+        /// The certificate revocation lists in PEM. The gateway has verified that the CA signed them.
         lists: String,
         /// The requesting principal.
         by: Option<Principal>,
@@ -186,7 +186,7 @@ pub enum AccessChange {
     MarkProposalExecuted {
         /// The proposal's id.
         id: u64,
-        /// The reason why the ledger rejected it, if it did. Supported from behaviour version 5.
+        /// The reason why the ledger rejected the proposal, if it did. Supported from behaviour version 5.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         #[serde(rename = "refused")]
         rejection_reason: Option<String>,

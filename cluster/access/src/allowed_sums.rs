@@ -21,8 +21,8 @@ use std::collections::BTreeMap;
 /// Number of recent commands remembered per person, oldest first.
 const RECENT_COMMANDS_PER_PERSON_MAX: usize = 64;
 
-/// Returns the amount that a person has moved according to these totals. For reservations, returns the amount
-/// not posted yet.
+/// Returns the amount that a person has moved according to their daily totals `sums`. For reservations, returns the
+/// amount not posted yet.
 pub fn daily_limit_used(sums: &[DailyTotal], ledger: u32, kind: DailyTotalKind) -> u128 {
     let total_of =
         |kind| sums.iter().find(|sum| sum.ledger_and_kind() == (ledger, kind)).map_or(0, DailyTotal::amount);
@@ -33,7 +33,8 @@ pub fn daily_limit_used(sums: &[DailyTotal], ledger: u32, kind: DailyTotalKind) 
     }
 }
 
-/// Returns what each event of a command adds to these totals. An event can move amounts in several ledgers.
+/// Returns the amounts that each event of a command adds to the daily totals `sums`. An event can move amounts in
+/// several ledgers.
 pub fn daily_increments_by_event(
     sums: &[DailyTotal],
     events: &[Vec<(u32, DailyTotalKind, u128)>],
@@ -79,7 +80,7 @@ pub enum DailyLimitCommand {
     /// Returns amounts that were reserved but not moved.
     #[serde(rename = "return")]
     ReturnUnusedAmounts {
-        /// The person for whom they were reserved.
+        /// The person for whom the amounts were reserved.
         person: Principal,
         /// The command's identity.
         command: String,
@@ -103,22 +104,22 @@ pub enum DailyLimitOutcome {
     TotalsChanged,
 }
 
-/// The reply: the outcome and the person's current totals.
+/// The response to a [`DailyLimitCommand`]: its outcome and the person's current daily totals.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 pub struct DailyLimitResponse {
-    /// See [`DailyLimitOutcome`].
+    /// Whether the daily limit command was applied; see [`DailyLimitOutcome`].
     pub outcome: DailyLimitOutcome,
-    /// The totals, sorted by ledger.
+    /// The person's daily totals, sorted by ledger.
     #[serde(rename = "sums")]
     pub daily_totals: Vec<DailyTotal>,
 }
 
-/// A command whose amounts were reserved.
+/// A command whose amounts were reserved against a person's daily limit.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 struct DailyLimitReservation {
     #[serde(rename = "command")]
     command_id: String,
-    /// Whether part of it was returned. If so, a retry counts as a new command.
+    /// Whether part of the reserved amounts was returned. If so, a retry counts as a new command.
     #[serde(rename = "is_returned")]
     has_returned_amounts: bool,
 }

@@ -90,7 +90,7 @@ pub struct AuditEntry {
     #[serde(skip_serializing_if = "String::is_empty")]
     #[serde(rename = "why")]
     pub rejection_reason: String,
-    /// The number of lines dropped before this one.
+    /// The number of audit log lines dropped before this one.
     #[serde(skip_serializing_if = "is_zero")]
     #[serde(rename = "lost")]
     pub dropped_line_count: u64,
@@ -189,7 +189,7 @@ pub struct AuditLog {
     directory: PathBuf,
 }
 
-/// The open file, which has no index yet, and the offsets of its lines that match a key.
+/// The audit log file being written, which has no index yet, and the offsets of its lines that match an index key.
 #[derive(Default)]
 struct ActiveLogFileMatches {
     path: PathBuf,

@@ -50,7 +50,7 @@ pub enum AccessChangeError {
     TooFewOfficersToStartEnforcing {
         /// The minimum number of security officers.
         min: usize,
-        /// The current number.
+        /// The current number of security officers.
         count: usize,
     },
     /// The principal who requested enforcement is not a security officer.
@@ -62,7 +62,7 @@ pub enum AccessChangeError {
     /// The scope lists too many ledgers and products.
     #[error("a grant may list at most {max} ledgers and products")]
     ScopeTooLarge {
-        /// The maximum number of entries.
+        /// The maximum number of ledgers and products in a scope.
         max: usize,
     },
     /// A product id in the scope is not a number.
@@ -89,7 +89,7 @@ pub enum AccessChangeError {
     /// The certificate revocation lists are too large.
     #[error("certificate revocation lists must not exceed {bytes_max} bytes")]
     RevocationListsTooLarge {
-        /// The maximum total size.
+        /// The maximum total size of the revocation lists, in bytes.
         bytes_max: usize,
     },
 }

@@ -49,7 +49,7 @@ pub enum ScopeCheckResult {
     WithinScope,
 }
 
-/// A scope in a form optimised for comparison.
+/// A grant's scope and permissions, in a form optimised for checking events.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct CompiledScope {
     permissions: Permissions,
@@ -69,7 +69,7 @@ impl CompiledScope {
             && self.daily_limit.is_none_or(|per_day| event.daily_total <= per_day)
     }
 
-    fn coverage_of(&self, event: &EventAttributes) -> ScopeCheckResult {
+    fn check_event(&self, event: &EventAttributes) -> ScopeCheckResult {
         if event.ledger != 0 && !self.ledgers.is_empty() && !self.ledgers.contains(&event.ledger) {
             return ScopeCheckResult::LedgerOutOfScope;
         }
@@ -94,7 +94,7 @@ pub struct EffectivePermissions {
     scopes: Vec<CompiledScope>,
 }
 
-/// No permissions.
+/// The effective permissions of a caller who has no role.
 pub(crate) static NO_PERMISSIONS: EffectivePermissions = EffectivePermissions {
     principal_number: 0,
     all_permissions: Permissions::NONE,
@@ -103,7 +103,7 @@ pub(crate) static NO_PERMISSIONS: EffectivePermissions = EffectivePermissions {
 };
 
 impl EffectivePermissions {
-    /// Creates an empty set for the principal with this number in the ledger's log.
+    /// Creates an empty set of permissions for the principal with this number in the ledger's log.
     pub(crate) fn new(principal_number: u16) -> Self {
         Self { principal_number, ..Self::default() }
     }
@@ -172,7 +172,7 @@ impl EffectivePermissions {
         if self.unscoped_permissions.has(permission) {
             return ScopeCheckResult::WithinScope;
         }
-        let coverages = self.scopes_for(permission).map(|scopes| scopes.coverage_of(event));
+        let coverages = self.scopes_for(permission).map(|scopes| scopes.check_event(event));
         coverages.max().unwrap_or(ScopeCheckResult::LedgerOutOfScope)
     }
 }

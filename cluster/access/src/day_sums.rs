@@ -21,7 +21,7 @@ use std::collections::BTreeMap;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum DailyTotalKind {
-    /// Payments, repayments, opening balances.
+    /// The daily total of payments, repayments and opening balances.
     Paid,
     /// The daily total of loans and other lending operations.
     Lent,

@@ -11,7 +11,8 @@ pub fn encode(message: &str, needs_approval: bool) -> String {
     format!("{}{message}", if needs_approval { NEEDS_APPROVAL_PREFIX } else { DENIED_PREFIX })
 }
 
-/// Returns the arguments of [`encode`], or `None` if the response carries no code.
+/// Decodes the output of [`encode`] into the denial's message and whether approval can overcome it. Returns `None`
+/// if the response carries no code.
 pub fn decode(response: &str) -> Option<(&str, bool)> {
     let denied = response.strip_prefix(DENIED_PREFIX).map(|message| (message, false));
     denied.or_else(|| response.strip_prefix(NEEDS_APPROVAL_PREFIX).map(|message| (message, true)))

@@ -1,5 +1,5 @@
 //! Certificate signing requests for users and services. The holder keeps the private key and submits only the
-//! request, which the cluster's CA signs (`fen_net::Authority`).
+//! request, which the cluster's CA signs (`fen_net::CertificateAuthority`).
 
 use crate::Principal;
 use rcgen::{CertificateParams, DnType, KeyPair};

@@ -11,11 +11,11 @@ use fen_book::operations::WriteOperation;
 /// The condition under which an operation needs maker-checker approval.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ApprovalPolicy {
-    /// Never.
+    /// The operation never needs approval.
     Never,
-    /// When the amount exceeds the grant's limit.
+    /// The operation needs approval when the amount exceeds the grant's limit.
     AboveAmount,
-    /// Always.
+    /// The operation always needs approval.
     Always,
 }
 

@@ -19,15 +19,15 @@ use x509_parser::extensions::GeneralName;
 /// The URI scheme for principals in certificates.
 pub const PRINCIPAL_URI_SCHEME: &str = "fen://";
 
-/// The maximum length of a name.
+/// The maximum length of a principal's name.
 const PRINCIPAL_NAME_LEN_MAX: usize = 64;
 /// The maximum length of a subject (OpenID Connect Core 1.0, section 2).
 const OIDC_SUBJECT_LEN_MAX: usize = 255;
-/// The prefix with which a user types any subject in place of a name.
+/// The prefix that marks user input as an OIDC subject rather than a principal's name.
 const OIDC_SUBJECT_PREFIX: &str = "oidc:";
-/// Separates the readable part of a derived name from the subject's hash.
+/// Separates the readable part from the hash in a principal's name that is derived from an OIDC subject.
 const SUBJECT_HASH_SEPARATOR: &str = ".sub-";
-/// The number of hexadecimal digits of the hash in a derived name.
+/// The number of hexadecimal digits of the hash in a principal's name that is derived from an OIDC subject.
 const SUBJECT_HASH_HEX_DIGITS: usize = 32;
 
 /// Returns whether a name has the form of those that [`Principal::from_subject`] derives.
@@ -58,7 +58,7 @@ pub enum PrincipalKind {
 impl PrincipalKind {
     const ALL: [Self; 3] = [Self::Person, Self::Service, Self::Node];
 
-    /// Returns the prefix used before the name.
+    /// Returns the kind's prefix in a qualified name, such as `person` in `person/li`.
     pub const fn name(self) -> &'static str {
         match self {
             Self::Person => "person",

@@ -15,9 +15,9 @@ use thiserror::Error;
 pub const PENDING_PROPOSALS_MAX: usize = 1_000;
 /// The maximum number of finished proposals retained.
 pub const FINISHED_PROPOSALS_MAX: usize = 1_000;
-/// The maximum size of the content, in bytes.
+/// The maximum size of a proposal's content, in bytes.
 pub const PROPOSAL_CONTENT_BYTES_MAX: usize = 64 << 10;
-/// The maximum size of the reason, in bytes.
+/// The maximum size of the requester's reason for a proposal, in bytes.
 pub const PROPOSAL_REASON_BYTES_MAX: usize = 500;
 /// The time after which a pending proposal expires.
 pub const PROPOSAL_LIFETIME_MS: u64 = 3 * 24 * 3_600 * 1_000;
@@ -27,7 +27,8 @@ pub fn pending_message(reason: &str, id: u64) -> String {
     format!("{reason}{PENDING_APPROVAL_PHRASE}{id}: fen approve {id}")
 }
 
-/// The phrase by which clients of releases 0.2.0 and 0.3.0 recognise such a message.
+/// The phrase by which clients of releases 0.2.0 and 0.3.0 recognise the message that a request is awaiting
+/// approval.
 const PENDING_APPROVAL_PHRASE: &str = "; it waits as proposal ";
 
 /// The reason why a proposal cannot be added or changed.
@@ -114,7 +115,7 @@ pub enum ProposalState {
     },
     /// Withdrawn without being executed.
     Withdrawn {
-        /// The principal who withdrew it.
+        /// The principal who withdrew the proposal.
         by: Principal,
         /// The time of withdrawal.
         at: u64,
@@ -129,7 +130,7 @@ pub struct Proposal {
     pub id: u64,
     /// The operation's name.
     pub operation: String,
-    /// A human-readable description.
+    /// A human-readable description of the proposed request.
     #[serde(rename = "text")]
     pub description: String,
     /// The justification and reference, as given by the requester.
@@ -148,7 +149,7 @@ pub struct Proposal {
     /// The deadline for approval.
     #[serde(rename = "expires_at")]
     pub expires_at_ms: u64,
-    /// The current state.
+    /// The proposal's current state.
     pub state: ProposalState,
 }
 

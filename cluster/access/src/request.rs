@@ -12,7 +12,7 @@ pub struct ProposalEffect {
     /// The subject, such as `account 1001` or `overdraft of account 1002`.
     #[serde(rename = "what")]
     pub subject: String,
-    /// The current value.
+    /// The subject's value before the proposed change.
     #[serde(rename = "before")]
     pub value_before: String,
     /// The value after the change.
@@ -26,17 +26,17 @@ pub struct ProposalView {
     /// The proposal.
     #[serde(flatten)]
     pub proposal: Proposal,
-    /// The changes that it would make.
+    /// The changes that the proposal would make.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub effects: Vec<ProposalEffect>,
-    /// Whether the caller may approve it.
+    /// Whether the caller may approve the proposal.
     #[serde(default)]
     #[serde(rename = "may_release")]
     pub may_approve: bool,
-    /// Whether the caller may withdraw it.
+    /// Whether the caller may withdraw the proposal.
     #[serde(default)]
     pub may_withdraw: bool,
-    /// Whether it concerns customers that the caller may not see. If so, only its existence is reported.
+    /// Whether the proposal concerns customers that the caller may not see. If so, only its existence is reported.
     #[serde(default)]
     #[serde(rename = "is_hidden")]
     pub are_details_hidden: bool,
@@ -55,7 +55,7 @@ pub enum AccessControlRequest {
     /// Revokes the certificates on these lists (X.509 CRL, PEM). Every node rejects them and closes their
     /// connections.
     RevokeCertificates {
-        /// The lists, as signed by the CA.
+        /// The certificate revocation lists, as signed by the CA.
         lists: String,
     },
     /// Returns the certificate revocation lists in effect. The reply is [`AccessReply::RevocationLists`].
@@ -123,7 +123,7 @@ pub enum AccessReply {
     /// The grants and the enforcement mode.
     #[serde(rename = "list")]
     GrantList {
-        /// `open`, `watched` or `closed`.
+        /// The enforcement mode: `open`, `watched` or `closed`.
         mode: String,
         /// The caller's identity, as seen by the cluster.
         #[serde(rename = "you")]
@@ -136,7 +136,7 @@ pub enum AccessReply {
     /// The certificate revocation lists (X.509 CRL, PEM), or empty if there are none.
     #[serde(rename = "revoked")]
     RevocationLists {
-        /// The lists, as signed by their CAs.
+        /// The certificate revocation lists, as signed by their CAs.
         lists: String,
     },
     /// Audit log lines, oldest first.
@@ -145,7 +145,7 @@ pub enum AccessReply {
     /// The audit log lines of all nodes.
     #[serde(rename = "audit_of_all")]
     ClusterAuditEntries {
-        /// The lines, oldest first.
+        /// The audit log lines, oldest first.
         lines: Vec<AuditEntry>,
         /// The nodes that did not respond, each with the reason.
         #[serde(rename = "silent")]
@@ -158,7 +158,7 @@ pub enum AccessReply {
     /// A customer file response, in the JSON of `fen_customers::CustomerReply`.
     #[serde(rename = "customers")]
     CustomerFileReply(serde_json::Value),
-    /// A single-use link that is valid for one hour.
+    /// A single-use console login link that is valid for one hour.
     #[serde(rename = "link")]
     LoginLink {
         /// The complete URL.

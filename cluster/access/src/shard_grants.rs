@@ -27,7 +27,7 @@ pub struct HeldRole {
     /// The role's scope.
     #[serde(default, skip_serializing_if = "Scope::is_unrestricted")]
     pub scope: Scope,
-    /// The principal that granted it.
+    /// The principal that granted the role.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub granted_by: Option<Principal>,
     /// The approver, if maker-checker approval was required.
@@ -36,7 +36,7 @@ pub struct HeldRole {
     pub approved_by: Option<Principal>,
 }
 
-/// A principal's complete set of roles from this point on.
+/// A principal's complete set of roles from a position in a shard's log onwards.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PrincipalRoles {
@@ -111,7 +111,8 @@ struct ShardGrantsState {
     #[serde(default, skip_serializing_if = "DailyTotals::is_empty")]
     #[serde(rename = "moved")]
     unapproved_daily_totals: DailyTotals,
-    /// The amounts that they may move across all shards. Stored only on the first shard.
+    /// The amounts that people with a daily limit have been allowed to move across all shards. Stored only on the
+    /// first shard.
     #[serde(default, skip_serializing_if = "DailyLimitUsageByPerson::is_empty")]
     #[serde(rename = "allowed")]
     daily_limit_usage: DailyLimitUsageByPerson,
@@ -122,7 +123,7 @@ struct ShardGrantsState {
 }
 
 /// Maximum number of customers remembered as having teller-set limits.
-const TELLER_SET_LIMITS_MAX: usize = 1_024;
+const TELLER_LIMITED_CUSTOMERS_MAX: usize = 1_024;
 
 /// A shard's grants. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -232,7 +233,7 @@ impl ShardGrants {
         &self.persisted_state.unapproved_daily_totals
     }
 
-    /// Returns the moved amounts for updating.
+    /// Returns the amounts that people have moved without approval, for updating.
     pub fn unapproved_daily_totals_mut(&mut self) -> &mut DailyTotals {
         &mut self.persisted_state.unapproved_daily_totals
     }
@@ -245,7 +246,7 @@ impl ShardGrants {
             .unwrap_or_else(|| self.persisted_state.unapproved_daily_totals.totals_of(person, day))
     }
 
-    /// Applies a command that concerns those allowances.
+    /// Applies a command that reserves or returns amounts against a person's daily limit across all shards.
     pub fn apply_daily_limit_command(&mut self, day: i32, command: DailyLimitCommand) -> DailyLimitResponse {
         let moved = &self.persisted_state.unapproved_daily_totals;
         self.persisted_state
@@ -264,7 +265,7 @@ impl ShardGrants {
         let customers = &mut self.persisted_state.teller_limited_customers;
         customers.retain(|known| *known != customer);
         if by_teller {
-            if customers.len() >= TELLER_SET_LIMITS_MAX {
+            if customers.len() >= TELLER_LIMITED_CUSTOMERS_MAX {
                 customers.remove(0);
             }
             customers.push(customer);

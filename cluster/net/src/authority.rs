@@ -115,11 +115,12 @@ impl CertificateAuthority {
 
     /// Issues a certificate like `issue`, valid for `days` days.
     pub fn issue_for_days(&self, names: &[String], days: u16) -> Result<(String, String), NetError> {
-        self.issue_until(names, i64::from(days))
+        self.issue_expiring_in_days(names, i64::from(days))
     }
 
-    /// A negative `days` yields a certificate that expired that many days ago.
-    pub(crate) fn issue_until(&self, names: &[String], days: i64) -> Result<(String, String), NetError> {
+    /// Issues a certificate for `names` that expires in `days` days. A negative `days` yields a certificate that
+    /// expired that many days ago.
+    pub(crate) fn issue_expiring_in_days(&self, names: &[String], days: i64) -> Result<(String, String), NetError> {
         let key = KeyPair::generate().map_err(|error| security_error("generating a key", error))?;
         let mut params = CertificateParams::new(names.to_vec())
             .map_err(|error| security_error("subject alternative names", error))?;

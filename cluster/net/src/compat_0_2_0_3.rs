@@ -9,7 +9,7 @@ use crate::known_peers::DATA_DIR_MISMATCH;
 
 const REJECTED_PREFIX: &str = "refused: ";
 
-/// How [`DATA_DIR_MISMATCH`] is sent. A rejected node compares the whole reason with its own wording.
+/// The wire form of [`DATA_DIR_MISMATCH`]. A rejected node compares the whole reason with its own wording.
 const ENCODED_DATA_DIR_MISMATCH: &str = "comes with another data folder than it had: with that it lost the \
     votes that it gave. Start it on its own folder, or put a new node in its place";
 
@@ -31,13 +31,13 @@ pub(crate) fn decode_rejection(encoded: &str) -> String {
     reason.replace(ENCODED_DATA_DIR_MISMATCH, DATA_DIR_MISMATCH)
 }
 
-/// Returns the prefix of every reason that reports a stale disk on this node.
+/// Returns the prefix of every rejection reason that reports a stale disk on `node`.
 pub(crate) fn stale_disk_message_prefix(node: NodeId) -> String {
     format!("{node} runs on an older copy of its disk")
 }
 
-/// Returns whether a reason reports a stale disk on this node.
-pub(crate) fn is_stale_disk(reason: &str, node: NodeId) -> bool {
+/// Returns whether a rejection reason reports a stale disk on `node`.
+pub(crate) fn reports_stale_disk(reason: &str, node: NodeId) -> bool {
     reason.starts_with(&stale_disk_message_prefix(node))
 }
 

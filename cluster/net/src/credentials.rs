@@ -43,7 +43,7 @@ pub struct PemBundle {
     pub certificate_chain: String,
     /// The node's private key.
     pub private_key: String,
-    /// X.509 certificate revocation lists (CRLs) of these CAs; may be empty. Only the newest CRL of each CA
+    /// X.509 certificate revocation lists (CRLs) of the cluster's CAs; may be empty. Only the newest CRL of each CA
     /// is used.
     pub revocation_lists: String,
 }
@@ -297,7 +297,7 @@ impl TlsState {
     }
 }
 
-/// The parsed PEM contents.
+/// The certificates, private key and revocation lists parsed from a [`PemBundle`].
 struct ParsedCredentials {
     crypto_provider: Arc<CryptoProvider>,
     root_certificates: Arc<RootCertStore>,

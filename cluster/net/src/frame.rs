@@ -16,13 +16,13 @@ pub const HEADER_BYTES: usize = 32;
 /// Time limit for receiving a frame, from its first byte to its last.
 const FRAME_READ_TIMEOUT_SECONDS: u64 = 30;
 const MAGIC: [u8; 4] = *b"FEN1";
-/// Parts of at least this size are written without copying; smaller ones are buffered first.
+/// The size from which a part of a frame body is written without copying; smaller parts are buffered first.
 const COALESCE_BELOW_BYTES: usize = 16 * 1024;
 /// Maximum buffer that a reader allocates before any body bytes arrive, so that a declared length alone
 /// cannot exhaust memory. A full batch of transfers fits, so it is not copied to a larger buffer.
 const BODY_PREALLOCATION_BYTES_MAX: usize = 1_280 * 1024;
-/// A received body ends at a multiple of this from the start of its buffer. Log entries are at the end of a body and
-/// have such a length, so their records are aligned and can be applied in place.
+/// The alignment of a received frame body's end, in bytes from the start of its buffer. Log entries are at the end
+/// of a body and their length is a multiple of this, so their records are aligned and can be applied in place.
 const BODY_END_ALIGNMENT: usize = 16;
 
 /// The kind of traffic that a connection carries. Each kind has its own connection.
@@ -72,7 +72,7 @@ impl FrameKind {
     pub const FAILED: Self = Self(3);
     /// Indicates that the caller wants no further responses for this id.
     pub const END: Self = Self(4);
-    /// The first value available to users of this crate.
+    /// The first frame kind available to users of this crate.
     pub const FIRST_APPLICATION_KIND: u16 = 16;
 }
 

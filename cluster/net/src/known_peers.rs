@@ -18,15 +18,15 @@ use tokio::time::Instant;
 /// restart takes longer than that.
 const PEER_START_ID_TTL: Duration = Duration::from_millis(1_500);
 
-/// How long a rejection is reported. Each further attempt extends the period.
+/// How long a rejected peer is reported as recently rejected. Each further connection attempt extends the period.
 const REJECTION_TTL: Duration = Duration::from_secs(10);
 
 /// Identifies a running instance of a node, in addition to its id. Zero means not provided.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Incarnation {
-    /// Generated randomly when the data directory was initialised.
+    /// The data directory's id, generated randomly when it was initialised.
     pub data_dir_id: u64,
-    /// Generated randomly at each start.
+    /// The id of the node's current process start, generated randomly at each start.
     pub start_id: u64,
 }
 
@@ -48,7 +48,8 @@ impl Incarnation {
     }
 }
 
-/// The wording of [`data_dir_mismatch_message`].
+/// The fixed part of the rejection message for a node with a different data directory; see
+/// [`data_dir_mismatch_message`].
 pub(crate) const DATA_DIR_MISMATCH: &str = "has a different data directory than before, so its recorded votes \
     are lost. Start it with the original one, or replace it with a new node";
 
@@ -140,7 +141,7 @@ impl KnownPeers {
         self.addresses.get(&node.0).cloned()
     }
 
-    pub(crate) fn record_incarnation(&mut self, node: NodeId, incarnation: Incarnation) {
+    pub(crate) fn record_start_id(&mut self, node: NodeId, incarnation: Incarnation) {
         let previous = self.observed_start_ids.insert(node.0, (incarnation.start_id, Instant::now()));
         // The node restarted before its previous start id expired, so the rejected caller was not a copy.
         if previous.is_some_and(|(start_id, _)| start_id != incarnation.start_id) {
@@ -152,7 +153,7 @@ impl KnownPeers {
         self.observed_start_ids.remove(&node.0);
     }
 
-    pub(crate) fn record_result(&mut self, peer: NodeId, error: Option<&NetError>) {
+    pub(crate) fn record_connection_result(&mut self, peer: NodeId, error: Option<&NetError>) {
         match error {
             Some(error) => {
                 let is_rejection = matches!(error, NetError::Rejected(_));
@@ -205,7 +206,8 @@ impl KnownPeers {
         self.stale_disk_evidence.remove(&peer.0);
     }
 
-    /// Admits the caller as `node`, or returns the rejection reason.
+    /// Admits a peer as `node`, unless that node was removed, had a different data directory or is already running.
+    /// A rejection is recorded and returned.
     pub(crate) fn admit(&mut self, node: NodeId, incarnation: Incarnation) -> Result<(), NetError> {
         self.check_admission(node, incarnation).map_err(|error| {
             let message = error.to_string();
@@ -259,12 +261,12 @@ mod tests {
         assert_eq!(rejected(&known, 2, 23, 5), Some(PeerRejection::DifferentDataDirectory));
         assert_eq!(rejected(&known, 3, 33, 5), Some(PeerRejection::NodeRemoved));
         assert_eq!(rejected(&known, 4, 44, 5), None, "a node that is about to join is admitted");
-        known.record_incarnation(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
+        known.record_start_id(NodeId(2), Incarnation { data_dir_id: 22, start_id: 5 });
         assert_eq!(rejected(&known, 2, 22, 6), Some(PeerRejection::DuplicateInstance));
         assert_eq!(rejected(&known, 2, 22, 5), None);
         tokio::time::advance(PEER_START_ID_TTL).await;
         assert_eq!(rejected(&known, 2, 22, 6), None, "the node was restarted");
-        known.record_incarnation(NodeId(2), Incarnation { data_dir_id: 22, start_id: 6 });
+        known.record_start_id(NodeId(2), Incarnation { data_dir_id: 22, start_id: 6 });
         known.forget_start_id(NodeId(2));
         assert_eq!(rejected(&known, 2, 22, 7), None, "the node was restarted again immediately");
     }

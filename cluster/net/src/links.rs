@@ -30,7 +30,7 @@ const BACKOFF_MAX: Duration = Duration::from_millis(500);
 
 type PendingCalls = Arc<Mutex<HashMap<u64, ResponseSender>>>;
 
-/// Where the responses to a call go. A single response needs no queue, which is costly to allocate.
+/// The channel that delivers a call's responses. A single response needs no queue, which is costly to allocate.
 enum ResponseSender {
     Single(oneshot::Sender<Frame>),
     Stream(mpsc::Sender<Frame>),
@@ -49,7 +49,7 @@ impl Drop for PendingCallGuard<'_> {
 }
 
 /// Converts a frame that reports a failure into an error.
-fn reject_failure_frame(frame: Frame) -> Result<Frame, NetError> {
+fn failure_frame_to_error(frame: Frame) -> Result<Frame, NetError> {
     if frame.kind == FrameKind::FAILED {
         let reason = frame.body.into_bytes();
         return Err(NetError::Rejected(String::from_utf8_lossy(&reason).into_owned()));
@@ -157,7 +157,7 @@ impl LinkPool {
     }
 }
 
-/// A connection shared by all callers that use its stream.
+/// An outbound connection to one peer for one stream kind, shared by all callers.
 #[derive(Clone)]
 pub struct Link {
     outgoing_frames: mpsc::Sender<Frame>,
@@ -228,7 +228,7 @@ impl Link {
                 .send(Frame { kind, raft_group_id, request_id: id, body })
                 .await
                 .map_err(|_| self.disconnected_error())?;
-            reject_failure_frame(response.await.map_err(|_| self.disconnected_error())?)
+            failure_frame_to_error(response.await.map_err(|_| self.disconnected_error())?)
         };
         let timeout_error =
             NetError::Timeout { milliseconds: u64::try_from(timeout.as_millis()).unwrap_or(u64::MAX) };
@@ -244,7 +244,7 @@ impl Link {
     }
 }
 
-/// An exchange of frames in progress.
+/// An exchange of request and response frames in progress on a [`Link`], under one call id.
 pub struct LinkCall {
     link: Link,
     call_id: u64,
@@ -261,7 +261,7 @@ impl LinkCall {
 
     /// Receives the next response.
     pub async fn next(&mut self) -> Result<Frame, NetError> {
-        reject_failure_frame(self.responses.recv().await.ok_or_else(|| self.link.disconnected_error())?)
+        failure_frame_to_error(self.responses.recv().await.ok_or_else(|| self.link.disconnected_error())?)
     }
 
     /// Arranges to notify the peer on drop that no more responses are needed. Use it for exchanges for which
@@ -284,7 +284,7 @@ pub struct CallSender {
 }
 
 impl CallSender {
-    /// Same as [`LinkCall::send`].
+    /// Sends one frame of the call, like [`LinkCall::send`]; waits while the queue is full.
     pub async fn send(&self, kind: FrameKind, raft_group_id: u32, body: FrameBody) -> Result<(), NetError> {
         let frame = Frame { kind, raft_group_id, request_id: self.call_id, body };
         self.link.outgoing_frames.send(frame).await.map_err(|_| self.link.disconnected_error())

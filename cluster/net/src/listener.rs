@@ -153,7 +153,7 @@ impl PeerListener {
             };
             let Ok(permit) = permits.clone().try_acquire_owned() else {
                 rejected_connections.fetch_add(1, Ordering::Relaxed);
-                count_rejected("too_many");
+                count_rejected_connection("too_many");
                 continue;
             };
             let (local, security, versions) =
@@ -168,7 +168,7 @@ impl PeerListener {
                 };
                 if let Err(error) = result {
                     rejected_connections.fetch_add(1, Ordering::Relaxed);
-                    count_rejected(error.metric_label());
+                    count_rejected_connection(error.metric_label());
                     // Rate-limit the log: a rejected peer retries several times a second.
                     if let Some(occurrences) =
                         log_limiter.record_occurrence(format!("{}: {error}", peer.ip()))
@@ -182,7 +182,7 @@ impl PeerListener {
     }
 }
 
-fn count_rejected(reason: &'static str) {
+fn count_rejected_connection(reason: &'static str) {
     metrics::counter!("fen_connections_refused_total", "door" => "peers", "reason" => reason).increment(1);
 }
 

@@ -79,7 +79,7 @@ impl Default for HandshakeContext {
 }
 
 impl HandshakeContext {
-    /// Creates the state for a node running the given release.
+    /// Creates the handshake context for a node that supports the given versions.
     pub fn new(supported_versions: ReleaseVersions) -> Self {
         let (local_incarnation, local_disk_state, known_peers) = Default::default();
         Self {
@@ -91,7 +91,7 @@ impl HandshakeContext {
         }
     }
 
-    /// Sets the node's identity: its data directory and current start.
+    /// Sets the node's identity: its data directory id and the id of its current process start.
     #[must_use]
     pub fn with_identity(self, local_incarnation: Incarnation) -> Self {
         Self { local_incarnation, ..self }
@@ -122,7 +122,7 @@ impl HandshakeContext {
         self.local_disk_state.start_raft_participation()
     }
 
-    /// Encodes the trailer of a hello to the given peer.
+    /// Encodes the trailer of a hello to the given peer: this node's incarnation and disk state.
     pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
         [&self.local_incarnation.encode()[..], &self.local_disk_state.hello_trailer(to)].concat()
     }
@@ -138,11 +138,11 @@ impl HandshakeContext {
         let disk = trailer.get(Incarnation::ENCODED_BYTES..).unwrap_or_default();
         let start = self
             .local_disk_state
-            .check_peer(local, peer, Incarnation::decode(trailer), disk)
+            .check_peer_hello(local, peer, Incarnation::decode(trailer), disk)
             .map_err(|stale| self.reject_stale_disk(peer, stale))?;
         self.lock_peers().clear_stale(peer);
-        if let Some(reason) = self.local_disk_state.data_dir_mismatch((local, self.local_incarnation), disk) {
-            self.lock_peers().record_result(peer, Some(&NetError::Rejected(reason)));
+        if let Some(reason) = self.local_disk_state.data_dir_mismatch_reason((local, self.local_incarnation), disk) {
+            self.lock_peers().record_connection_result(peer, Some(&NetError::Rejected(reason)));
         }
         if has_responded {
             self.local_disk_state.record_peer_start(peer, start);
@@ -150,7 +150,7 @@ impl HandshakeContext {
         Ok(())
     }
 
-    /// Interprets a peer's rejection of this node's hello.
+    /// Converts a peer's rejection of this node's hello into an error, and records any stale disk that it reports.
     pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
         match self.local_disk_state.parse_rejection(nodes, reason) {
             // The rejection is not specific to this node: the peer would reject any node.
@@ -188,9 +188,10 @@ impl HandshakeContext {
         self.lock_peers().address_of(node)
     }
 
-    /// Records that a peer has responded at its own address.
+    /// Records the start id with which a peer responded at its own address, so that a second instance of it can be
+    /// detected.
     pub fn record_response(&self, node: NodeId, identity: Incarnation) {
-        self.lock_peers().record_incarnation(node, identity);
+        self.lock_peers().record_start_id(node, identity);
     }
 
     /// Records that a peer closed a connection, which may mean that it restarted.
@@ -198,14 +199,15 @@ impl HandshakeContext {
         self.lock_peers().forget_start_id(node);
     }
 
-    /// Verifies that a caller claiming a node id really is that node.
+    /// Rejects a peer that was replaced or removed, has a different data directory than before, or is a second
+    /// instance of a running node.
     pub(crate) fn admit(&self, node: NodeId, identity: Incarnation) -> Result<(), NetError> {
         self.lock_peers().admit(node, identity)
     }
 
-    /// Records that a peer is unreachable, or that it has accepted this node.
+    /// Records the result of connecting to a peer: the error, or `None` if the peer accepted this node.
     pub(crate) fn record_connect_result(&self, peer: NodeId, error: Option<&NetError>) {
-        self.lock_peers().record_result(peer, error);
+        self.lock_peers().record_connection_result(peer, error);
     }
 
     /// Returns the last connection error for a peer, or `None` if it has been reached since.

@@ -50,7 +50,8 @@ impl RemoteIdentity {
     }
 }
 
-/// Like [`RemoteIdentity::revoked`], but never resolves if the connection has no certificates.
+/// Resolves once the remote certificate is revoked, like [`RemoteIdentity::wait_until_revoked`], but never if the
+/// connection has no certificates.
 pub(crate) async fn wait_for_revocation(remote: Option<&RemoteIdentity>) -> NetError {
     match remote {
         Some(remote) => remote.wait_until_revoked().await,
@@ -218,7 +219,7 @@ mod tests {
     async fn both_sides_report_why_a_certificate_is_rejected() {
         let (ca, other) = (CertificateAuthority::create().unwrap(), CertificateAuthority::create().unwrap());
         let issue = |issuer: &CertificateAuthority, node, days| {
-            let (certificate, key) = issuer.issue_until(&[node_name(NodeId(node))], days).unwrap();
+            let (certificate, key) = issuer.issue_expiring_in_days(&[node_name(NodeId(node))], days).unwrap();
             PemBundle::of(ca.certificate(), &certificate, &key)
         };
         let valid = || issue(&ca, 1, 90);
@@ -300,7 +301,7 @@ mod tests {
     async fn renewal_is_atomic_and_revocation_reaches_open_connections() {
         let ca = CertificateAuthority::create().unwrap();
         let issue = |node, days| {
-            let (certificate, key) = ca.issue_until(&[node_name(NodeId(node))], days).unwrap();
+            let (certificate, key) = ca.issue_expiring_in_days(&[node_name(NodeId(node))], days).unwrap();
             PemBundle::of(ca.certificate(), &certificate, &key)
         };
         let (first, second) = (issue(1, 5), issue(1, 90));

@@ -12,7 +12,7 @@
 //! information and ignores it on receipt.
 
 use crate::NodeId;
-use crate::compat_0_2_0_3::{is_stale_disk, stale_disk_message_prefix};
+use crate::compat_0_2_0_3::{reports_stale_disk, stale_disk_message_prefix};
 use crate::known_peers::{Incarnation, data_dir_mismatch_message};
 use std::collections::BTreeMap;
 use std::fmt::Debug;
@@ -21,15 +21,17 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use thiserror::Error;
 use tokio::sync::watch;
 
-/// Maximum number of groups in a hello: the maximum number of shards, plus the cluster directory.
+/// Maximum number of Raft groups whose log state a hello carries: the maximum number of shards, plus the cluster
+/// directory.
 const OBSERVED_LOGS_MAX: usize = 4_096;
 
-/// One start of a node.
+/// Identifies one process start of a node on its data directory.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct NodeStart {
     /// The id of the data directory that the node runs on.
     pub data_dir_id: u64,
-    /// The start counter of that data directory, from 1. Zero if the start was not counted.
+    /// The number of this start among all starts on the node's data directory, from 1. Zero if the start was not
+    /// counted.
     pub start_counter: u64,
     /// A random value generated at this start.
     pub nonce: u64,
@@ -38,11 +40,11 @@ pub struct NodeStart {
 /// The state of one group's log that is known to have been on a node's disk.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct ObservedLogState {
-    /// The group id.
+    /// The Raft group's id.
     pub group: u32,
     /// The term of the latest committed entry that the node has acknowledged.
     pub last_acked_term: u64,
-    /// The index of that entry.
+    /// The index of the latest committed entry that the node has acknowledged.
     pub last_acked_index: u64,
     /// The latest term in which the node voted for the observing node.
     pub voted_term: u64,
@@ -51,7 +53,7 @@ pub struct ObservedLogState {
 /// One node's observations of another node's disk.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ObservedDiskState {
-    /// The latest start.
+    /// The observed node's latest process start.
     pub latest_node_start: NodeStart,
     /// The observed state of each log on the disk.
     pub raft_log_states: Vec<ObservedLogState>,
@@ -74,17 +76,17 @@ pub trait DiskHistory: Send + Sync + Debug {
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum StaleDiskError {
     /// The disk lacks state that another node has observed.
-    #[error("{}", rejection_message(*.node, &format!("{observer} has seen {missing}")))]
+    #[error("{}", stale_disk_message(*.node, &format!("{observer} has seen {missing}")))]
     MissingState {
         /// The node with the stale disk.
         node: NodeId,
         /// The node that observed the state.
         observer: NodeId,
-        /// The state, as described by [`DiskHistory::describe_state_missing_from_disk`].
+        /// The state that the disk lacks, as described by [`DiskHistory::describe_state_missing_from_disk`].
         missing: String,
     },
     /// The node presented an earlier start than another node has observed.
-    #[error("{}", rejection_message(*.node, &format!("{observer} has seen a later start of that node, number {start_number}")))]
+    #[error("{}", stale_disk_message(*.node, &format!("{observer} has seen a later start of that node, number {start_number}")))]
     LaterStartObserved {
         /// The node with the stale disk.
         node: NodeId,
@@ -94,7 +96,7 @@ pub enum StaleDiskError {
         start_number: u64,
     },
     /// The node's own hello declares that its disk is stale.
-    #[error("{}", rejection_message(*.0, "a peer has reported this to it"))]
+    #[error("{}", stale_disk_message(*.0, "a peer has reported this to it"))]
     DeclaredByNodeItself(NodeId),
     /// A peer rejected a hello because of a stale disk.
     #[error("{reason}")]
@@ -112,7 +114,7 @@ pub(crate) enum StaleDisk {
     Peer(StaleDiskError),
 }
 
-fn rejection_message(node: NodeId, cause: &str) -> String {
+fn stale_disk_message(node: NodeId, cause: &str) -> String {
     format!(
         "{}: {cause}. It has lost log entries or votes and does not participate in the cluster, so \
          that no payment is lost. Restore its latest disk, or replace the node: fen cluster \
@@ -133,12 +135,13 @@ pub(crate) struct LocalDisk {
     rollback_state_by_peer: Arc<Mutex<BTreeMap<NodeId, PeerStartRollbackState>>>,
 }
 
-/// The state needed to discard a peer's latest start.
+/// The state needed to undo the record of a peer's latest start, if its disk proves stale before it participates in
+/// Raft.
 #[derive(Clone, Copy, Default, Debug)]
 struct PeerStartRollbackState {
     /// The previously observed start.
     previous_start: Option<NodeStart>,
-    /// A start that never participated.
+    /// A start of the peer that was detected as stale before it participated in Raft.
     discarded_start: NodeStart,
 }
 
@@ -159,11 +162,13 @@ impl LocalDisk {
         Self { start_and_log_history: Some(history), ..Self::default() }
     }
 
+    /// Returns a receiver that yields the reason once this node's disk is known to be stale.
     pub(crate) fn stale(&self) -> watch::Receiver<Option<StaleDiskError>> {
         self.stale_reason.subscribe()
     }
 
-    /// Marks this start as participating, or returns the reason if its disk is known to be stale.
+    /// Marks this node as participating in Raft since its start, or returns the reason if its disk is known to be
+    /// stale.
     pub(crate) fn start_raft_participation(&self) -> Result<(), StaleDiskError> {
         let stale = self.stale_reason.borrow();
         if stale.is_none() {
@@ -200,9 +205,9 @@ impl LocalDisk {
         .encode()
     }
 
-    /// Checks a peer's hello against the local record. The peer's claims about this node are its own
-    /// observations.
-    pub(crate) fn check_peer(
+    /// Checks a peer's hello against the local disk history for a stale disk on either node, and returns the peer's
+    /// start. The peer's claims about this node are its own observations.
+    pub(crate) fn check_peer_hello(
         &self,
         local: NodeId,
         peer: NodeId,
@@ -255,7 +260,7 @@ impl LocalDisk {
 
     /// Returns a reason if the peer knows this node by a different data directory. The peer then rejects this
     /// node, even if this node sends it no requests.
-    pub(crate) fn data_dir_mismatch(
+    pub(crate) fn data_dir_mismatch_reason(
         &self,
         (local, identity): (NodeId, Incarnation),
         trailer: &[u8],
@@ -284,14 +289,15 @@ impl LocalDisk {
     /// Determines whether a peer's rejection concerns a stale disk, and if so, which node's.
     pub(crate) fn parse_rejection(&self, (local, peer): (NodeId, NodeId), reason: &str) -> Option<StaleDisk> {
         let error = || StaleDiskError::HelloRejected { reason: reason.to_owned() };
-        if is_stale_disk(reason, local) {
+        if reports_stale_disk(reason, local) {
             return Some(self.mark_stale(error()));
         }
-        is_stale_disk(reason, peer).then(|| StaleDisk::Peer(error()))
+        reports_stale_disk(reason, peer).then(|| StaleDisk::Peer(error()))
     }
 }
 
-/// The data that follows [`Incarnation`] in a hello. Later releases may append more.
+/// The sender's disk state and its observations of the recipient's disk, which follow [`Incarnation`] in a hello.
+/// Later releases may append more.
 #[derive(Default, PartialEq, Eq, Debug)]
 struct DiskStateHelloTrailer {
     node_start_counter: u64,
@@ -386,16 +392,16 @@ mod tests {
         LocalDisk::new(Arc::new(TestHistory(local, Mutex::new(observed))))
     }
 
-    fn check_peer(local_disk: &LocalDisk, peer_disk: &LocalDisk, nonce: u64) -> Result<NodeStart, StaleDisk> {
+    fn check_peer_hello(local_disk: &LocalDisk, peer_disk: &LocalDisk, nonce: u64) -> Result<NodeStart, StaleDisk> {
         let identity = Incarnation { data_dir_id: DATA_DIR_ID, start_id: nonce };
-        local_disk.check_peer(NodeId(3), NodeId(1), identity, &peer_disk.hello_trailer(NodeId(3)))
+        local_disk.check_peer_hello(NodeId(3), NodeId(1), identity, &peer_disk.hello_trailer(NodeId(3)))
     }
 
     #[test]
     fn peer_with_an_older_start_counter_is_rejected_as_stale() {
         let local_disk = test_local_disk(start(4, 40), start(7, 70));
         let presented = |number, token| {
-            check_peer(&local_disk, &test_local_disk(start(number, token), NodeStart::default()), token)
+            check_peer_hello(&local_disk, &test_local_disk(start(number, token), NodeStart::default()), token)
         };
         assert!(presented(7, 70).is_ok(), "the observed start is accepted");
         assert!(presented(8, 80).is_ok(), "the next start is accepted");
@@ -417,7 +423,7 @@ mod tests {
     fn node_stops_participating_if_peer_observed_later_start() {
         let local_disk = test_local_disk(start(4, 40), NodeStart::default());
         let peer = test_local_disk(start(9, 90), start(5, 50));
-        assert!(matches!(check_peer(&local_disk, &peer, 90), Err(StaleDisk::Local(_))));
+        assert!(matches!(check_peer_hello(&local_disk, &peer, 90), Err(StaleDisk::Local(_))));
         assert!(
             local_disk
                 .stale()
@@ -427,11 +433,11 @@ mod tests {
         );
         let other = test_local_disk(start(2, 20), NodeStart::default());
         assert!(
-            matches!(check_peer(&local_disk, &other, 20), Err(StaleDisk::Local(_))),
+            matches!(check_peer_hello(&local_disk, &other, 20), Err(StaleDisk::Local(_))),
             "still stale towards peers that have observed nothing"
         );
         assert!(
-            matches!(check_peer(&other, &local_disk, 40), Err(StaleDisk::Peer(_))),
+            matches!(check_peer_hello(&other, &local_disk, 40), Err(StaleDisk::Peer(_))),
             "the node reports its stale disk to peers"
         );
     }
@@ -442,7 +448,7 @@ mod tests {
             let local_disk = test_local_disk(start(1, 10), start(4, 40));
             for number in [5, 6] {
                 let copy = test_local_disk(start(number, 99), NodeStart::default());
-                let presented = check_peer(&local_disk, &copy, 99).ok().unwrap();
+                let presented = check_peer_hello(&local_disk, &copy, 99).ok().unwrap();
                 local_disk.record_peer_start(NodeId(1), presented);
                 if is_participating {
                     copy.start_raft_participation().unwrap();
@@ -451,12 +457,12 @@ mod tests {
                     reason: "another peer knows better".to_owned(),
                 });
                 assert!(copy.start_raft_participation().is_err());
-                assert!(check_peer(&local_disk, &copy, 99).is_err());
+                assert!(check_peer_hello(&local_disk, &copy, 99).is_err());
                 // Its response to another hello may arrive late.
                 local_disk.record_peer_start(NodeId(1), presented);
             }
             let newest = test_local_disk(start(5, 50), NodeStart::default());
-            assert_eq!(check_peer(&local_disk, &newest, 50).is_err(), is_participating);
+            assert_eq!(check_peer_hello(&local_disk, &newest, 50).is_err(), is_participating);
         }
     }
 

@@ -29,7 +29,7 @@ pub(super) fn index_path(log_path: &Path) -> PathBuf {
     log_path.with_extension("idx")
 }
 
-/// Returns the key for a name or a subject.
+/// Returns the audit log index key, a hash, of a principal's name or a subject.
 pub(super) fn index_key(text: &str) -> u32 {
     // FNV-1a, which must stay the same in every release.
     let hash = text.bytes().fold(0xcbf2_9ce4_8422_2325_u64, |hash, byte| {
@@ -65,7 +65,7 @@ pub fn query_search_term(query: &str) -> Option<String> {
     extract_search_terms(query).pop().or_else(|| query.split_whitespace().next_back().map(str::to_owned))
 }
 
-/// Returns all keys under which a line is indexed.
+/// Returns all keys under which an audit log line is indexed.
 pub(super) fn entry_index_keys(entry: &AuditEntry) -> impl Iterator<Item = u32> {
     let names = [&entry.principal, &entry.approved_by]
         .into_iter()

@@ -137,7 +137,7 @@ fn range_after_cursor(
 }
 
 /// Returns the cursor of the next page, if this page is full.
-fn next_page<T>(limit: u32, items: &[T], timestamp: impl Fn(&T) -> Timestamp) -> Option<String> {
+fn next_page_cursor<T>(limit: u32, items: &[T], timestamp: impl Fn(&T) -> Timestamp) -> Option<String> {
     let is_full = items.len() >= usize::try_from(limit).unwrap_or(usize::MAX);
     items.last().filter(|_| is_full).map(|last| timestamp(last).to_string())
 }
@@ -152,7 +152,7 @@ fn find_transfers(
         range_after_cursor(&search::booking_timestamp_bounds(ledger, period)?, search.direction, after)?;
     let limit = search.limit;
     let matches = ledger.search_transfers(&TransferSearch { timestamp, ..search })?;
-    let next = next_page(limit, &matches.transfers, |transfer| transfer.timestamp);
+    let next = next_page_cursor(limit, &matches.transfers, |transfer| transfer.timestamp);
     Ok((matches, next))
 }
 
@@ -166,7 +166,7 @@ fn find_accounts(
         range_after_cursor(&search::booking_timestamp_bounds(ledger, period)?, search.direction, after)?;
     let limit = search.limit;
     let accounts = ledger.search_accounts(&AccountSearch { timestamp, ..search })?;
-    let next = next_page(limit, &accounts, |account| account.timestamp);
+    let next = next_page_cursor(limit, &accounts, |account| account.timestamp);
     Ok((accounts, next))
 }
 

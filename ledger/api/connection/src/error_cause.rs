@@ -66,7 +66,7 @@ error_causes! {
     };
     /// The request has too many items or bytes.
     LimitExceeded "limit_exceeded" {
-        /// The maximum.
+        /// The maximum number of items or bytes in a request.
         limit: u64,
     };
     /// The request must stay within one shard, but involves several.
@@ -95,7 +95,7 @@ error_causes! {
     };
     /// The request needs a later behaviour version than the cluster's.
     UpgradeRequired "upgrade_required" {
-        /// The version that it needs.
+        /// The behaviour version that the request needs.
         behaviour_version: u16,
     };
     /// A node's release does not support the behaviour version.
@@ -174,7 +174,7 @@ impl ErrorCause {
         (text.len() <= HEADER_BYTES_MAX).then_some(text)
     }
 
-    /// Reads JSON text, such as a header's value.
+    /// Parses an error cause from JSON text, such as a header's value.
     pub fn parse(text: &str) -> Option<Self> {
         Self::from_json(&serde_json::from_str(text).ok()?)
     }

@@ -101,7 +101,7 @@ pub struct RejectedRequest {
     pub code: ErrorCode,
     /// The cause, if a node reported one.
     pub cause: Option<Box<ErrorCause>>,
-    /// The explanation for a person.
+    /// The human-readable reason for the rejection.
     pub message: String,
 }
 

@@ -62,7 +62,7 @@ pub trait Connection: Send + Sync {
     /// Fails like [`Connection::execute`], and also if the line is not a valid command.
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError>;
 
-    /// Executes a line that has already been parsed. The second argument is the parsed command.
+    /// Executes a line of `fen exec` input that has already been parsed. The second argument is the parsed command.
     ///
     /// # Errors
     /// See [`Connection::execute_line`].
@@ -112,7 +112,7 @@ pub enum ConnectionError {
         message: String,
         /// The addresses of the nodes that were tried.
         tried_addresses: String,
-        /// The time spent trying.
+        /// The time spent on all attempts at the request, in seconds.
         elapsed_seconds: u64,
         /// The error from the last node tried.
         last_error: String,

@@ -12,7 +12,7 @@ use fen_json::reply::format_response;
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::{Body, Ledger, LedgerError};
 
-/// Executes a command and returns the ledger's reply as a line.
+/// Executes a `fen exec` command on an embedded ledger and returns the reply as a line of JSON.
 ///
 /// # Errors
 /// Returns any [`LedgerError`] from the ledger. In that case no part of the line was applied.

@@ -11,12 +11,13 @@ use serde_json::{Value, json};
 pub struct StoredProduct {
     /// The product, or `None` if a cluster returned terms that this release does not support.
     pub product: Option<Product>,
-    /// Its version and terms, with the field names of `lookup_products`.
+    /// The loan product's version and terms as JSON, with the field names of `lookup_products`.
     pub version_and_terms_json: Value,
 }
 
 impl StoredProduct {
-    /// Returns the request that looks up products on a cluster, which serves this query only as a line.
+    /// Returns the request that looks up products on a cluster, which serves this query only as a line of `fen
+    /// exec` input.
     pub fn build_lookup_request(ids: &[ProductId]) -> String {
         let ids: Vec<String> = ids.iter().map(ToString::to_string).collect();
         json!({"op": "lookup_products", "ids": ids}).to_string()

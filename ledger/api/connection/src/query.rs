@@ -74,7 +74,7 @@ queries! {
     FindTransfers find_transfers(search: TransferSearch, period: Period, after: Option<String>) -> (FoundTransfers, Option<String>);
     /// One page of the accounts that match a search, and the cursor of the next page.
     FindAccounts find_accounts(search: AccountSearch, period: Period, after: Option<String>) -> (Vec<Account>, Option<String>);
-    /// Sums and counts by ledger and code.
+    /// Turnover: sums and counts by ledger and code.
     Turnover turnover(request: TurnoverQuery) -> Turnovers;
     /// Account totals by ledger and code, either current or as of the end of a business date.
     TrialBalance trial_balance(as_of: Option<BusinessDate>) -> Vec<TrialBalanceLine>;

@@ -21,7 +21,7 @@ pub struct RemittanceUploadChunk {
     pub total_bytes: u64,
 }
 
-/// The text storage interface of a cluster's nodes.
+/// The interface through which a cluster's nodes store, read and erase remittance texts.
 pub trait RemittanceNodes: Debug + Send + Sync {
     /// Stores a chunk on all nodes. Returns the nodes that failed, each with the reason.
     ///

@@ -82,7 +82,8 @@ const LEGAL_FORMS: [(LegalForm, &str); 5] = [
 const TRAILING_LEGAL_FORMS: &str =
     "ab as asa pat prat sa sae sal sasu se sia spa too doo lda gongsi ad ae ca dd na ou ike est ev eg";
 
-/// The words of long legal forms. Each group has the spelling in [`LEGAL_FORMS`], and then the beginnings of others.
+/// Transliterations of the words of long legal forms: the spelling in [`LEGAL_FORMS`], and the prefixes that
+/// identify its other spellings.
 const LEGAL_FORM_SPELLINGS: [(&str, &[&str]); 9] = [
     ("obshchestvo", &["obshch", "obsch", "obshest", "obshh", "obchtch", "obsest", "tavaryst"]),
     ("aktsionernoe", &["aktsionerno", "akcionerno", "aktsyyanern", "aktsyianern", "aktsyjanern"]),
@@ -130,7 +131,8 @@ const CHINESE_SURNAMES: &str = "wang li zhang liu chen yang huang zhao wu zhou x
     cui zhong tan fan jin shi liao jia xia fu fang bai zou meng xiong qin qiu yin xue yan duan lei hou long tao gu mao hao \
     gong shao wan qian dai mo kong xiang chang wen kang yi qiao lai niu hong xi ji qi zhan zhuang nie xing pang lan geng guan";
 
-/// Each group holds the spellings of a number, starting with its digits. Generations count as numbers.
+/// The spellings of numbers, one group per number, starting with its digits. Generational suffixes such as "Jr"
+/// count as numbers.
 const NUMBER_SPELLINGS: &str = "1 one first 1st, 2 ii two second 2nd, 3 iii three third 3rd, 4 iv four fourth 4th, 5 five fifth 5th, \
     6 six sixth 6th, 7 vii seven seventh 7th, 8 viii eight eighth 8th, 9 ix nine ninth 9th, 10 tenth 10th, 12 xii, 13 xiii, \
     14 xiv, 15 xv, 16 xvi, 17 xvii, 18 xviii, 19 xix, 20 xx, jr junior jnr, sr senior snr";
@@ -173,7 +175,7 @@ pub(crate) fn match_leading_legal_form(words: &[&str]) -> Option<(LegalForm, usi
     (!is_misplaced).then_some((*form, phrase.len()))
 }
 
-/// Returns the spelling of a word that [`match_leading_legal_form`] expects.
+/// Normalises a word of a legal form to the spelling that [`match_leading_legal_form`] expects.
 pub(crate) fn canonical_legal_form_word(word: &str) -> &str {
     let is_spelling =
         |beginnings: &[&str]| word.len() > 7 && beginnings.iter().any(|start| word.starts_with(start));
@@ -184,45 +186,45 @@ pub(crate) fn canonical_legal_form_word(word: &str) -> &str {
 }
 
 pub(crate) fn is_common_name(word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(COMMON_NAMES));
-    contains(&WORDS, word)
+    static COMMON_NAME_SET: WordGroups = LazyLock::new(|| parse_word_groups(COMMON_NAMES));
+    contains(&COMMON_NAME_SET, word)
 }
 
 /// Returns whether a word is a title if a full name follows it.
 pub(crate) fn may_be_title(word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_TITLES));
-    contains(&WORDS, word)
+    static AMBIGUOUS_TITLE_SET: WordGroups = LazyLock::new(|| parse_word_groups(AMBIGUOUS_TITLES));
+    contains(&AMBIGUOUS_TITLE_SET, word)
 }
 
 pub(crate) fn is_title(word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(PERSONAL_TITLES));
-    contains(&WORDS, word)
+    static PERSONAL_TITLE_SET: WordGroups = LazyLock::new(|| parse_word_groups(PERSONAL_TITLES));
+    contains(&PERSONAL_TITLE_SET, word)
 }
 
 pub(crate) fn is_chinese_surname(word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(CHINESE_SURNAMES));
-    contains(&WORDS, word)
+    static CHINESE_SURNAME_SET: WordGroups = LazyLock::new(|| parse_word_groups(CHINESE_SURNAMES));
+    contains(&CHINESE_SURNAME_SET, word)
 }
 
 pub(crate) fn is_name_suffix(word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_SUFFIXES));
-    contains(&WORDS, word)
+    static NAME_SUFFIX_SET: WordGroups = LazyLock::new(|| parse_word_groups(NAME_SUFFIXES));
+    contains(&NAME_SUFFIX_SET, word)
 }
 
 pub(crate) fn is_particle(word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_PARTICLES));
-    contains(&WORDS, word)
+    static NAME_PARTICLE_SET: WordGroups = LazyLock::new(|| parse_word_groups(NAME_PARTICLES));
+    contains(&NAME_PARTICLE_SET, word)
 }
 
-/// Returns the full form of a business word.
+/// Returns the full form of a business word, given its abbreviation, another spelling or a translation.
 pub(crate) fn canonical_business_word(word: &str) -> Option<&'static str> {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(BUSINESS_WORDS));
-    WORDS.get(word).copied()
+    static CANONICAL_BUSINESS_WORDS: WordGroups = LazyLock::new(|| parse_word_groups(BUSINESS_WORDS));
+    CANONICAL_BUSINESS_WORDS.get(word).copied()
 }
 
 pub(crate) fn is_optional_business_word(business_word: &str) -> bool {
-    static WORDS: WordGroups = LazyLock::new(|| parse_word_groups(OPTIONAL_BUSINESS_WORDS));
-    contains(&WORDS, business_word)
+    static OPTIONAL_BUSINESS_WORD_SET: WordGroups = LazyLock::new(|| parse_word_groups(OPTIONAL_BUSINESS_WORDS));
+    contains(&OPTIONAL_BUSINESS_WORD_SET, business_word)
 }
 
 /// A set of words that can replace each other, named by its first word.
@@ -232,12 +234,12 @@ pub(crate) enum SynonymGroup {
     BusinessTerm(&'static str),
 }
 
-/// Returns the group to which a word belongs. Other transliterations of a listed word are found by their sound, unless
-/// it is so short that different words share it.
+/// Returns the synonym group of a word. Other transliterations of a dictionary word are found by their phonetic
+/// form, unless that form is so short that different words share it.
 pub(crate) fn synonym_group(word: &str, sound: &[u8]) -> Option<SynonymGroup> {
-    static VARIANTS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_VARIANTS));
+    static NAME_VARIANT_GROUPS: WordGroups = LazyLock::new(|| parse_word_groups(NAME_VARIANTS));
     fn synonym_group_of_exact_word(word: &str) -> Option<SynonymGroup> {
-        let personal = || VARIANTS.get(word).copied().map(SynonymGroup::PersonalName);
+        let personal = || NAME_VARIANT_GROUPS.get(word).copied().map(SynonymGroup::PersonalName);
         canonical_business_word(word).map(SynonymGroup::BusinessTerm).or_else(personal)
     }
     static GROUPS_BY_PHONETIC_FORM: LazyLock<HashMap<Vec<u8>, SynonymGroup>> = LazyLock::new(|| {

@@ -1,6 +1,6 @@
-//! The edit distance between two sounds, in which the edits that transliteration explains are cheap.
+//! The edit distance between two words' phonetic forms, in which the edits that transliteration explains are cheap.
 
-/// The cost of an edit that no convention explains.
+/// The cost of an edit that no transliteration convention explains.
 pub(crate) const TYPO_COST: u32 = 100;
 /// The cost of swapping two adjacent letters.
 pub(crate) const TRANSPOSITION_COST: u32 = 60;
@@ -8,9 +8,10 @@ pub(crate) const TRANSPOSITION_COST: u32 = 60;
 const FIRST_LETTER_MISMATCH_COST: u32 = 50;
 /// The lowest cost of inserting a letter.
 const INSERTION_COST_MIN: u32 = 30;
-/// The largest limit of a distance.
+/// The highest edit distance that a comparison of two words may allow.
 pub(crate) const EDIT_COST_MAX: u32 = 170;
-/// The number of insertions within that limit, and so the largest offset between letters that correspond.
+/// The largest offset between corresponding letters of two words: the number of insertions that fit within
+/// [`EDIT_COST_MAX`].
 const ALIGNMENT_OFFSET_MAX: usize = (EDIT_COST_MAX / INSERTION_COST_MIN) as usize;
 
 pub(crate) const fn is_vowel(letter: u8) -> bool {
@@ -18,7 +19,7 @@ pub(crate) const fn is_vowel(letter: u8) -> bool {
 }
 
 /// The cost of replacing one ASCII letter with another.
-static SUBSTITUTIONS: [[u8; 128]; 128] = {
+static SUBSTITUTION_COSTS: [[u8; 128]; 128] = {
     let (mut table, mut one) = ([[0; 128]; 128], 0_u8);
     while one < 128 {
         let mut other = one + 1;
@@ -40,7 +41,7 @@ static SUBSTITUTIONS: [[u8; 128]; 128] = {
 };
 
 pub(crate) fn substitution_cost(one: u8, other: u8) -> u32 {
-    SUBSTITUTIONS[usize::from(one % 128)][usize::from(other % 128)].into()
+    SUBSTITUTION_COSTS[usize::from(one % 128)][usize::from(other % 128)].into()
 }
 
 /// Returns the cost of inserting the letter at `index`. A vowel next to another, or an "h", is often left out.
@@ -64,7 +65,7 @@ pub(crate) fn weighted_edit_distance(one: &[u8], other: &[u8], cost_max: u32) ->
     Some(bounded_edit_distance(one, other, cost_max.checked_sub(surcharge)?)? + surcharge)
 }
 
-/// The cells near the diagonal in one row of the matrix of costs. Only those within the limit are stored.
+/// The cells near the diagonal in one row of the edit distance matrix. Only cells within the cost limit are stored.
 #[derive(Clone, Copy, Default)]
 struct CostRow {
     costs: [u8; 2 * ALIGNMENT_OFFSET_MAX + 1],
@@ -81,7 +82,8 @@ impl CostRow {
     }
 }
 
-/// Extends each alignment that is within the limit by every edit. For most pairs of words, none is left after three rows.
+/// Returns the edit distance, unless it exceeds `cost_max`. Each alignment within that limit is extended by every
+/// edit; for most pairs of words, none is left after three rows.
 fn bounded_edit_distance(one: &[u8], other: &[u8], cost_max: u32) -> Option<u32> {
     let [mut current, mut next, mut after_next] = [CostRow::default(); 3];
     current.store_min_cost(ALIGNMENT_OFFSET_MAX, 0, cost_max);

@@ -11,28 +11,30 @@ use crate::name::{PreparedName, WordSpan};
 use crate::spelling::{PhoneticPrefilter, hash_letters};
 use std::collections::HashMap;
 
-/// The number of words after which a [`NameSearchCache`] forgets them, which bounds its size.
+/// The number of cached words at which a map of a [`NameSearchCache`] is cleared, which bounds its size.
 const CACHED_WORDS_MAX: usize = 250_000;
-/// Longer joined words rarely recur, and few listed spans have their keys.
+/// The maximum length of joined words whose search results are cached. Longer ones rarely recur, and few listed
+/// spans have their keys.
 const CACHED_JOINED_WORD_LENGTH_MAX: usize = 10;
 
-/// A spelling that occurs in the lists.
+/// A word, or several joined words, that occurs in the sanctions lists.
 struct IndexedWordSpan {
     span: WordSpan,
-    /// The position of each name that has it, with the words that it covers there.
+    /// The position of each listed name that contains the span, with a bit mask of the words that it covers there.
     occurrences: Vec<(usize, u32)>,
 }
 
-/// Positions in the table of spans, by key. The phonetic prefilters rule out most of them without a visit to the table.
+/// Positions in the table of spans, by spelling key. The phonetic prefilters rule out most spans without reading
+/// the table.
 type WordSpansByKey = HashMap<u64, Vec<(usize, PhoneticPrefilter)>>;
 
 /// The features of a name that select candidates. It is small, so that a search stays in the CPU's cache.
 #[derive(Clone, Copy)]
 struct NameCandidateFeatures {
     significant_words_mask: u32,
-    /// The significant words that are not remarks.
+    /// A bit mask of the significant words that are neither in brackets nor after the legal form.
     required_words_mask: u32,
-    /// A set of the letters with which the words begin.
+    /// A bit set of the first letters of the name's words.
     first_letters_set: u32,
     /// A bit set of the first letters of the words that can be initials.
     initial_letters_set: u32,
@@ -51,7 +53,8 @@ impl NameCandidateFeatures {
         }
     }
 
-    /// Returns whether two names can match if only the marked words have a similar word in the other name.
+    /// Returns whether two names can match, given for each a bit mask of the words that have a similar word in the
+    /// other name.
     fn can_match(self, marked: u32, other: Self, other_marked: u32) -> bool {
         let has_two = |words: u32| words & words.wrapping_sub(1) != 0;
         has_two(self.significant_words_mask & marked)
@@ -64,18 +67,19 @@ impl NameCandidateFeatures {
     }
 }
 
-/// Memory that consecutive searches of one index share.
+/// Cached word lookups and scratch buffers that consecutive searches of one name index share.
 #[derive(Default)]
 pub(crate) struct NameSearchCache {
     /// The listed spans that are similar to each span seen so far, by whether it is a single word and lacks vowels.
     similar_spans: [[HashMap<String, Vec<usize>>; 2]; 2],
-    /// For each listed name, the marked words of the searched name and its own. All are zero between searches.
+    /// For each sanctions-list name, bit masks of the words that have a similar word in the other name: first those
+    /// of the name being screened, then those of the listed name. All are zero between searches.
     matched_word_masks: Vec<[u32; 2]>,
-    /// The listed names that have marked words.
+    /// The positions of the sanctions-list names that have a word similar to one in the name being screened.
     names_with_matches: Vec<usize>,
 }
 
-/// An index of names.
+/// An index of sanctions-list names by the spellings of their words.
 #[derive(Default)]
 pub(crate) struct NameIndex {
     candidate_features: Vec<NameCandidateFeatures>,
@@ -147,7 +151,7 @@ impl NameIndex {
         found
     }
 
-    /// Returns the positions of the names that can match, in ascending order.
+    /// Returns the positions of the listed names that can match `name`, in ascending order.
     pub(crate) fn candidates(&self, name: &PreparedName, memory: &mut NameSearchCache) -> Vec<usize> {
         let NameSearchCache { similar_spans, matched_word_masks, names_with_matches } = memory;
         matched_word_masks.resize(self.candidate_features.len(), [0; 2]);

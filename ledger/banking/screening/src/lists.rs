@@ -35,7 +35,7 @@ pub struct ListedName {
 /// A listed person, organisation or vessel.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct ListEntry {
-    /// The publisher's reference.
+    /// The entry's reference, as assigned by the list's publisher.
     pub id: String,
     /// The names and aliases. There is at least one.
     pub names: Vec<ListedName>,
@@ -80,7 +80,7 @@ pub enum ListError {
         /// The number of entries in the file.
         found: usize,
     },
-    /// There are no entries.
+    /// The sanctions list has no entries, or no list was given.
     #[error("the list has no entries")]
     Empty,
 }

@@ -31,7 +31,7 @@ const JOINED_WORDS_PENALTY: u32 = 15;
 const CONFLICTING_WORDS_PENALTY: u32 = 450;
 /// The penalty for a difference that makes a match unlikely by itself.
 const MAJOR_PENALTY: u32 = 300;
-/// The penalty for a middle name, an optional word or a generation that only one name has.
+/// The penalty for a middle name, an optional word or a generational suffix such as "Jr" that only one name has.
 const MINOR_PENALTY: u32 = 80;
 /// The penalty for an initial, a particle or a legal form that only one name has.
 const SLIGHT_PENALTY: u32 = 20;
@@ -64,7 +64,7 @@ pub fn verify_payee(entered: &str, account_holder: &str) -> PayeeMatch {
     PayeeMatch::from_score(match_score(&PreparedName::new(entered), &PreparedName::new(account_holder)))
 }
 
-fn are_variants(one: &WordSpan, other: &WordSpan) -> bool {
+fn are_synonyms(one: &WordSpan, other: &WordSpan) -> bool {
     one.synonym_group.is_some() && one.synonym_group == other.synonym_group
 }
 
@@ -82,7 +82,7 @@ pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
         return (one.spelling.text == other.spelling.text)
             .then_some(IDENTICAL_WORD_SIMILARITY - JOINED_WORDS_PENALTY);
     }
-    let as_variants = one.synonym_group.filter(|_| are_variants(one, other)).map(|group| match group {
+    let as_variants = one.synonym_group.filter(|_| are_synonyms(one, other)).map(|group| match group {
         SynonymGroup::PersonalName(_) => VARIANT_SIMILARITY,
         SynonymGroup::BusinessTerm(_) => TRANSLATION_SIMILARITY,
     });
@@ -95,7 +95,7 @@ pub(crate) fn span_similarity(one: &WordSpan, other: &WordSpan) -> Option<u32> {
     (similarity >= 880).then_some(similarity - JOINED_WORDS_PENALTY)
 }
 
-/// A span of each name, with their similarity.
+/// The similarity of two word spans, and the spans, one from each of the compared names.
 type SpanPair<'a> = (u32, [&'a WordSpan; 2]);
 
 /// Returns whether two spans are Chinese syllables. Pinyin is a standard, so these have no spelling variants.
@@ -132,7 +132,7 @@ fn similar_pairs(names: [&PreparedName; 2]) -> Vec<SpanPair<'_>> {
                 continue;
             }
             if are_pinyin(names, [one, other]) && one.spelling.text != other.spelling.text {
-                if !are_variants(one, other) {
+                if !are_synonyms(one, other) {
                     continue;
                 }
                 similarity = similarity.min(VARIANT_SIMILARITY);
@@ -143,7 +143,8 @@ fn similar_pairs(names: [&PreparedName; 2]) -> Vec<SpanPair<'_>> {
     pairs
 }
 
-/// The words that have a partner so far, as a bit mask for each name, and the sums for their mean similarity.
+/// The words of two names that are paired so far, as a bit mask for each name, and the sums for their mean
+/// similarity.
 #[derive(Default)]
 struct WordPairing {
     paired_word_masks: [u32; 2],
@@ -152,7 +153,7 @@ struct WordPairing {
 }
 
 impl WordPairing {
-    /// Pairs two spans, unless one of their words has a partner already.
+    /// Pairs two spans, unless one of their words is already paired.
     fn pair_if_unpaired(&mut self, spans: [&WordSpan; 2], similarity: u32, weight: u32) {
         if self.paired_word_masks[0] & spans[0].word_mask == 0
             && self.paired_word_masks[1] & spans[1].word_mask == 0
@@ -231,7 +232,7 @@ impl WordPairing {
     }
 }
 
-/// Returns the penalty for the words that have no partner.
+/// Returns the score penalty for the words that are not paired with a word of the other name.
 fn unpaired_word_penalty(names: [&PreparedName; 2], paired: [u32; 2]) -> u32 {
     let is_organisation = names[0].is_organisation || names[1].is_organisation;
     let shared = (0..2).map(|side| names[side].significant_word_count(paired[side])).min().unwrap_or(0);

@@ -37,7 +37,7 @@ pub struct PreparedName {
     pub(crate) word_roles: Vec<WordRole>,
     /// The single words in order, followed by the joined ones.
     pub(crate) spans: Vec<WordSpan>,
-    /// The numbers and generations, sorted.
+    /// The numbers and generational suffixes, such as "Jr", in the name, sorted.
     pub(crate) numbers: Vec<String>,
     pub(crate) legal_forms: Vec<LegalForm>,
     pub(crate) is_organisation: bool,
@@ -262,7 +262,7 @@ impl PreparedName {
         (self.significant_words_mask & words).count_ones()
     }
 
-    /// Returns the single words.
+    /// Returns the spans of the name's single words, without the joined ones.
     pub(crate) fn words(&self) -> &[WordSpan] {
         &self.spans[..self.word_roles.len()]
     }

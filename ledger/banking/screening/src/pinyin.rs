@@ -1,6 +1,7 @@
 //! Recognises Hanyu Pinyin, in which Chinese names that differ by one letter are different names.
 
-/// Returns the finals that can follow an initial. Syllables that do not occur in names are left out.
+/// Returns the endings (finals) that can follow a pinyin syllable's initial consonant. Syllables that do not occur
+/// in names are left out.
 fn pinyin_finals_for_initial(initial: &str) -> &'static [&'static str] {
     match initial {
         "b" | "p" | "m" => &[
@@ -43,7 +44,7 @@ fn remainders_after_first_syllable(word: &str) -> impl Iterator<Item = &str> {
         .filter_map(move |ending| rest.strip_prefix(*ending))
 }
 
-/// Returns whether a word consists of one or two syllables.
+/// Returns whether a word consists of one or two pinyin syllables.
 pub(crate) fn is_pinyin(word: &str) -> bool {
     word.len() <= 12
         && remainders_after_first_syllable(word)

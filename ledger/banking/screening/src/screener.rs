@@ -20,18 +20,18 @@ pub enum ScreeningOutcome {
     Block,
 }
 
-/// A list entry that matches.
+/// A sanctions-list entry that matches the screened name.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize)]
 pub struct ListHit {
     /// The SHA-256 hash of the list's file.
     #[serde(rename = "list")]
     pub list_hash: String,
-    /// The entry's id in that list.
+    /// The entry's id in its sanctions list.
     #[serde(rename = "entry")]
     pub entry_id: String,
     /// The entry's best-matching name or alias.
     pub name: String,
-    /// From 0 to 1,000.
+    /// The match score of the screened name and the listed name, from 0 to 1,000.
     pub score: u32,
     /// The decision that this entry alone calls for.
     pub outcome: ScreeningOutcome,
@@ -57,12 +57,12 @@ pub struct Screener {
     lists: Vec<SanctionsList>,
     names: Vec<IndexedName>,
     index: NameIndex,
-    /// Memory of finished searches. A new one would clear a table with a row for each listed name.
+    /// Idle search caches, kept for reuse: a new cache must zero a table with a row for each listed name.
     search_cache_pool: Mutex<Vec<NameSearchCache>>,
 }
 
 impl Screener {
-    /// Indexes lists.
+    /// Creates a screener by indexing sanctions lists.
     ///
     /// # Errors
     /// Returns an error if there is no list, because every name would then be clear.

@@ -1,9 +1,9 @@
 //! Compares words regardless of the convention by which they were transliterated.
 //!
-//! A word has a *sound*, in which each common digraph is one letter, and one or more *skeletons*, which keep only
-//! the classes of its consonants. Two words are similar if their skeletons differ in at most one consonant and
-//! the weighted edit distance of their sounds is small for their length. Arabic, Hebrew and Indic scripts omit vowels, so
-//! a word in those scripts matches any word that adds only vowels to it.
+//! A word has a *sound* (its phonetic form), in which each common digraph is one letter, and one or more
+//! *skeletons*, which keep only the classes of its consonants. Two words are similar if their skeletons differ in
+//! at most one consonant and the weighted edit distance of their sounds is small for their length. Arabic, Hebrew
+//! and Indic scripts omit vowels, so a word in those scripts matches any word that adds only vowels to it.
 //!
 //! **Invariant.** Similar words share a [key](Spelling::keys). The screening index depends on this.
 
@@ -21,9 +21,9 @@ const SAME_SOUND_SIMILARITY: u32 = 960;
 const SAME_CONSONANTS_SIMILARITY: u32 = 900;
 /// The length of the shortest word in which two letters may be swapped.
 const TRANSPOSITION_WORD_LENGTH_MIN: usize = 4;
-/// The largest distance that conventions explain, even between two common names.
+/// The largest edit distance that transliteration conventions explain, even between two common names.
 const SPELLING_VARIANT_COST_MAX: u32 = 20;
-/// The shortest skeleton that may differ by a consonant from that of a similar word.
+/// The minimum number of consonants in a skeleton that may differ by a consonant from that of a similar word.
 const FUZZY_MATCH_CONSONANTS_MIN: usize = 4;
 
 /// Digraphs and their sounds, longest first. `S` is "sh", `C` is "ch", and `Z` is a sound between "d" and "z".
@@ -81,16 +81,17 @@ pub(crate) struct Spelling {
     pub(crate) is_pinyin: bool,
     pub(crate) phonetic_form: Vec<u8>,
     phonetic_summary: PhoneticSummary,
-    /// The hashes of the skeletons of all readings, followed by those of the variants that lack one consonant.
+    /// The hashes of the consonant skeletons of all the word's pronunciations, followed by those of the variants
+    /// that lack one consonant.
     skeleton_hashes: Vec<u64>,
     skeleton_count: usize,
     /// The key that words with the same letters in another order share.
     anagram_key: u64,
-    /// One bit for each key. Words without a common bit have no common key.
+    /// One bit for each skeleton hash. Words without a common bit have no common hash.
     skeleton_hash_mask: u64,
 }
 
-/// A summary of a sound, from which a lower bound of the distance to another follows.
+/// The length and letter sets of a word's phonetic form, which give a lower bound on its edit distance to another.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 struct PhoneticSummary {
     length: u8,
@@ -101,7 +102,8 @@ struct PhoneticSummary {
     substitutable_letters_mask: u32,
 }
 
-/// A shape with the sound itself, if that is short. An index can test it without a visit to the word.
+/// A word's [`PhoneticSummary`] and, if it is short, its phonetic form. An index can test these without reading the
+/// word itself.
 #[derive(Clone, Copy)]
 pub(crate) struct PhoneticPrefilter {
     summary: PhoneticSummary,
@@ -114,7 +116,7 @@ const fn letter_bit(letter: u8) -> u32 {
 
 impl PhoneticSummary {
     fn from_phonetic_form(sound: &[u8], lacks_vowels: bool) -> Self {
-        static REPLACEMENTS: LazyLock<Vec<u32>> = LazyLock::new(|| {
+        static CHEAP_SUBSTITUTION_MASKS: LazyLock<Vec<u32>> = LazyLock::new(|| {
             let replacements = |letter| {
                 (0..128).filter(move |other| substitution_cost(letter, *other) < TYPO_COST).map(letter_bit)
             };
@@ -126,11 +128,11 @@ impl PhoneticSummary {
             letters_mask: sound.iter().fold(0, |set, letter| set | letter_bit(*letter)),
             substitutable_letters_mask: sound
                 .iter()
-                .fold(0, |set, letter| set | REPLACEMENTS[usize::from(*letter)]),
+                .fold(0, |set, letter| set | CHEAP_SUBSTITUTION_MASKS[usize::from(*letter)]),
         }
     }
 
-    /// Returns the largest distance between similar sounds of these lengths.
+    /// Returns the largest edit distance at which two phonetic forms of these lengths count as similar.
     fn cost_max(self, other: Self) -> u32 {
         match self.length.max(other.length) {
             0..=3 => 20,
@@ -215,7 +217,8 @@ fn consonant_classes(letter: u8) -> &'static [u8] {
     }
 }
 
-/// Visits the skeletons of a sound: one for each combination of the readings of its ambiguous letters.
+/// Visits the consonant skeletons of a phonetic form: one for each combination of the pronunciations of its
+/// ambiguous letters.
 fn for_each_consonant_skeleton(sound: &[u8], mut visit: impl FnMut(&[u8])) {
     const AMBIGUOUS_LETTERS: [u8; 5] = *b"jCwZB";
     let counts = AMBIGUOUS_LETTERS
@@ -334,7 +337,7 @@ impl Spelling {
         }
     }
 
-    /// Returns the keys under which similar words are found.
+    /// Returns the index keys of this word. Similar words share at least one.
     pub(crate) fn keys(&self) -> &[u64] {
         &self.skeleton_hashes
     }

@@ -4,9 +4,9 @@ use crate::dictionary;
 use any_ascii::any_ascii_char;
 use unicode_normalization::UnicodeNormalization as _;
 
-/// Words after this many are ignored, which bounds the cost of a comparison.
+/// The maximum number of words in a name. Further words are ignored, which bounds the cost of a comparison.
 pub(crate) const WORDS_MAX: usize = 24;
-/// Letters of a word after this many are ignored.
+/// The maximum number of letters in a word. Further letters are ignored.
 const WORD_LETTERS_MAX: usize = 48;
 /// The spellings of "al-Din" at the end of a compound name.
 const AL_DIN_ENDINGS: [&str; 14] = [
@@ -20,9 +20,9 @@ const AL_DIN_ENDINGS: [&str; 14] = [
 pub(crate) struct RawWord {
     pub(crate) text: String,
     pub(crate) lacks_vowels: bool,
-    /// Whether its letters were separated by full stops.
+    /// Whether the word's letters were separated by full stops, as in "S.A.".
     pub(crate) is_dotted_abbreviation: bool,
-    /// Whether it is a remark rather than a part of the name: it is in brackets, or follows the legal form.
+    /// Whether the word is a remark rather than a part of the name: it is in brackets, or follows the legal form.
     pub(crate) is_remark: bool,
 }
 

@@ -6,9 +6,9 @@ use std::fmt::Display;
 
 /// OFAC's marker for an empty cell.
 const OFAC_NULL: &str = "-0-";
-/// The number of columns of `sdn.csv`, and the one that has the name.
-const OFAC_ENTRY_COLUMN_LAYOUT: (usize, usize) = (12, 1);
-/// The same for `alt.csv`.
+/// The number of columns in OFAC's `sdn.csv`, and the index of the name column.
+const OFAC_SDN_CSV_LAYOUT: (usize, usize) = (12, 1);
+/// The number of columns in OFAC's `alt.csv`, and the index of the name column.
 const OFAC_ALT_CSV_LAYOUT: (usize, usize) = (5, 3);
 
 fn malformed_error(error: impl Display) -> ListError {
@@ -34,7 +34,7 @@ fn parse_ofac(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
     let (mut table, mut entries) = (TableReader::open(file, &config).map_err(malformed_error)?, Vec::new());
     while let Some(row) = table.next_row().map_err(malformed_error)? {
         let width = row.cells().count();
-        let layout = [OFAC_ENTRY_COLUMN_LAYOUT, OFAC_ALT_CSV_LAYOUT]
+        let layout = [OFAC_SDN_CSV_LAYOUT, OFAC_ALT_CSV_LAYOUT]
             .into_iter()
             .find(|(columns, _)| *columns == width);
         let (_, name) = layout
@@ -47,13 +47,13 @@ fn parse_ofac(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
 }
 
 /// Returns whether a file has non-ASCII text that is valid UTF-8, but no byte-order mark to confirm it.
-fn is_unmarked_utf_8(file: &[u8]) -> bool {
+fn is_non_ascii_utf_8_without_bom(file: &[u8]) -> bool {
     std::str::from_utf8(file).is_ok_and(|text| !text.is_ascii() && !text.starts_with('\u{feff}'))
 }
 
 fn parse_bank_list(file: &[u8], encoding: Option<TextEncoding>) -> Result<Vec<ListEntry>, ListError> {
     if let Some(encoding) = encoding.filter(|encoding| *encoding != TextEncoding::UTF_8)
-        && is_unmarked_utf_8(file)
+        && is_non_ascii_utf_8_without_bom(file)
     {
         return Err(ListError::AmbiguousEncoding(encoding));
     }

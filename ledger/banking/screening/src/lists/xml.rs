@@ -20,7 +20,7 @@ struct ListReader {
 }
 
 impl ListReader {
-    /// Handles the end of an element.
+    /// Handles the end tag of an XML element.
     fn close(&mut self, parent: &str, element: &str, text: &str) {
         match (parent, element) {
             ("INDIVIDUAL" | "ENTITY", "FIRST_NAME" | "SECOND_NAME" | "THIRD_NAME" | "FOURTH_NAME")
