@@ -150,7 +150,8 @@ fn ingest(ledger: &Ledger, config: &BenchConfig) -> Duration {
         {
             first.wait().expect("failed to apply a batch of transfers");
         }
-        in_flight.push_back(ledger.submit(Body::Transfers(batch)).expect("failed to submit a batch of transfers"));
+        in_flight
+            .push_back(ledger.submit(Body::Transfers(batch)).expect("failed to submit a batch of transfers"));
     }
     for ticket in in_flight {
         ticket.wait().expect("failed to apply a batch of transfers");
@@ -202,14 +203,18 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
     ] {
         let (period, direction) = (Period::All, Direction::NewestFirst);
         let statement = StatementQuery { account_id, period, direction, after: None, limit };
-        let page = time_runs(101, || (), |_| ledger.statement(&statement).expect("failed to read a statement page"));
+        let page =
+            time_runs(101, || (), |_| ledger.statement(&statement).expect("failed to read a statement page"));
         record(name, percentiles(page), target);
     }
     let mut rng = Rng(5);
     let sample: Vec<Transfer> =
         (0..400).map(|_| transfer(rng.next() % config.transfer_count, config)).collect();
-    let found =
-        time_runs(sample.len(), || (), |at| ledger.lookup_transfers(&[sample[at].id]).expect("failed to look up a transfer"));
+    let found = time_runs(
+        sample.len(),
+        || (),
+        |at| ledger.lookup_transfers(&[sample[at].id]).expect("failed to look up a transfer"),
+    );
     record("one transfer by id, warm", percentiles(found), "");
     let found = time_runs(
         sample.len(),
@@ -236,7 +241,8 @@ fn run_queries(dir: &Path, config: &BenchConfig) -> Vec<[String; 3]> {
 }
 
 fn run(config: &BenchConfig, runs_queries: bool) -> RunResult {
-    let dir = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("failed to create the benchmark directory");
+    let dir =
+        tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("failed to create the benchmark directory");
     let before = written();
     let ledger = open(dir.path(), config.secondary_indexes);
     let elapsed = ingest(&ledger, config);

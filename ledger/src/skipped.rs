@@ -180,7 +180,8 @@ impl SkippedCommandList {
         tracing::error!("entry {entry} of the log, {op}, fails an assertion and is skipped: {reason}");
         listed.push(command);
         listed.sort_by_key(|known| known.entry);
-        write_skipped_commands(self.disk.as_ref(), &listed).map_err(|error| LedgerError::Stopped(error_message(&error)))?;
+        write_skipped_commands(self.disk.as_ref(), &listed)
+            .map_err(|error| LedgerError::Stopped(error_message(&error)))?;
         self.has_any.store(true, Ordering::Release);
         Ok(())
     }

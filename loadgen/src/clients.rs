@@ -167,7 +167,8 @@ pub fn drive_with_client_processes(
             })
             .collect();
         for process in processes {
-            merged.merge(process.join().map_err(|_| client_process_error("its supervising thread panicked"))??);
+            merged
+                .merge(process.join().map_err(|_| client_process_error("its supervising thread panicked"))??);
         }
         Ok::<(), LoadError>(())
     })?;
@@ -246,10 +247,12 @@ fn write_message(message: &ClientMessage) -> LoadResult<()> {
 pub fn run_client_process(client: &dyn Fn(&ClientTask) -> LoadResult<Client>) -> LoadResult<()> {
     let mut line = String::new();
     std::io::stdin().read_line(&mut line).map_err(|error| client_process_error(&error.to_string()))?;
-    let task: ClientTask =
-        serde_json::from_str(&line).map_err(|error| client_process_error(&format!("invalid task: {error}")))?;
+    let task: ClientTask = serde_json::from_str(&line)
+        .map_err(|error| client_process_error(&format!("invalid task: {error}")))?;
     let cluster =
-        ClusterTarget::connect_with_dedicated_connections(task.dedicated_connection_count, &|| client(&task))?;
+        ClusterTarget::connect_with_dedicated_connections(task.dedicated_connection_count, &|| {
+            client(&task)
+        })?;
     let load = LoadConfig {
         command_stream: &task.workload,
         clients: task.clients,

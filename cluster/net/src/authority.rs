@@ -120,7 +120,11 @@ impl CertificateAuthority {
 
     /// Issues a certificate for `names` that expires in `days` days. A negative `days` yields a certificate that
     /// expired that many days ago.
-    pub(crate) fn issue_expiring_in_days(&self, names: &[String], days: i64) -> Result<(String, String), NetError> {
+    pub(crate) fn issue_expiring_in_days(
+        &self,
+        names: &[String],
+        days: i64,
+    ) -> Result<(String, String), NetError> {
         let key = KeyPair::generate().map_err(|error| security_error("generating a key", error))?;
         let mut params = CertificateParams::new(names.to_vec())
             .map_err(|error| security_error("subject alternative names", error))?;

@@ -141,7 +141,9 @@ impl HandshakeContext {
             .check_peer_hello(local, peer, Incarnation::decode(trailer), disk)
             .map_err(|stale| self.reject_stale_disk(peer, stale))?;
         self.lock_peers().clear_stale(peer);
-        if let Some(reason) = self.local_disk_state.data_dir_mismatch_reason((local, self.local_incarnation), disk) {
+        if let Some(reason) =
+            self.local_disk_state.data_dir_mismatch_reason((local, self.local_incarnation), disk)
+        {
             self.lock_peers().record_connection_result(peer, Some(&NetError::Rejected(reason)));
         }
         if has_responded {

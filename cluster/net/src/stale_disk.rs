@@ -392,7 +392,11 @@ mod tests {
         LocalDisk::new(Arc::new(TestHistory(local, Mutex::new(observed))))
     }
 
-    fn check_peer_hello(local_disk: &LocalDisk, peer_disk: &LocalDisk, nonce: u64) -> Result<NodeStart, StaleDisk> {
+    fn check_peer_hello(
+        local_disk: &LocalDisk,
+        peer_disk: &LocalDisk,
+        nonce: u64,
+    ) -> Result<NodeStart, StaleDisk> {
         let identity = Incarnation { data_dir_id: DATA_DIR_ID, start_id: nonce };
         local_disk.check_peer_hello(NodeId(3), NodeId(1), identity, &peer_disk.hello_trailer(NodeId(3)))
     }

@@ -11,7 +11,7 @@ use crate::check::truncate_errors;
 use crate::error::LoadResult;
 use crate::target::Target as _;
 use crate::workload::{
-    TRANSFER_AMOUNT_MAX, CNY_LEDGER, WorkloadRng, account_with_random_user_data, shard_index_in_new_cluster,
+    CNY_LEDGER, TRANSFER_AMOUNT_MAX, WorkloadRng, account_with_random_user_data, shard_index_in_new_cluster,
     transfer_with_random_user_data_and_code, uuid_v7_from_sequence,
 };
 use fen_book::CHUNK_RECORDS;

@@ -16,7 +16,7 @@
 use super::generator::ClusterLoadGenerator;
 use super::pace::{ScheduledSendResult, SendSchedule, ShardCommand};
 use crate::error::{LoadError, LoadResult};
-use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, day_from_march_offset, daily_interest_rate};
+use crate::loans::{BorrowerLoanTerms, Borrowers, PRODUCT_ID, daily_interest_rate, day_from_march_offset};
 use crate::payment_file::FileSubmission;
 use crate::scenario::lending::{business_date, close_days};
 use crate::target::Target as _;
@@ -142,7 +142,8 @@ pub(super) fn run_loan_workload_window(
         let validation =
             scope.spawn(|| files.iter().map(ShardPaymentFile::validate).collect::<LoadResult<Vec<_>>>());
         let disbursed = load.send_scheduled_commands(first_day, &mut |load, shard, _| {
-            let loans: Vec<TwoInstalmentLoan> = (0..load.batch_size).map(|_| generate_and_record_loan(load, shard)).collect();
+            let loans: Vec<TwoInstalmentLoan> =
+                (0..load.batch_size).map(|_| generate_and_record_loan(load, shard)).collect();
             let orders = loans.iter().map(|loan| loan.build_disbursement(load.today)).collect();
             batches[shard].push(loans);
             ShardCommand::Loans(LoanCommand::Orders(orders))

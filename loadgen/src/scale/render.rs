@@ -25,7 +25,11 @@ fn format_optional_number(value: Option<f64>, decimals: usize) -> String {
 }
 
 impl ScaleReport {
-    fn node_cost_table(&self, workload: &str, cost_of: fn(&ScaleRun) -> Option<&NodeCost>) -> Option<ReportTable> {
+    fn node_cost_table(
+        &self,
+        workload: &str,
+        cost_of: fn(&ScaleRun) -> Option<&NodeCost>,
+    ) -> Option<ReportTable> {
         let costs = || self.runs.iter().filter_map(|run| Some((run.nodes, cost_of(run)?)));
         let ideal = costs().next()?.1.cpu_us;
         let row = |(nodes, cost): (u16, &NodeCost)| {
@@ -179,7 +183,8 @@ impl ScaleReport {
         let mut page = render_page_head(&format!("scale: {}", escape_html(&self.workload)));
         for ReportTable { title, rows, curve } in self.report_tables() {
             let title = escape_html(&title);
-            let chart = curve.map_or(String::new(), |(unit, points)| render_scaling_chart(&title, unit, &points));
+            let chart =
+                curve.map_or(String::new(), |(unit, points)| render_scaling_chart(&title, unit, &points));
             let _infallible = writeln!(page, "<h2>{title}</h2>\n{chart}<table>");
             for (index, row) in rows.iter().enumerate() {
                 let tag = if index == 0 { "th" } else { "td" };

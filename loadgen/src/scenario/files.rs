@@ -212,8 +212,10 @@ impl PaymentFileBenchmark<'_> {
         progress.step("file and online", borrowers.count - plan.loans);
         let stop = AtomicBool::new(false);
         let (concurrent, second) = std::thread::scope(|scope| {
-            let (online, load) =
-                (self.deployment.target(), self.online_load_config(Some(&stop), next_unsent_batch(&baseline)));
+            let (online, load) = (
+                self.deployment.target(),
+                self.online_load_config(Some(&stop), next_unsent_batch(&baseline)),
+            );
             let concurrent = scope.spawn(move || drive_load(online, &load, &NoProgress));
             let second = self.process_at_low_priority(&extra);
             stop.store(true, Ordering::Relaxed);
@@ -371,7 +373,11 @@ struct PaymentFileItem {
     daily_rate_bps: u64,
 }
 
-fn build_payment_file_item(borrowers: Borrowers, action: BorrowerAction, borrower_number: u64) -> PaymentFileItem {
+fn build_payment_file_item(
+    borrowers: Borrowers,
+    action: BorrowerAction,
+    borrower_number: u64,
+) -> PaymentFileItem {
     let terms = borrowers.first_loan_terms(borrower_number);
     let amount =
         if action == BorrowerAction::Repay { terms.first_instalment().total() } else { terms.principal };
@@ -394,8 +400,9 @@ fn write_payment_file(
 ) -> io::Result<u64> {
     let mut out = BufWriter::with_capacity(1 << 20, File::create(path)?);
     let lines = |numbers: Range<u64>| {
-        numbers
-            .map(move |borrower_number| build_payment_file_item(borrowers, kind.borrower_action(), borrower_number))
+        numbers.map(move |borrower_number| {
+            build_payment_file_item(borrowers, kind.borrower_action(), borrower_number)
+        })
     };
     match kind {
         GeneratedPaymentFileKind::DisbursementCsv => {

@@ -1,6 +1,6 @@
 //! The transfer scenarios: large batches, single transfers, and pending transfers with concurrent reads.
 
-use super::{BenchmarkPlan, Scenario, set_verification_result, kill, stop_and_measure_disk};
+use super::{BenchmarkPlan, Scenario, kill, set_verification_result, stop_and_measure_disk};
 use crate::ProgressObserver;
 use crate::check::ExpectedLedger;
 use crate::clients;

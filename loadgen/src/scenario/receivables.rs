@@ -1,7 +1,7 @@
 //! The receivables scenario: receivables are confirmed, then parts of them are assigned between suppliers as
 //! fast as possible.
 
-use super::{BenchmarkPlan, set_verification_result, posting, stop_and_measure_disk};
+use super::{BenchmarkPlan, posting, set_verification_result, stop_and_measure_disk};
 use crate::deployment::{Deployment, RunEnvironment};
 use crate::drive::{LoadConfig, drive_load, open_accounts};
 use crate::error::{LoadError, LoadResult};

@@ -223,8 +223,12 @@ pub(super) fn run_restart_scenario(
 
     progress.step("restart", 1);
     let started = Instant::now();
-    let mut reopened =
-        RestartChildProcess::start(build_child_process_command(program, plan, RestartRole::Reopen, data_dir.path()))?;
+    let mut reopened = RestartChildProcess::start(build_child_process_command(
+        program,
+        plan,
+        RestartRole::Reopen,
+        data_dir.path(),
+    ))?;
     let line = reopened.read_line()?.unwrap_or_default();
     report.startup_ms = Some(started.elapsed().as_secs_f64() * 1_000.0);
     let _status = reopened.child.wait();

@@ -130,7 +130,9 @@ impl CommandStream for SaverCommands {
     fn body(&self, batch: u64) -> Body {
         let numbers = batch * self.batch_size()..((batch + 1) * self.batch_size()).min(self.savers.count);
         if let Some(round) = self.deposit_index {
-            return Body::Transfers(numbers.map(|number| self.build_deposit_transfer(number, round)).collect());
+            return Body::Transfers(
+                numbers.map(|number| self.build_deposit_transfer(number, round)).collect(),
+            );
         }
         let orders = numbers.map(|number| self.build_open_deposit_command(number)).collect();
         Body::Agreements(AgreementCommand::Orders(orders).encode())

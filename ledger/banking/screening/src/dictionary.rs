@@ -223,7 +223,8 @@ pub(crate) fn canonical_business_word(word: &str) -> Option<&'static str> {
 }
 
 pub(crate) fn is_optional_business_word(business_word: &str) -> bool {
-    static OPTIONAL_BUSINESS_WORD_SET: WordGroups = LazyLock::new(|| parse_word_groups(OPTIONAL_BUSINESS_WORDS));
+    static OPTIONAL_BUSINESS_WORD_SET: WordGroups =
+        LazyLock::new(|| parse_word_groups(OPTIONAL_BUSINESS_WORDS));
     contains(&OPTIONAL_BUSINESS_WORD_SET, business_word)
 }
 

@@ -168,7 +168,8 @@ pub fn record_reminders(
 ) -> Result<Vec<CommandOutcome>, CommandError> {
     let mut outcomes = Vec::with_capacity(cases.len());
     for chunk in cases.chunks(AGREEMENT_OPERATIONS_MAX) {
-        let orders = chunk.iter().map(|case| build_collection_command(case, CollectionAction::Remind)).collect();
+        let orders =
+            chunk.iter().map(|case| build_collection_command(case, CollectionAction::Remind)).collect();
         let results = books.execute_agreement_command(&AgreementCommand::Orders(orders))?;
         outcomes.extend(results.iter().map(CommandOutcome::from));
     }

@@ -295,7 +295,9 @@ impl<'b> PaymentFiles<'b> {
         let mut check = FileCheckResult::from_inspection(inspection, loaded_rules, &submission);
         if let Some(known) = self.find_registry_entry(&check.inspection.registry_record)? {
             if !known.file.is_same_as(&check.inspection.registry_record) {
-                return Err(FileStoreError::Rejected(content_mismatch_error(&check.inspection, &known)).into());
+                return Err(
+                    FileStoreError::Rejected(content_mismatch_error(&check.inspection, &known)).into()
+                );
             }
             check.existing_state = Some(known.state);
             return Ok(check);

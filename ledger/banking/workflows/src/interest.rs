@@ -101,7 +101,8 @@ fn load_deposit_history(
     let ledger = books.account(account)?.map_or(0, |account| account.ledger.get());
     let currency = Currency::from_number(ledger)
         .ok_or_else(|| InterestError::Terms(format!("ledger {ledger} is not a currency")))?;
-    let mut terms = parse_terms(&view.terms, currency).map_err(|error| invalid_response_error(&error.reason))?;
+    let mut terms =
+        parse_terms(&view.terms, currency).map_err(|error| invalid_response_error(&error.reason))?;
     if terms.term.is_none() {
         // The ledger does not record which savings withdrawals had notice, so it treats none as early.
         terms.early = None;

@@ -81,7 +81,11 @@ fn spell_chinese_amount(ledger: u32, decimals: u8, units: u128, fraction: u128) 
     };
     let mut out = name + &spell_chinese_number(units) + "元";
     if decimals != 2 {
-        return if fraction == 0 { out + "整" } else { format!("{out}零{}", spell_chinese_number(fraction)) };
+        return if fraction == 0 {
+            out + "整"
+        } else {
+            format!("{out}零{}", spell_chinese_number(fraction))
+        };
     }
     let (tenths, hundredths) = (fraction / 10, fraction % 10);
     if tenths > 0 {

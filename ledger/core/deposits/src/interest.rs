@@ -51,8 +51,8 @@ pub fn interest_with_reversals(
             Backdated::Rebook => calculate_postings(deposit, &deposit.movements, withdrawals)?,
             Backdated::CorrectNow => postings_with_corrections(deposit, withdrawals)?,
         };
-    let total_interest =
-        sum_postings_of_kind(&lines, PostingKind::Interest) - sum_postings_of_kind(&lines, PostingKind::TakenBack);
+    let total_interest = sum_postings_of_kind(&lines, PostingKind::Interest)
+        - sum_postings_of_kind(&lines, PostingKind::TakenBack);
     let part = early_withdrawal_movement(deposit);
     let all_movements: Vec<Movement> = deposit.movements.iter().copied().chain(part).collect();
     let balance =

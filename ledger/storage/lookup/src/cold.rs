@@ -17,8 +17,8 @@ const BINCODE_CONFIG: Configuration<LittleEndian, Fixint, Limit<TABLE_BYTES_MAX>
 /// Encodes a table. The callback computes the checksum over the version and content.
 pub fn encode_table<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 0, version];
-    let content =
-        bincode::encode_to_vec(table, BINCODE_CONFIG).expect("bincode cannot fail to encode a table of plain numbers");
+    let content = bincode::encode_to_vec(table, BINCODE_CONFIG)
+        .expect("bincode cannot fail to encode a table of plain numbers");
     bytes.extend_from_slice(&content);
     let sum = sum(&bytes[4..]);
     bytes[..4].copy_from_slice(&sum);

@@ -106,7 +106,8 @@ impl OpenIndex {
     fn load_run_lists(mut self) -> Result<Self, BrokenIndex> {
         for indexed in &mut self.indexes_by_kind {
             if let Some(list) = catch_sled_panic(|| indexed.sled_tree.get(RUN_LIST_KEY))? {
-                let runs = decode_run_list(&list).ok_or_else(|| broken_index_error(&"its run list is corrupt"))?;
+                let runs =
+                    decode_run_list(&list).ok_or_else(|| broken_index_error(&"its run list is corrupt"))?;
                 indexed.runs = Arc::new(runs);
             }
             indexed.prepare_directory().map_err(|error| file_error(&indexed.run_directory, &error))?;

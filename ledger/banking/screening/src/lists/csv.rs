@@ -34,9 +34,8 @@ fn parse_ofac(file: &[u8]) -> Result<Vec<ListEntry>, ListError> {
     let (mut table, mut entries) = (TableReader::open(file, &config).map_err(malformed_error)?, Vec::new());
     while let Some(row) = table.next_row().map_err(malformed_error)? {
         let width = row.cells().count();
-        let layout = [OFAC_SDN_CSV_LAYOUT, OFAC_ALT_CSV_LAYOUT]
-            .into_iter()
-            .find(|(columns, _)| *columns == width);
+        let layout =
+            [OFAC_SDN_CSV_LAYOUT, OFAC_ALT_CSV_LAYOUT].into_iter().find(|(columns, _)| *columns == width);
         let (_, name) = layout
             .ok_or_else(|| ListError::UnknownFormat(format!("line {} has {width} columns", row.line())))?;
         let mut entry = ListEntry { id: row.cell(0).to_owned(), names: Vec::new() };

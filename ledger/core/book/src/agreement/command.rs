@@ -31,7 +31,8 @@ pub const AGREEMENT_OPERATIONS_MAX: usize = 1_024;
 pub(crate) const TIMESTAMPS_PER_OPERATION: u64 = 8;
 
 /// Number of timestamps reserved for a loan and its credit decision.
-pub(crate) const TIMESTAMPS_PER_DECIDED_LOAN: u64 = TIMESTAMPS_PER_OPERATION.saturating_add(TIMESTAMPS_PER_EVENT);
+pub(crate) const TIMESTAMPS_PER_DECIDED_LOAN: u64 =
+    TIMESTAMPS_PER_OPERATION.saturating_add(TIMESTAMPS_PER_EVENT);
 
 const KIND_PUT_DEPOSIT_PRODUCT: u8 = 101;
 const KIND_AGREEMENT_OPERATIONS: u8 = 102;
@@ -284,7 +285,11 @@ impl AgreementCommand {
 
     /// Returns the number of timestamps that each operation of an encoded command reserves.
     pub(crate) fn timestamps_per_operation(body: &[u8]) -> u64 {
-        if Self::has_microfinance(body) { TIMESTAMPS_PER_MICROFINANCE_ACTION } else { TIMESTAMPS_PER_OPERATION }
+        if Self::has_microfinance(body) {
+            TIMESTAMPS_PER_MICROFINANCE_ACTION
+        } else {
+            TIMESTAMPS_PER_OPERATION
+        }
     }
 
     /// Returns the status with which every book rejects a product that cannot be encoded in the log.

@@ -64,9 +64,9 @@ impl Book {
             Command::CreateTransfers(events) => {
                 Reply::Transfers(self.apply_client_transfers::<TransferBatch>(events, timestamp, prefetch))
             }
-            Command::CreateTransfersWithBalances(events) => {
-                Reply::Receipts(self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, prefetch))
-            }
+            Command::CreateTransfersWithBalances(events) => Reply::Receipts(
+                self.apply_client_transfers::<TransferWithReceiptBatch>(events, timestamp, prefetch),
+            ),
             Command::OpenAccounts(events) => {
                 Reply::Openings(run::<AccountOpeningBatch>(self, events, timestamp, prefetch))
             }

@@ -102,7 +102,8 @@ impl Loans {
                     let pairs = pairs.zip(compared_amounts(&corrected, product, as_of));
                     let compare =
                         |((name, posted), (_, correct))| LoanAmountDiscrepancy { name, posted, correct };
-                    let recalculated: Vec<_> = pairs.map(compare).filter(differs_from_correct_amount).collect();
+                    let recalculated: Vec<_> =
+                        pairs.map(compare).filter(differs_from_correct_amount).collect();
                     // If the recalculation reports the exact interest income, drop the non-accrual check's duplicate.
                     if recalculated.iter().any(|difference| difference.name == INTEREST_INCOME_LABEL) {
                         differences.retain(|difference| difference.name != NON_ACCRUAL_INCOME_LABEL);

@@ -353,8 +353,10 @@ impl Book {
         let history = self.term_deposit_history(index, today);
         let is_early = history.matures_on().is_some_and(|matures_on| today < matures_on);
         let deposit = Deposit { closed_on: is_early.then_some(today), ..history };
-        let due = self
-            .unposted_deposit_amounts(index, &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?);
+        let due = self.unposted_deposit_amounts(
+            index,
+            &self.calculate_term_deposit_postings(&deposit).map_err(Status::Terms)?,
+        );
         if self.post_interest_due(index, due, timestamp, prefetch) {
             Ok(())
         } else {

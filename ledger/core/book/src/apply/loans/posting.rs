@@ -13,7 +13,7 @@ use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, plan_as_one_chain, run};
 use crate::loan::control::{
-    Position, TransferLeg, write_legs_before_v5, match_legs_in_role_order, write_legs_for_change,
+    Position, TransferLeg, match_legs_in_role_order, write_legs_before_v5, write_legs_for_change,
 };
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;

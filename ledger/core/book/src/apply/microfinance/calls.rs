@@ -87,7 +87,12 @@ impl Book {
             let link = loan.security_link(*member, SecurityProviderRole::GroupMember);
             let state = self.microfinance.cross_shard_security.security_link_state(&link);
             let remote = (state.available_cover.unwrap_or_default() - state.called_uncollected).or_zero();
-            (self.accounts.slot_of(*member).map_or(remote, |slot| self.unencumbered_balance(slot, Money::ZERO)), link)
+            (
+                self.accounts
+                    .slot_of(*member)
+                    .map_or(remote, |slot| self.unencumbered_balance(slot, Money::ZERO)),
+                link,
+            )
         };
         let funds = members.iter().filter(|member| **member != loan.account_id).map(funds_of).collect();
         let mut result = Err(Status::NothingToCall.into());

@@ -56,8 +56,12 @@ impl Book {
             self.microfinance.unschedule_day_end(key);
             return preceding_timestamp;
         }
-        let amount =
-            self.microfinance.loan(key).arrears(evaluation_date).0.min(self.unencumbered_balance(key.0, Money::ZERO));
+        let amount = self
+            .microfinance
+            .loan(key)
+            .arrears(evaluation_date)
+            .0
+            .min(self.unencumbered_balance(key.0, Money::ZERO));
         let transfer_code = if amount.is_zero() { PROVISION_CODE } else { TAKINGS_REPAYMENT_CODE };
         let details = PostingDetails {
             external_account_change: Some((key.0, amount)),

@@ -199,7 +199,9 @@ impl Book {
         liability: Money,
     ) -> Money {
         let held = self.locally_held_liability(guarantor, loan_id, liability);
-        self.accounts.slot_of(guarantor).map_or(Money::ZERO, |slot| held.min(self.unencumbered_balance(slot, held)))
+        self.accounts
+            .slot_of(guarantor)
+            .map_or(Money::ZERO, |slot| held.min(self.unencumbered_balance(slot, held)))
     }
 
     /// Returns the amount that a party on another shard last reported as available.

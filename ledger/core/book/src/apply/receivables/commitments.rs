@@ -76,7 +76,8 @@ impl Book {
         request: &ReceivableAssignment,
         context: (Timestamp, &Prefetch),
     ) -> Option<CreateTransferStatus> {
-        let slot = self.accounts.slot_of(request.from).filter(|slot| self.has_commitment_restrictions(*slot))?;
+        let slot =
+            self.accounts.slot_of(request.from).filter(|slot| self.has_commitment_restrictions(*slot))?;
         if self.deposits.is_dormant(slot) {
             return Some(CreateTransferStatus::DebitAccountIsDormant);
         }
