@@ -364,8 +364,8 @@ impl<'b> PaymentFiles<'b> {
                 self.reject_file_with_duplicates(&inspection)?;
                 DuplicateReport::default()
             }
-            // Also applies to a file resumed from another directory, where the skipped items are not recorded
-            // yet.
+            // Duplicates are skipped for any unfinished file, not only a new one: if the file is resumed from
+            // another directory, its skipped items are not recorded there yet.
             DuplicatePolicy::PayOnlyNew if known.is_none_or(|known| !known.state.has_ended()) => {
                 self.skip_duplicates(&inspection, is_new)?
             }
