@@ -177,7 +177,7 @@ impl Credentials {
     /// Completes when the first certificate of `chain` is revoked.
     pub(crate) async fn until_revoked(&self, chain: &[CertificateDer<'static>]) {
         let mut current = self.current_tls_state.subscribe();
-        // Verify at a fixed time, so that certificate expiry does not close an established connection.
+        // Check for revocation at a fixed time, so that certificate expiry does not close an established connection.
         let connected_at = UnixTime::now();
         loop {
             if current.borrow_and_update().is_chain_revoked(chain, connected_at) {

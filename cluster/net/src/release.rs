@@ -25,7 +25,7 @@
 //! | 6 | the rules marked `V6` in the tables of `fen_book::behaviour` |
 //!
 //! Any change to the effect of a log entry, any new command and any new kind of cluster directory change must
-//! add a named rule there, check it where the old and new behaviour diverge, and propose nothing
+//! add a named rule to `fen_book::behaviour`, check it where the old and new behaviour diverge, and propose nothing
 //! that the active version does not support.
 
 use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection};
