@@ -34,7 +34,7 @@ impl AnnualYield {
 
     /// Computes `(1 + interest / balance / days x days of a period) ^ periods - 1`. This applies to a span
     /// shorter than one of the year's compounding `periods`, within which the rate does not compound. See
-    /// Part II, B of the appendix.
+    /// Regulation DD, Appendix A, Part II, B.
     pub(crate) fn yield_for_partial_period(
         interest: i128,
         balance: AverageBalance,

@@ -109,7 +109,7 @@ pub(crate) enum HalfMonthBalance {
     /// also reduces interest.
     #[default]
     ByValueDate,
-    /// The lowest balance from the day before it to its end.
+    /// The lowest balance from the day before the half month starts to the end of the half month.
     Lowest,
 }
 

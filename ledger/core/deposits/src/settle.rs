@@ -263,8 +263,8 @@ impl<'a> TermDepositCalculator<'a> {
         };
         let ends_on = deposit.ends_on();
         let end_date = ends_on.min(matures_on);
-        // A specified early part belongs to a single withdrawal. Older behaviour versions keep their original
-        // treatment.
+        // A partial early withdrawal amount (`early.part`) belongs to a single withdrawal. Older behaviour versions keep
+        // their original treatment.
         let keeps_movements_separate = deposit.terms.early.is_some_and(|early| early.part.is_some())
             || withdrawals == WithdrawalSource::PrincipalOnly;
         let movements = if keeps_movements_separate {
@@ -301,7 +301,7 @@ impl<'a> TermDepositCalculator<'a> {
     ) -> Result<(), DepositStatus> {
         let opened_on = self.deposit.opened_on;
         let terms = &self.deposit.terms;
-        // A specified early part always comes from the principal.
+        // A partial early withdrawal amount (`early.part`) always comes from the principal.
         let withdraws_interest_first = matches!(withdrawals, WithdrawalSource::InterestFirst(_))
             && terms.compounding == Compounding::None
             && terms.early.is_none_or(|early| early.part.is_none());

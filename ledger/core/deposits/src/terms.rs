@@ -273,7 +273,7 @@ pub struct EarlyWithdrawalTerms {
 pub struct AfterMaturity {
     /// The rate after maturity.
     pub annual_rate: AnnualRate,
-    /// The amount that earns this rate.
+    /// The amount that earns the rate after maturity.
     pub on: MaturedOn,
 }
 
@@ -470,7 +470,7 @@ pub struct Deposit {
     pub opened_on: Day,
     /// The first day that earns no interest.
     pub through: Day,
-    /// The closing date, if it is earlier.
+    /// The deposit's closing date, if it is earlier than [`Self::through`].
     pub closed_on: Option<Day>,
     /// The deposits and withdrawals.
     pub movements: Vec<Movement>,
