@@ -157,7 +157,7 @@ impl Client {
         call!(self.call_with_retry, new_ledger_client.loans(message)).await
     }
 
-    /// Submits a deposit product, or opens or closes deposits on accounts. Returns one outcome per product or deposit.
+    /// Submits a deposit product, account operations (deposits, holds, etc.) or decided loans. Returns one outcome for each.
     pub async fn submit_agreement_command(
         &self,
         command: &AgreementCommand,

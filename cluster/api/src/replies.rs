@@ -232,8 +232,8 @@ fn decode_day_end_reply(message: &wire::DayEndStepResult) -> Option<DayEndReply>
     })
 }
 
-/// Decodes the result of a deposit product or deposit command. Returns `None` if this release does not know
-/// its status.
+/// Decodes one result of an agreement command: a deposit product, an account operation (such as opening a deposit) or a
+/// loan with its credit decision. Returns `None` if this release does not know its status.
 pub fn decode_agreement_result(message: &wire::Result) -> Option<Outcome<AgreementStatus>> {
     decode_outcome(message.timestamp, message.status, AgreementStatus::from_number)
 }
