@@ -6,7 +6,7 @@
 use criterion::{BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_benches::{IdScheme, WorkloadRng, account_id, build_account, random_transfers};
 use fen_book::agreement::command::{
-    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder,
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOperation,
 };
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::{
@@ -67,7 +67,7 @@ fn open_deposits(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
     };
     apply_agreement(AgreementCommand::PutProduct(Box::new(product)));
     let first = BusinessDate::new(Day::from_ymd(2026, 1, 1).expect("a day").number());
-    let order = |number: &u64| AgreementOrder {
+    let order = |number: &u64| AgreementOperation {
         account_id: account_id(*number),
         effective_on: first,
         act: AgreementAction::OpenDeposit { product_id: 201, renews: false },
@@ -108,7 +108,7 @@ fn post_batch(book: &mut Book, batch: &[Transfer], clock: u64) -> u64 {
     let clock = clock + batch.len() as u64;
     let reply = book.apply(&Command::CreateTransfers(batch), Timestamp::new(clock), &Prefetch::nothing());
     assert!(matches!(reply, Reply::Transfers(_)));
-    let full: Vec<u32> = book.tail().full_chunks().map(|chunk| chunk.number).collect();
+    let full: Vec<u32> = book.journal_tail().full_chunks().map(|chunk| chunk.number).collect();
     for number in full {
         book.evict_sealed_chunk(number);
     }

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use criterion::{BatchSize, BenchmarkId, Criterion, Throughput, criterion_group, criterion_main};
 use fen_api::{records, replies, wire};
 use fen_benches::{IdScheme, WorkloadRng, random_transfers};
-use fen_book::{CreateTransferStatus, EVENTS_MAX, Outcome, Reply, Timestamp, Transfer};
+use fen_book::{CreateTransferStatus, EVENTS_MAX, Reply, Timestamp, TimestampedStatus, Transfer};
 use prost::Message;
 
 /// Encodes a request that carries the transfers as messages.
@@ -52,7 +52,8 @@ fn bench_gateway_codec(criterion: &mut Criterion) {
         group.bench_function(BenchmarkId::new("messages, read", count), |bencher| {
             bencher.iter(|| decode_messages(&request));
         });
-        let outcome = |at| Outcome { timestamp: Timestamp::new(at), status: CreateTransferStatus::Created };
+        let outcome =
+            |at| TimestampedStatus { timestamp: Timestamp::new(at), status: CreateTransferStatus::Created };
         let reply = Reply::Transfers((1..=count as u64).map(outcome).collect());
         group.bench_function(BenchmarkId::new("answers, packed", count), |bencher| {
             bencher.iter(|| replies::encode_reply(&reply));

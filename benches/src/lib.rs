@@ -61,7 +61,7 @@ pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk>
         let batch = random_transfers(&mut random, next_id, EVENTS_MAX, accounts, ids);
         next_id += EVENTS_MAX as u128;
         post(&mut book, &Command::CreateTransfers(&batch));
-        let full: Vec<Arc<Chunk>> = book.tail().full_chunks().map(Arc::clone).collect();
+        let full: Vec<Arc<Chunk>> = book.journal_tail().full_chunks().map(Arc::clone).collect();
         for chunk in full {
             let account_ids = chunk.touches.iter().map(|touch| book.accounts().get(touch.slot).id).collect();
             book.evict_sealed_chunk(chunk.number);

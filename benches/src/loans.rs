@@ -4,11 +4,11 @@
 //! of equal principal, at 0.02 to 0.05 % a day. Borrower `n` is a pure function of `n`. Full journal chunks
 //! are discarded immediately, as if sealed.
 
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -112,7 +112,7 @@ impl LendingBank {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         self.clock += self.book.stamp_count(command) as u64;
         let reply = self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing());
-        let full: Vec<u32> = self.book.tail().full_chunks().map(|chunk| chunk.number).collect();
+        let full: Vec<u32> = self.book.journal_tail().full_chunks().map(|chunk| chunk.number).collect();
         for number in full {
             self.book.evict_sealed_chunk(number);
         }
@@ -161,7 +161,7 @@ impl LendingBank {
         let last_id = numbers.map(|number| {
             self.last_id += 1;
             let (id, loan_id) = (self.last_id, customer_base_id(number) | 2);
-            LoanOrder { id, loan_id, effective_on: effective_date, act: action(number) }
+            LoanOperation { id, loan_id, effective_on: effective_date, act: action(number) }
         });
         LoanCommand::Orders(last_id.collect()).encode()
     }
@@ -268,7 +268,7 @@ impl LendingBank {
                 product_id: PRODUCT_ID,
                 terms,
             };
-            let order = AgreementOrder {
+            let order = AgreementOperation {
                 account_id: AccountId::new(customer_base_id(number) | 1),
                 effective_on: BusinessDate::default(),
                 act: AgreementAction::Microfinance(action),

@@ -35,7 +35,7 @@ use fen_access::{Operation, Permission};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanAction;
 use fen_book::loan::product::ProductId;
-use fen_book::payment_files::{BatchFile, BatchOrder};
+use fen_book::payment_files::{BatchFile, BatchOperation};
 use fen_book::{Amount, LedgerCode};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
 
@@ -91,15 +91,15 @@ pub(crate) fn needs_approval(
 }
 
 /// Returns the operation for a command to the payment file registry.
-pub(crate) fn payment_file_operation(order: &BatchOrder) -> Operation {
+pub(crate) fn payment_file_operation(order: &BatchOperation) -> Operation {
     match order {
-        BatchOrder::Enter(file) if is_standing_instruction_file(file) => Operation::EnterStanding,
-        BatchOrder::Enter(_) => Operation::SubmitFile,
-        BatchOrder::Release { .. } => Operation::ReleaseFile,
-        BatchOrder::Cancel { .. } => Operation::CancelFile,
-        BatchOrder::Report { .. } | BatchOrder::Decide { .. } => Operation::ReportFile,
+        BatchOperation::Enter(file) if is_standing_instruction_file(file) => Operation::EnterStanding,
+        BatchOperation::Enter(_) => Operation::SubmitFile,
+        BatchOperation::Release { .. } => Operation::ReleaseFile,
+        BatchOperation::Cancel { .. } => Operation::CancelFile,
+        BatchOperation::Report { .. } | BatchOperation::Decide { .. } => Operation::ReportFile,
         // The program that begins a day also registers that day's standing instruction file.
-        BatchOrder::Begin { .. } => Operation::EnterStanding,
-        BatchOrder::Instruct(_) | BatchOrder::Withdraw { .. } => Operation::Instruct,
+        BatchOperation::Begin { .. } => Operation::EnterStanding,
+        BatchOperation::Instruct(_) | BatchOperation::Withdraw { .. } => Operation::Instruct,
     }
 }

@@ -67,16 +67,19 @@ mod tests {
 
     #[test]
     fn kind_of_directory_denial_does_not_depend_on_its_message() {
-        use fen_access::denial::encode;
+        use fen_access::denial::encode_denial;
         for message in ["", "any wording", LEGACY_DENIAL_MESSAGE] {
-            let decode = |needs_approval| decode_directory_rejection(&encode(message, needs_approval));
+            let decode = |needs_approval| decode_directory_rejection(&encode_denial(message, needs_approval));
             assert_eq!(decode(false), ServeError::Forbidden(ErrorDetail::from_text(message)));
             assert_eq!(decode(true), ServeError::NeedsApproval(ErrorDetail::from_text(message)));
         }
         // Released peers look for these phrases in the whole response.
         let released = |encoded: String| infer_error_code_from_message(&encoded, ErrorCode::InvalidRequest);
-        assert_eq!(released(encode("grant: person/li lacks the role", false)), ErrorCode::PermissionDenied);
-        assert_eq!(released(encode(LEGACY_DENIAL_MESSAGE, true)), ErrorCode::ApprovalRequired);
+        assert_eq!(
+            released(encode_denial("grant: person/li lacks the role", false)),
+            ErrorCode::PermissionDenied
+        );
+        assert_eq!(released(encode_denial(LEGACY_DENIAL_MESSAGE, true)), ErrorCode::ApprovalRequired);
     }
 
     #[test]

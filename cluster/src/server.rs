@@ -105,7 +105,7 @@ impl Node {
             .with_disk_history(records.clone());
         let peer_connections =
             LinkPool::with_transport(environment.peer_transport.clone(), cluster, node_id, security.clone())
-                .with_peer_versions(peer_versions.clone());
+                .with_handshake_context(peer_versions.clone());
         let (machine, cluster_directory_updates) =
             DirectoryMachine::open(environment.disk.clone(), Path::new(directory::DIRECTORY_STATE_DIR))?;
         if let Some(reason) =
@@ -138,7 +138,7 @@ impl Node {
         let (wire, address) = (&*builder.environment.peer_transport, builder.config.peer_address);
         let listener = PeerListener::bind_with_transport(wire, address, cluster, node_id, security)
             .await?
-            .with_versions(peer_versions);
+            .with_handshake_context(peer_versions);
         let peer_listener = builder.start_directory_group(machine, listener).await?;
         let context = build_node_context(&builder, cluster, credentials.clone())?;
         let sites = standby::start(context.shard_router.clone(), &builder.environment, cluster.0).await;
@@ -321,7 +321,7 @@ impl ShardStarter {
     ) -> Result<ListenerHandle, NodeError> {
         let directory = ReplicationGroup::start(&self.group_context(), GroupId::DIRECTORY, machine).await?;
         directory.set_election_enabled(false);
-        self.peer_connections.peer_versions().set_peers(self.router.directory().peer_identities());
+        self.peer_connections.handshake_context().set_peers(self.router.directory().peer_identities());
         let peers = listener.serve(Arc::new(self.raft_groups.clone()))?;
         if let Err(stale) = stale_disk::handshake_with_peers(&self.peer_connections, &self.router).await {
             directory.stop().await;

@@ -10,7 +10,7 @@ use fen_access::issue::generate_key_and_csr;
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Proposal, Role};
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, wire};
-use fen_book::non_money::Applied;
+use fen_book::non_money::NonMoneyCommand;
 use fen_book::{AccountId, CreateTransferStatus, LimitChange};
 use fen_ledger::Change;
 use fen_net::{CertificateAuthority, SHARED_NODE_DNS_NAME};
@@ -179,7 +179,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
     while let Some(page) = feed.next_page().await.unwrap() {
         for change in &page.changes {
             if let Some(Change::Applied(memo)) = fen_api::feed::decode_feed_change(change).unwrap()
-                && let Ok(Applied::Caller(name)) = memo.applied()
+                && let Ok(NonMoneyCommand::Caller(name)) = memo.decode_command()
             {
                 callers.push(name);
             }

@@ -241,7 +241,7 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     assert_eq!(products.unwrap()["product_id"], "2");
 
     // The id of a transfer between two control accounts determines its shard, which alone can tell that it is missing.
-    let found = cluster.client.lookup_internal_transfers(&internal_ids).await.unwrap();
+    let found = cluster.client.lookup_transfers_between_bank_accounts(&internal_ids).await.unwrap();
     let payees =
         found.iter().map(|transfer| transfer.map(|transfer| transfer.credit_account_id.get().to_string()));
     assert_eq!(payees.collect::<Vec<_>>(), [Some(accounts[1].clone()), None]);

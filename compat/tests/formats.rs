@@ -6,7 +6,7 @@
 use fen_book::Behaviour;
 use fen_book::image::IMAGE_VERSION;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_ledger::shard::CHECKPOINT_VERSION;
 use fen_ledger::{Account, AccountId, Amount, BusinessDate, Clock, Code, Ledger, LedgerCode, Options};
@@ -66,7 +66,7 @@ fn create_loan(ledger: &Ledger) {
         ..Opening::default()
     };
     let operation = LoanAction::Disburse(Box::new(opening));
-    let order = LoanOrder { id: 900, loan_id: 9, effective_on: day("2026-01-11"), act: operation };
+    let order = LoanOperation { id: 900, loan_id: 9, effective_on: day("2026-01-11"), act: operation };
     ledger.loans(&LoanCommand::Orders(vec![order])).unwrap();
     ledger.loans(&LoanCommand::DayEnd { through: day("2026-02-20"), loans_max: 0 }).unwrap();
 }

@@ -129,7 +129,7 @@ fn caller_before_record(
     timestamp: Timestamp,
 ) -> CallerLookup {
     let tail_start = book.tail_start();
-    match book.tail_caller_named(number, timestamp) {
+    match book.tail_caller_before_timestamp(number, timestamp) {
         Some(name) => CallerLookup::Found(name),
         // No caller had been named before this record.
         None if callers.since.is_some_and(|since| tail_start <= since) => CallerLookup::Found(String::new()),
@@ -211,7 +211,7 @@ pub fn requested_by(history: &impl HistorySource, ids: &[TransferId]) -> LedgerR
     let (lookups, callers, tail_start) = history.look(move |book| {
         let callers = book.recorded_callers().clone();
         let look_up = |id: &TransferId| {
-            let Some(record) = book.tail().find(*id) else { return CallerLookup::TransferIsSealed };
+            let Some(record) = book.journal_tail().find(*id) else { return CallerLookup::TransferIsSealed };
             let number = book.tail_number_at_timestamp(record.timestamp).unwrap_or_else(|| book.tail_start());
             find_tail_record_caller(book, &callers, number)
         };

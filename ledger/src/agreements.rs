@@ -27,7 +27,7 @@ use crate::past::HistorySource as _;
 use crate::{AccountId, Ledger, LedgerResult};
 
 pub use fen_book::agreement::command::{
-    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder, Correction,
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOperation, Correction,
 };
 pub use fen_book::agreement::lending::DecidedLoan;
 pub use fen_book::agreement::status::AgreementStatus;
@@ -38,12 +38,13 @@ pub use fen_book::deposit::view::DepositView;
 pub use fen_book::purpose::register::{AccountHold, AccountRestrictions};
 pub use fen_book::purpose::rule::SpendingRule;
 pub use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 pub use fen_book::receivables::status::ReceivableStatus;
-pub use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
+pub use fen_book::receivables::view::{AssignmentView, ReceivableHolding, ReceivableView};
 pub use fen_deposits::{
-    AnnualRate, DepositStatus, DepositTerms, Posting, PostingEvery, Term, Tier, TierRule, Withholding,
+    AnnualRate, DepositStatus, DepositTerms, InterestPostingSchedule, PostingEvery, Term, Tier, TierRule,
+    Withholding,
 };
 
 /// The restrictions agreed on an account's funds.
@@ -103,6 +104,7 @@ impl Ledger {
 #[doc(hidden)]
 pub use self::{
     AGREEMENT_OPERATIONS_MAX as AGREEMENT_ORDERS_MAX, AccountHold as Held, AccountRestrictions as Standing,
-    AgreementAction as AgreementAct, AssignmentView as HandoverView, LatePaymentTerms as LateTerms,
-    ReceivableAction as ReceivableAct, ReceivableAssignment as Passing,
+    AgreementAction as AgreementAct, AgreementOperation as AgreementOrder, AssignmentView as HandoverView,
+    InterestPostingSchedule as Posting, LatePaymentTerms as LateTerms, ReceivableAction as ReceivableAct,
+    ReceivableAssignment as Passing, ReceivableHolding as Holding, ReceivableOperation as ReceivableOrder,
 };

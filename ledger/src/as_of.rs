@@ -34,10 +34,10 @@ impl AsOf<'_> {
     pub fn accounts(&self) -> impl Iterator<Item = Account> + '_ {
         let slots = (0u32..).take(self.book.accounts().len()).map(AccountSlot::new);
         slots.filter_map(|slot| {
-            let account = account_without_internal_fields(&self.book.accounts().read(slot));
+            let account = account_without_internal_fields(&self.book.accounts().get_copy(slot));
             // The recorded balances exclude in-flight cross-shard payments, which are not booked yet.
             let as_of = self.past_balances.get(slot).copied();
-            let as_of = as_of.unwrap_or_else(|| self.book.recorded_balances(slot));
+            let as_of = as_of.unwrap_or_else(|| self.book.journal_balances(slot));
             let historical = Account {
                 debits_pending: as_of.debits_pending,
                 debits_posted: as_of.debits_posted,

@@ -12,7 +12,7 @@ pub use sealed::{AuditPosition, SealedAudit};
 use crate::LedgerResult;
 use crate::shard::Shard;
 use crate::totals::LedgerTotals;
-use fen_book::non_money::{Applied, NonMoneyReadStep, NonMoneyReader};
+use fen_book::non_money::{NonMoneyCommand, NonMoneyReadStep, NonMoneyReader};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Balances, Book, CHUNK_RECORDS, RecordNumber,
     Transfer, TransferFlags, TransferId,
@@ -195,7 +195,7 @@ impl BalanceRecount {
 
     /// Adds the journal tail that the book still holds, and compares the book with the totals.
     fn add_tail_and_compare(&mut self, book: &Book) -> Audit {
-        for chunk in book.tail().chunks() {
+        for chunk in book.journal_tail().chunks() {
             if !self.unreadable_chunks.is_empty() {
                 chunk
                     .touches
@@ -211,7 +211,7 @@ impl BalanceRecount {
             .audit_sums(book.accounts())
             .into_iter()
             .chain(book.audit_microfinance())
-            .chain(book.batches().audit())
+            .chain(book.payment_files().audit())
             .chain(book.receivables().violated_invariants())
         {
             self.record_error(message);
@@ -222,17 +222,19 @@ impl BalanceRecount {
 
     /// Processes the next part of a non-money record.
     fn process_non_money_record_part(&mut self, record: &Transfer) {
-        let NonMoneyReadStep::Whole(non_money) = self.non_money_records.take(record) else { return };
-        match non_money.applied() {
-            Ok(Applied::Limit(change)) => {
+        let NonMoneyReadStep::Whole(non_money) = self.non_money_records.consume_record(record) else {
+            return;
+        };
+        match non_money.decode_command() {
+            Ok(NonMoneyCommand::Limit(change)) => {
                 self.limits.insert(change.account_id, change.limit);
             }
             Ok(
-                Applied::Loans(_)
-                | Applied::Agreements(_)
-                | Applied::File(_)
-                | Applied::Caller(_)
-                | Applied::Grants(_),
+                NonMoneyCommand::Loans(_)
+                | NonMoneyCommand::Agreements(_)
+                | NonMoneyCommand::File(_)
+                | NonMoneyCommand::Caller(_)
+                | NonMoneyCommand::Grants(_),
             ) => {}
             Err(message) => self.record_error(format!("non-money record at {}: {message}", non_money.stamp)),
         }
@@ -320,7 +322,7 @@ impl BalanceRecount {
         let in_flight_reservations = in_flight_reservations(book);
         for number in 0..book.accounts().len() {
             let slot = AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX));
-            let account = &book.accounts().read(slot);
+            let account = &book.accounts().get_copy(slot);
             let recomputed = *self.balances.get(number).unwrap_or(&none);
             let [debits, credits] = in_flight_reservations.get(&slot).copied().unwrap_or_default();
             let recomputed = Balances {

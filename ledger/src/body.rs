@@ -4,7 +4,7 @@ use crate::error::{LedgerError, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::loan::command::LoanCommand;
-use fen_book::payment_files::BatchOrder;
+use fen_book::payment_files::BatchOperation;
 use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, LimitChange, Transfer};
 use fen_store::wal::BODY_BYTES_MAX;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ pub enum Body {
     Loans(Vec<u8>),
     /// For [`Command::Agreements`]: the output of `AgreementCommand::encode`.
     Agreements(Vec<u8>),
-    /// For [`Command::Batch`]: the output of `BatchOrder::encode`.
+    /// For [`Command::Batch`]: the output of `BatchOperation::encode`.
     Batch(Vec<u8>),
     /// For [`Command::Behave`]. A durable ledger sends it automatically before the first command of a newer
     /// release.
@@ -73,7 +73,7 @@ impl Body {
         let decoded = match self {
             Body::Loans(body) => LoanCommand::check(body),
             Body::Agreements(body) => AgreementCommand::decode(body).map(drop),
-            Body::Batch(body) => BatchOrder::decode(body).map(drop),
+            Body::Batch(body) => BatchOperation::decode(body).map(drop),
             Body::Behave(version) if *version > Behaviour::NEWEST => Err(format!(
                 "this release supports behaviour versions up to {}, not {version}",
                 Behaviour::NEWEST

@@ -5,10 +5,11 @@ use crate::{Actor, AsyncLedger, Body, Ledger, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::payment_files::{BatchOrder, BatchReply};
+use fen_book::payment_files::{BatchOperation, BatchReply};
 use fen_book::{
     Account, AccountOpening, ChainEnd, ChainOutcome, CreateAccountStatus, CreateTransferStatus, LimitChange,
-    OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Timestamp, Transfer,
+    OpeningStatus, Reply, SetLimitStatus, Timestamp, TimestampedStatus, Transfer,
+    TransferOutcomeWithBalances,
 };
 
 const REPLY_MISMATCH_MESSAGE: &str = "the reply type matches the command";
@@ -23,14 +24,14 @@ fn prepare_command_as_is(body: Body, _now: impl Fn() -> Timestamp) -> PreparedCo
 
 fn prepare_loan_command(command: &LoanCommand, now: impl Fn() -> Timestamp) -> PreparedCommand {
     match command.unencodable_product_status() {
-        Some(status) => Err(Reply::Loans(LoanReply::Product(Outcome { timestamp: now(), status }))),
+        Some(status) => Err(Reply::Loans(LoanReply::Product(TimestampedStatus { timestamp: now(), status }))),
         None => Ok(Body::Loans(command.encode())),
     }
 }
 
 fn prepare_agreement_command(command: &AgreementCommand, now: impl Fn() -> Timestamp) -> PreparedCommand {
     match command.encoding_rejection() {
-        Some(status) => Err(Reply::Agreements(vec![Outcome { timestamp: now(), status }])),
+        Some(status) => Err(Reply::Agreements(vec![TimestampedStatus { timestamp: now(), status }])),
         None => Ok(Body::Agreements(command.encode())),
     }
 }
@@ -81,7 +82,7 @@ commands! {
     /// # Errors
     /// A rejected event is reported as an outcome. A [`LedgerError`](crate::LedgerError) means that the command as a
     /// whole produced no outcomes.
-    create_accounts(events: &[Account], now) -> Accounts(Vec<Outcome<CreateAccountStatus>>) {
+    create_accounts(events: &[Account], now) -> Accounts(Vec<TimestampedStatus<CreateAccountStatus>>) {
         prepare_command_as_is(Body::Accounts(events.to_vec()), now)
     }
 
@@ -89,7 +90,7 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    create_transfers(events: &[Transfer], now) -> Transfers(Vec<Outcome<CreateTransferStatus>>) {
+    create_transfers(events: &[Transfer], now) -> Transfers(Vec<TimestampedStatus<CreateTransferStatus>>) {
         prepare_command_as_is(Body::Transfers(events.to_vec()), now)
     }
 
@@ -98,7 +99,7 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    create_transfers_with_balances(events: &[Transfer], now) -> Receipts(Vec<Receipt>) {
+    create_transfers_with_balances(events: &[Transfer], now) -> Receipts(Vec<TransferOutcomeWithBalances>) {
         prepare_command_as_is(Body::TransfersWithBalances(events.to_vec()), now)
     }
 
@@ -106,7 +107,7 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    open_accounts(events: &[AccountOpening], now) -> Openings(Vec<Outcome<OpeningStatus>>) {
+    open_accounts(events: &[AccountOpening], now) -> Openings(Vec<TimestampedStatus<OpeningStatus>>) {
         prepare_command_as_is(Body::Openings(events.to_vec()), now)
     }
 
@@ -114,7 +115,7 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    set_limits(events: &[LimitChange], now) -> Limits(Vec<Outcome<SetLimitStatus>>) {
+    set_limits(events: &[LimitChange], now) -> Limits(Vec<TimestampedStatus<SetLimitStatus>>) {
         prepare_command_as_is(Body::Limits(events.to_vec()), now)
     }
 
@@ -139,7 +140,7 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    agreements(command: &AgreementCommand, now) -> Agreements(Vec<Outcome<AgreementStatus>>) {
+    agreements(command: &AgreementCommand, now) -> Agreements(Vec<TimestampedStatus<AgreementStatus>>) {
         prepare_agreement_command(command, now)
     }
 
@@ -147,5 +148,5 @@ commands! {
     ///
     /// # Errors
     /// See [`Ledger::create_accounts`].
-    batch(command: &BatchOrder, now) -> Batch(BatchReply) { prepare_command_as_is(Body::Batch(command.encode()), now) }
+    batch(command: &BatchOperation, now) -> Batch(BatchReply) { prepare_command_as_is(Body::Batch(command.encode()), now) }
 }

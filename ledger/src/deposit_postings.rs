@@ -10,7 +10,7 @@ use fen_book::microfinance::{
 };
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::{
-    CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income,
+    CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE, is_discount_income_account,
 };
 use fen_book::{AccountId, Transfer};
 
@@ -55,7 +55,7 @@ pub fn receivable_posting(transfer: &Transfer) -> Option<&'static str> {
 /// Returns the role of a deposit product's control account or of the income account for receivables or loan
 /// sales. Returns `None` for any other account.
 pub fn deposit_role(id: AccountId) -> Option<&'static str> {
-    if is_discount_income(id) {
+    if is_discount_income_account(id) {
         return Some("receivable_income");
     }
     if is_sale_result_account(id) {

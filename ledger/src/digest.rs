@@ -18,7 +18,7 @@ pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] 
     hasher.update(b"fen books 1");
     for number in 0..book.accounts().len() {
         let slot = AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX));
-        hasher.update(account_without_internal_fields(&book.accounts().read(slot)).as_bytes());
+        hasher.update(account_without_internal_fields(&book.accounts().get_copy(slot)).as_bytes());
         let limit = book.accounts().limit(slot);
         if !limit.is_zero() {
             hasher.update(limit.as_bytes());
@@ -30,20 +30,20 @@ pub(crate) fn compute_book_digest(book: &Book, sealed: &[[u8; 32]]) -> [u8; 32] 
     for hash in sealed {
         hasher.update(hash);
     }
-    for chunk in book.tail().full_chunks() {
+    for chunk in book.journal_tail().full_chunks() {
         hasher.update(segment_hash_of_chunk(chunk));
     }
-    for record in &book.tail().open_chunk().records {
+    for record in &book.journal_tail().open_chunk().records {
         hasher.update(record.as_bytes());
     }
-    book.loans().feed(&mut |bytes| hasher.update(bytes));
-    book.deposits().feed(&mut |bytes| hasher.update(bytes));
-    book.purposes().feed(&mut |bytes| hasher.update(bytes));
+    book.loans().visit_state_bytes(&mut |bytes| hasher.update(bytes));
+    book.deposits().visit_state_bytes(&mut |bytes| hasher.update(bytes));
+    book.account_restrictions().visit_state_bytes(&mut |bytes| hasher.update(bytes));
     book.decisions().write_digest_input(book.behaviour(), &mut |bytes| hasher.update(bytes));
-    book.collections().register().feed(&mut |bytes| hasher.update(bytes));
+    book.collections().register().visit_state_bytes(&mut |bytes| hasher.update(bytes));
     book.receivables().write_digest_input(book.behaviour(), &mut |bytes| hasher.update(bytes));
-    book.microfinance().feed(&mut |bytes| hasher.update(bytes));
-    book.batches().feed(&mut |bytes| hasher.update(bytes));
+    book.microfinance().visit_state_bytes(&mut |bytes| hasher.update(bytes));
+    book.payment_files().visit_state_bytes(&mut |bytes| hasher.update(bytes));
     hasher.finalize().into()
 }
 
@@ -56,7 +56,7 @@ impl Shard {
 
 /// Returns the hashes of the segments that the book no longer holds, in order.
 fn segment_hashes_before_tail(shard: &Shard) -> Vec<[u8; 32]> {
-    let tail_start = shard.book().tail().chunks().next().map_or(0, |chunk| chunk.number);
+    let tail_start = shard.book().journal_tail().chunks().next().map_or(0, |chunk| chunk.number);
     let hashes = shard.journal().segment_hashes().into_iter();
     hashes.filter(|(number, _)| *number < tail_start).map(|(_, hash)| *hash.bytes()).collect()
 }

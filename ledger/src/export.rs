@@ -174,8 +174,8 @@ pub fn page(
 
 fn tail_records_in(book: &Book, numbers: Range<RecordNumber>) -> Vec<(RecordNumber, Transfer)> {
     let mut found = Vec::new();
-    for chunk in book.tail().chunks() {
-        let first = chunk.first().get();
+    for chunk in book.journal_tail().chunks() {
+        let first = chunk.first_record_number().get();
         let index_of = |number: RecordNumber| {
             let index_of = usize::try_from(number.get().saturating_sub(first)).unwrap_or(usize::MAX);
             index_of.min(chunk.records.len())
@@ -189,8 +189,10 @@ fn tail_records_in(book: &Book, numbers: Range<RecordNumber>) -> Vec<(RecordNumb
 
 /// Returns the total number of records.
 fn record_count(book: &Book) -> RecordNumber {
-    let open = book.tail().open_chunk();
-    RecordNumber::new(open.first().get() + u64::try_from(open.records.len()).unwrap_or(u64::MAX))
+    let open = book.journal_tail().open_chunk();
+    RecordNumber::new(
+        open.first_record_number().get() + u64::try_from(open.records.len()).unwrap_or(u64::MAX),
+    )
 }
 
 /// The state captured from the book at the start of an export.

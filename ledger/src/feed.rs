@@ -207,7 +207,7 @@ fn read_feed_tail(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
     let total = to_u64(book.accounts().len());
     let slots = (from.accounts_read.min(total)..total).take(accounts_max);
     let opened = |slot: u64| {
-        let account = &book.accounts().read(AccountSlot::new(u32::try_from(slot).unwrap_or(u32::MAX)));
+        let account = &book.accounts().get_copy(AccountSlot::new(u32::try_from(slot).unwrap_or(u32::MAX)));
         Account {
             id: account.id,
             user_data_128: account.user_data_128,
@@ -224,10 +224,11 @@ fn read_feed_tail(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
     };
     let tail_start = book.tail_start().get();
     let begin = from.records_read.max(tail_start);
-    let chunk_end = |chunk: &fen_book::Chunk| chunk.first().get() + to_u64(chunk.records.len());
+    let chunk_end = |chunk: &fen_book::Chunk| chunk.first_record_number().get() + to_u64(chunk.records.len());
     let mut tail_records = Vec::new();
-    for chunk in book.tail().chunks().filter(|chunk| chunk_end(chunk) > begin) {
-        let skip = usize::try_from(begin.saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
+    for chunk in book.journal_tail().chunks().filter(|chunk| chunk_end(chunk) > begin) {
+        let skip =
+            usize::try_from(begin.saturating_sub(chunk.first_record_number().get())).unwrap_or(usize::MAX);
         let capacity = accounts_max.saturating_sub(tail_records.len());
         tail_records.extend(chunk.records.iter().skip(skip).take(capacity).copied());
     }
@@ -243,7 +244,7 @@ fn read_feed_tail(book: &Book, from: &FeedPosition) -> UnsealedFeedPart {
             .filter(|last| *last < total)
             .map(|last| opened(last).timestamp),
         tail_records,
-        account_and_record_counts: [total, book.tail().next_number().get()],
+        account_and_record_counts: [total, book.journal_tail().next_number().get()],
     }
 }
 
@@ -326,7 +327,7 @@ impl FeedPageBuilder {
         let next = &mut self.output.next;
         (next.records_read, next.timestamp) = (number + 1, record.timestamp);
         self.scanned_record_count += 1;
-        match self.non_money_records.take(record) {
+        match self.non_money_records.consume_record(record) {
             NonMoneyReadStep::Whole(non_money) if self.request.matches_non_money_record(&non_money) => {
                 self.output.changes.push((self.output.next, Change::Applied(non_money)));
             }

@@ -5,7 +5,7 @@ use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::lookup::sealed_transfers;
 use crate::past::HistorySource;
 use fen_book::{
-    AccountFilter, AccountFlags, AccountSlot, BalanceLine, Book, QueryFilter, RecordNumber, Transfer,
+    AccountFilter, AccountFlags, AccountSlot, BalancesAfterEntry, Book, QueryFilter, RecordNumber, Transfer,
     TransferId,
 };
 use fen_lookup::Lookup;
@@ -45,7 +45,7 @@ pub fn tail_transfers(book: &Book, filter: &AccountFilter) -> Option<TailPart<Tr
 }
 
 /// Returns the in-memory part of an account's balance history. An account without the history flag has none.
-pub fn tail_balances(book: &Book, filter: &AccountFilter) -> Option<TailPart<BalanceLine>> {
+pub fn tail_balances(book: &Book, filter: &AccountFilter) -> Option<TailPart<BalancesAfterEntry>> {
     filter.range()?;
     let account_slot = book.accounts().slot_of(filter.account_id)?;
     if !book.accounts().get(account_slot).flags.contains(AccountFlags::HISTORY) {
@@ -108,11 +108,11 @@ pub fn account_transfers(
 /// Returns [`LedgerError::Damaged`] if a segment cannot be read.
 pub fn account_balances(
     journal: &Journal,
-    part: TailPart<BalanceLine>,
+    part: TailPart<BalancesAfterEntry>,
     filter: &AccountFilter,
-) -> LedgerResult<Vec<BalanceLine>> {
+) -> LedgerResult<Vec<BalancesAfterEntry>> {
     let sealed = journal.account_balances(part.account_slot, part.newest_sealed_chunk, filter).map(|found| {
-        let line = |(found, balances): (fen_store::journal::FoundRecord, _)| BalanceLine {
+        let line = |(found, balances): (fen_store::journal::FoundRecord, _)| BalancesAfterEntry {
             timestamp: found.record.timestamp,
             balances,
         };
@@ -172,7 +172,7 @@ pub fn lookup(past: &impl HistorySource, ids: &[TransferId]) -> LedgerResult<Vec
 
 /// Looks up records in the tail by id. Burned ids are not transfers.
 pub fn tail_lookup(book: &Book, ids: &[TransferId]) -> Vec<Option<Transfer>> {
-    ids.iter().map(|id| book.tail().find(*id).copied()).collect()
+    ids.iter().map(|id| book.journal_tail().find(*id).copied()).collect()
 }
 
 /// Completes a lookup by id, reading from the journal the transfers that were not found in memory.
@@ -194,7 +194,7 @@ pub fn lookup_transfers(
 
 /// Filters out burned ids.
 pub fn without_rejected_ids(found: Vec<Option<Transfer>>) -> Vec<Option<Transfer>> {
-    found.into_iter().map(|record| record.filter(Transfer::is_transfer)).collect()
+    found.into_iter().map(|record| record.filter(Transfer::is_money_transfer)).collect()
 }
 
 // Deprecated name from earlier releases.

@@ -9,7 +9,7 @@ mod methods;
 mod quotes;
 mod requests;
 
-pub use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
+pub use fen_book::loan::allocation::{Allocation, AllocationTarget, Direction, InAdvance};
 pub use fen_book::loan::classes::Classes;
 pub use fen_book::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 pub use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
@@ -19,10 +19,12 @@ pub use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 pub use fen_book::loan::holidays::{Holidays, Roll};
 pub use fen_book::loan::money::{MONEY_MAX, Money};
 pub use fen_book::loan::order::{
-    ALL_AMOUNTS_DUE, LoanAction, LoanId, LoanOrder, Opening, OriginationData, Reschedule,
+    ALL_AMOUNTS_DUE, LoanAction, LoanId, LoanOperation, Opening, OriginationData, Reschedule,
 };
 pub use fen_book::loan::pricing::{FloatingRate, Points, ProductPricingRules, Repricing};
-pub use fen_book::loan::product::{Band, Funder, Limits, LineKind, Product, ProductId, SpecifiedTerms};
+pub use fen_book::loan::product::{
+    Band, Funder, LendingLimits, LineKind, Product, ProductId, SpecifiedTerms,
+};
 pub use fen_book::loan::product_status::ProductStatus;
 pub use fen_book::loan::quote::{LoanPricing, PayoffQuote};
 pub use fen_book::loan::status::LoanStatus;
@@ -37,6 +39,7 @@ pub use requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNumber
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    ALL_AMOUNTS_DUE as DUE, LOAN_OPERATIONS_MAX as ORDERS_MAX, LoanAction as LoanAct,
-    OriginationData as Facts, SpecifiedTerms as StatedTerms,
+    ALL_AMOUNTS_DUE as DUE, AllocationTarget as Target, LOAN_OPERATIONS_MAX as ORDERS_MAX,
+    LendingLimits as Limits, LoanAction as LoanAct, LoanOperation as LoanOrder, OriginationData as Facts,
+    SpecifiedTerms as StatedTerms,
 };

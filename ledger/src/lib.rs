@@ -150,12 +150,15 @@ pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
 pub use fen_book::loan::order::LoanId;
 pub use fen_book::loan::view::LoanView;
-pub use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, InstructionFilter, Instructions};
+pub use fen_book::payment_files::{
+    BatchEntry, BatchOperation, BatchReply, InstructionFilter, StandingInstructionListing,
+};
 pub use fen_book::{
-    Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, BalanceLine, Balances,
-    BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
-    LedgerCode, LimitChange, OpenPending, OpeningStatus, Outcome, Position, QueryFilter, Receipt, Reply,
-    SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFilter, AccountFlags, AccountId, AccountOpening, AccountWithReservations, Amount,
+    Balances, BalancesAfterEntry, BusinessDate, ChainEnd, ChainOutcome, Code, CreateAccountStatus,
+    CreateTransferStatus, EVENTS_MAX, LedgerCode, LimitChange, OpenPending, OpeningStatus, QueryFilter,
+    Reply, SetLimitStatus, TIMESTAMP_MAX, TimeoutSeconds, Timestamp, TimestampedStatus, Transfer,
+    TransferFlags, TransferId, TransferOutcomeWithBalances,
 };
 pub use format::LEDGER_FORMAT_VERSION as DATA_FORMAT;
 pub use loan_postings::{bank_account, control_role, loan_posting};
@@ -172,6 +175,9 @@ pub use turnover::{Turnover, TurnoverGranularity, TurnoverQuery, Turnovers};
 // Used by the cluster and the tools, which run the engine's parts on their own threads.
 #[doc(hidden)]
 pub use self::{
+    AccountWithReservations as Position, BalancesAfterEntry as BalanceLine, BatchOperation as BatchOrder,
+    StandingInstructionListing as Instructions, TimestampedStatus as Outcome,
+    TransferOutcomeWithBalances as Receipt,
     audit::{AUDIT_BATCH_LOANS, AUDIT_BATCH_LOANS as LIVES, AuditPosition, SealedAudit},
     deposit_postings::{deposit_posting, deposit_role, receivable_posting},
     recovery::CHECKPOINT_DIRECTORY as CHECKPOINT_FOLDER,

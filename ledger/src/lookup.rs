@@ -95,7 +95,7 @@ impl<P: HistorySource> IndexSource for CustomerIndexSource<'_, P> {
     fn unit_fingerprint(&self, unit: u32) -> LedgerResult<Option<UnitFingerprint>> {
         self.0.look(move |book| {
             let last = AccountSlot::new(unit * POSITIONS_PER_UNIT + (POSITIONS_PER_UNIT - 1));
-            let account = (last.get() < account_count(book)).then(|| book.accounts().read(last))?;
+            let account = (last.get() < account_count(book)).then(|| book.accounts().get_copy(last))?;
             let mut name = [0; 32];
             name[..16].copy_from_slice(&account.id.get().to_le_bytes());
             name[16..24].copy_from_slice(&account.timestamp.get().to_le_bytes());
@@ -109,7 +109,7 @@ impl<P: HistorySource> IndexSource for CustomerIndexSource<'_, P> {
             let more: Vec<IndexEntry> = self.0.look(move |book| {
                 let customer = |position: u32| {
                     let account =
-                        book.accounts().read(AccountSlot::new(unit * POSITIONS_PER_UNIT + position));
+                        book.accounts().get_copy(AccountSlot::new(unit * POSITIONS_PER_UNIT + position));
                     Some((u128::from(customer_of(account.id)?), position))
                 };
                 (first..first + ACCOUNTS_PER_INDEX_READ).filter_map(customer).collect()
@@ -363,7 +363,9 @@ pub fn accounts_of(past: &impl HistorySource, customer: u64) -> LedgerResult<Vec
         let indexed = positions.into_iter().map(|position| u32::try_from(position).unwrap_or(u32::MAX));
         let all = account_count(book);
         let account = |slot: u32| {
-            fen_book::accounts::account_without_internal_fields(&book.accounts().read(AccountSlot::new(slot)))
+            fen_book::accounts::account_without_internal_fields(
+                &book.accounts().get_copy(AccountSlot::new(slot)),
+            )
         };
         let belongs_to_customer = |account: &Account| {
             customer_of(account.id) == Some(customer) && book.accounts().serves(account.id)

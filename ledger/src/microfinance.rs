@@ -2,10 +2,10 @@
 //!
 //! [`Ledger::apply_microfinance`] applies one operation. Sales are ordinary transfers.
 
-use crate::agreements::{AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus};
+use crate::agreements::{AgreementAction, AgreementCommand, AgreementOperation, AgreementStatus};
 use crate::past::HistorySource as _;
 use crate::{AccountId, BusinessDate, Ledger, LedgerResult};
-use fen_book::Outcome;
+use fen_book::TimestampedStatus;
 
 pub use fen_book::microfinance::view::{
     AccountSecurityView, CollateralView, GuaranteeView, LoanSecurityView, PledgeView, TakingsLoanSummary,
@@ -25,9 +25,9 @@ impl Ledger {
         &self,
         account_id: AccountId,
         action: MicrofinanceAction,
-    ) -> LedgerResult<Vec<Outcome<AgreementStatus>>> {
+    ) -> LedgerResult<Vec<TimestampedStatus<AgreementStatus>>> {
         let act = AgreementAction::Microfinance(action);
-        let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
+        let operation = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
         self.agreements(&AgreementCommand::Orders(vec![operation]))
     }
 

@@ -3,7 +3,7 @@
 
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{CreateAccountStatus, CreateTransferStatus, Outcome};
+use fen_book::{CreateAccountStatus, CreateTransferStatus, TimestampedStatus};
 
 /// The rejected events of a command. All other events were applied.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -51,7 +51,7 @@ pub trait AllCreated: Sized {
     fn all_created(self) -> Result<Self, RejectedEvents>;
 }
 
-impl<S: Status> AllCreated for Vec<Outcome<S>> {
+impl<S: Status> AllCreated for Vec<TimestampedStatus<S>> {
     fn all_created(self) -> Result<Self, RejectedEvents> {
         let names = self.iter().map(|outcome| outcome.status.status_name()).enumerate();
         let rejected: Vec<_> = names.filter(|(_, name)| !["created", "exists"].contains(name)).collect();

@@ -16,7 +16,7 @@ use crate::digest::compute_book_digest;
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::HistorySource;
 use crate::totals::LedgerTotals;
-use fen_book::non_money::{AGREEMENT_CODE, Applied, CALLER_CODE, trailing_non_money_record};
+use fen_book::non_money::{AGREEMENT_CODE, CALLER_RECORD_CODE, NonMoneyCommand, trailing_non_money_record};
 use fen_book::{
     AccountSlot, Book, BusinessDate, CHUNK_RECORDS, Chunk, RecordNumber, Timestamp, Transfer, TransferFlags,
     TransferId,
@@ -127,7 +127,7 @@ pub fn history_head(
         let sealed_chunks = past.journal().map_or(0, Journal::sealed_chunk_count);
         let sealed = past.journal().map(Journal::segment_hashes).unwrap_or_default();
         let snapshot = past.look(move |book| {
-            let tail_start = book.tail().chunks().next().map_or(0, |chunk| chunk.number);
+            let tail_start = book.journal_tail().chunks().next().map_or(0, |chunk| chunk.number);
             // If a chunk was evicted after the hashes were read, read them again.
             (tail_start <= sealed_chunks).then(|| {
                 let below = sealed.iter().filter(|(number, _)| *number < tail_start);
@@ -144,7 +144,7 @@ pub fn history_head(
 fn totals_by_ledger(book: &Book) -> BTreeMap<u32, LedgerTotals> {
     let mut ledgers: BTreeMap<u32, LedgerTotals> = BTreeMap::new();
     for number in 0..book.accounts().len() {
-        let account = &book.accounts().read(AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX)));
+        let account = &book.accounts().get_copy(AccountSlot::new(u32::try_from(number).unwrap_or(u32::MAX)));
         ledgers.entry(account.ledger.get()).or_default().add_account(account);
     }
     ledgers
@@ -159,9 +159,9 @@ pub(crate) struct UnsealedRecords {
 
 impl UnsealedRecords {
     pub(crate) fn of(book: &Book) -> Self {
-        let open = book.tail().open_chunk();
+        let open = book.journal_tail().open_chunk();
         Self {
-            full_chunks: book.tail().full_chunks().cloned().collect(),
+            full_chunks: book.journal_tail().full_chunks().cloned().collect(),
             open_chunk_number: open.number,
             open_chunk_records: open.records.clone(),
         }
@@ -217,14 +217,14 @@ fn first_record_of(chunk: u32) -> u64 {
 
 /// Returns the id of the command stored in a non-money record.
 fn command_id_in_records(records: &[Transfer]) -> Option<u128> {
-    match trailing_non_money_record(records)?.applied() {
-        Ok(Applied::Agreements(command)) => command.command_id(),
+    match trailing_non_money_record(records)?.decode_command() {
+        Ok(NonMoneyCommand::Agreements(command)) => command.command_id(),
         Ok(
-            Applied::Limit(_)
-            | Applied::Loans(_)
-            | Applied::File(_)
-            | Applied::Caller(_)
-            | Applied::Grants(_),
+            NonMoneyCommand::Limit(_)
+            | NonMoneyCommand::Loans(_)
+            | NonMoneyCommand::File(_)
+            | NonMoneyCommand::Caller(_)
+            | NonMoneyCommand::Grants(_),
         )
         | Err(_) => None,
     }
@@ -280,7 +280,7 @@ impl<'a> RecordTree<'a> {
                 journal.find_transfer(id).map_err(corruption_error)?.map(|found| (found.number, found.record))
             }
         };
-        Ok(found.filter(|(_, record)| record.is_transfer()))
+        Ok(found.filter(|(_, record)| record.is_money_transfer()))
     }
 
     /// Finds the records of a non-money command by its client-assigned
@@ -374,7 +374,7 @@ impl<'a> RecordTree<'a> {
         for record in self.records_before(last.get() + 1).take(NEIGHBOURS_MAX) {
             let record = record?;
             records.push(record);
-            if record.flags.contains(TransferFlags::NON_MONEY) && record.code.get() == CALLER_CODE {
+            if record.flags.contains(TransferFlags::NON_MONEY) && record.code.get() == CALLER_RECORD_CODE {
                 records.reverse();
                 return Ok(Some(records));
             }

@@ -8,10 +8,10 @@ use crate::{
 };
 use fen_book::loan::order::LoanId;
 use fen_book::loan::view::LoanView;
-use fen_book::payment_files::{BatchEntry, InstructionFilter, Instructions};
+use fen_book::payment_files::{BatchEntry, InstructionFilter, StandingInstructionListing};
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, BusinessDate, Position, QueryFilter, Timestamp, Transfer,
-    TransferId,
+    Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, BusinessDate,
+    QueryFilter, Timestamp, Transfer, TransferId,
 };
 use fen_lookup::IndexKind;
 
@@ -36,15 +36,18 @@ impl Ledger {
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
     pub fn batches(&self) -> LedgerResult<Vec<BatchEntry>> {
-        self.look(|book| book.batches().iter().cloned().collect())
+        self.look(|book| book.payment_files().iter().cloned().collect())
     }
 
     /// Returns the selected standing instructions.
     ///
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-    pub fn standing_instructions(&self, which: InstructionFilter) -> LedgerResult<Instructions> {
-        self.look(move |book| book.batches().standing_instructions().find(which))
+    pub fn standing_instructions(
+        &self,
+        which: InstructionFilter,
+    ) -> LedgerResult<StandingInstructionListing> {
+        self.look(move |book| book.payment_files().standing_instructions().find(which))
     }
 
     /// Returns the business date, or `None` before the first loan or day-end.
@@ -69,9 +72,9 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] if the ledger has stopped.
-    pub fn lookup_positions(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<Position>>> {
+    pub fn lookup_positions(&self, ids: &[AccountId]) -> LedgerResult<Vec<Option<AccountWithReservations>>> {
         let ids = ids.to_vec();
-        self.look(move |book| ids.iter().map(|id| book.position(*id)).collect())
+        self.look(move |book| ids.iter().map(|id| book.account_with_reservations(*id)).collect())
     }
 
     /// Looks up transfers by id. Unknown ids give `None`.
@@ -108,7 +111,7 @@ impl Ledger {
     ///
     /// # Errors
     /// Returns [`crate::LedgerError::Stopped`] or [`crate::LedgerError::Damaged`].
-    pub fn account_balances(&self, filter: &AccountFilter) -> LedgerResult<Vec<BalanceLine>> {
+    pub fn account_balances(&self, filter: &AccountFilter) -> LedgerResult<Vec<BalancesAfterEntry>> {
         let filter = *filter;
         match &self.backend {
             Backend::Memory(memory) => {

@@ -10,11 +10,11 @@ use crate::{
     LedgerResult, ReplyFuture, SealedAudit, SkippedCommand, StatementLine, TransferSearch,
 };
 use fen_book::home::Slots;
-use fen_book::payment_files::{InstructionFilter, Instructions};
+use fen_book::payment_files::{InstructionFilter, StandingInstructionListing};
 use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::{
-    Account, AccountId, Behaviour, BusinessDate, DayEndItem, RecordNumber, Reply, Side, Timestamp, Transfer,
-    TransferId,
+    Account, AccountId, Behaviour, BusinessDate, DayEndItem, RecordNumber, Reply, ShardSplitSide, Timestamp,
+    Transfer, TransferId,
 };
 use fen_store::checkpoint::{PageStore, PageVisitor};
 use fen_store::journal::Journal;
@@ -35,7 +35,7 @@ impl Ledger {
         self.requested_by(ids)
     }
 
-    pub fn standing(&self, which: InstructionFilter) -> LedgerResult<Instructions> {
+    pub fn standing(&self, which: InstructionFilter) -> LedgerResult<StandingInstructionListing> {
         self.standing_instructions(which)
     }
 
@@ -54,7 +54,7 @@ impl Shard {
         self.tail_start()
     }
 
-    pub fn part_loans(&mut self, moving: &Slots, side: Side) {
+    pub fn part_loans(&mut self, moving: &Slots, side: ShardSplitSide) {
         self.split_loans(moving, side);
     }
 

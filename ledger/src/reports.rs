@@ -13,7 +13,7 @@ use fen_book::loan::control::Role;
 use fen_book::{Account, Book, BusinessDate, Timestamp};
 use std::collections::BTreeMap;
 
-pub use fen_book::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice, Vintage};
+pub use fen_book::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio, Vintage};
 
 /// One line of a trial balance: the accounts with one code in one ledger.
 #[derive(Clone, PartialEq, Eq, Default, Debug)]
@@ -111,7 +111,7 @@ impl Ledger {
 
 /// Returns the business date and the last closed day.
 pub fn day_end_status(book: &Book) -> DayEndStatus {
-    let started_days = book.loans().days().lines();
+    let started_days = book.loans().days().day_start_timestamps();
     let last = started_days.last().filter(|_| started_days.len() > 1);
     DayEndStatus {
         business_date: book.loans().business_date(),
@@ -185,4 +185,4 @@ impl FromIterator<Account> for TrialBalance {
 
 // Deprecated name from earlier releases.
 #[doc(hidden)]
-pub use self::AGEING_BUCKETS as AGEING;
+pub use self::{AGEING_BUCKETS as AGEING, LoanGroupTotals as Slice};

@@ -136,7 +136,7 @@ impl TransferSearch {
         }
         let transfer = &to_submitted_transfer(transfer);
         let sides = [transfer.debit_account_id, transfer.credit_account_id];
-        transfer.is_transfer()
+        transfer.is_money_transfer()
             && self.id.contains(&transfer.id)
             && self.debit_account_id.is_none_or(|id| id == sides[0])
             && self.credit_account_id.is_none_or(|id| id == sides[1])
@@ -277,7 +277,9 @@ impl AccountSearch {
     fn scan(&self, book: &Book) -> Vec<Account> {
         let limit = usize::try_from(self.limit.min(SEARCH_LIMIT_MAX)).unwrap_or(usize::MAX);
         let account_at = |slot: u32| {
-            fen_book::accounts::account_without_internal_fields(&book.accounts().read(AccountSlot::new(slot)))
+            fen_book::accounts::account_without_internal_fields(
+                &book.accounts().get_copy(AccountSlot::new(slot)),
+            )
         };
         let is_match = |account: &Account| self.matches(account) && book.accounts().serves(account.id);
         let slots = self.slots_in_time_bounds(book);
@@ -291,7 +293,7 @@ impl AccountSearch {
     /// a page costs only the accounts that it scans.
     fn slots_in_time_bounds(&self, book: &Book) -> Range<u32> {
         let count = u32::try_from(book.accounts().len()).unwrap_or(u32::MAX);
-        let timestamp = |slot: u32| book.accounts().read(AccountSlot::new(slot)).timestamp;
+        let timestamp = |slot: u32| book.accounts().get_copy(AccountSlot::new(slot)).timestamp;
         let first_where = |is_past: &dyn Fn(Timestamp) -> bool| {
             let (mut low, mut high) = (0, count);
             while low < high {
@@ -313,7 +315,7 @@ impl AccountSearch {
 fn scan_unsealed_transfers(book: &Book, search: &TransferSearch) -> Vec<Transfer> {
     let limit = usize::try_from(search.capped_limit()).unwrap_or(usize::MAX);
     let is_match = |record: &&Transfer| search.matches(record);
-    let chunks = book.tail().chunks();
+    let chunks = book.journal_tail().chunks();
     match search.direction {
         Direction::OldestFirst => {
             chunks.flat_map(|chunk| chunk.records.iter()).filter(is_match).take(limit).copied().collect()

@@ -14,7 +14,7 @@ use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::snapshot::{Header, Restore, StoredIndexSource, Table, TablePage};
 use fen_book::{
     AccountId, Behaviour, Book, Chunk, Command, DayEndTask, Prefetch, QueryFilter, ReferencedKeys, Reply,
-    Side, Timestamp, Transfer, TransferFlags, TransferId,
+    ShardSplitSide, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_store::checkpoint::{CheckpointError, CorruptionMarker, Generation, PageId, PageStore, PageVisitor};
 use fen_store::journal::{Journal, JournalError};
@@ -155,7 +155,7 @@ impl Shard {
                 header.version
             )));
         }
-        let mut restore = Restore::of(&header.book).map_err(|reason| open_error(&reason))?;
+        let mut restore = Restore::for_header(&header.book).map_err(|reason| open_error(&reason))?;
         let (generation, corruption_marker) = (store.pin_current_generation(), store.corruption_marker());
         verify_retired_records(&generation, &corruption_marker)
             .map_err(|error| checkpoint_load_error(&error))?;
@@ -166,7 +166,7 @@ impl Shard {
             restore.use_stored_indexes(indexes);
         }
         let mut visit = |id: PageId, page: LoadedPage<'_>| match page {
-            page if id.table < FIRST_NON_BOOK_TABLE => restore.loaded_page(id.table, id.page, page),
+            page if id.table < FIRST_NON_BOOK_TABLE => restore.add_loaded_page(id.table, id.page, page),
             LoadedPage::Plain(bytes) => Ok(others(id, bytes)?),
             LoadedPage::Columns(columns) => Ok(others(id, &columns.to_bytes())?),
         };
@@ -235,11 +235,12 @@ impl Shard {
             "entries must be applied in order without gaps"
         );
         let prefetch = self.prefetch(command)?;
-        let first = self.book.tail().next_number();
+        let first = self.book.journal_tail().next_number();
         let reply = self.catch_storage_failure(|shard| shard.book.apply(command, timestamp, &prefetch))?;
         self.last_applied_index = index;
         if let Reply::Loans(LoanReply::DayEnd(chunk)) = &reply {
-            self.day_end_replay_cost.add_chunk(chunk, self.book.tail().next_number().get() - first.get());
+            self.day_end_replay_cost
+                .add_chunk(chunk, self.book.journal_tail().next_number().get() - first.get());
         }
         Ok(reply)
     }
@@ -285,7 +286,7 @@ impl Shard {
             return Ok(Prefetch::empty());
         }
         let (mut referenced, mut repairs) = (ReferencedKeys::by(command), 0);
-        self.book.reversed_payments().for_each(|payment| referenced.add_reversed_payment(payment));
+        self.book.payments_to_reverse().for_each(|payment| referenced.add_reversed_payment(payment));
         self.book.sale_reversals(command).iter().for_each(|payment| referenced.add_reversal(payment));
         loop {
             match self.prefetch_referenced(&referenced) {
@@ -341,7 +342,7 @@ impl Shard {
     /// # Errors
     /// Returns [`LedgerError::Stopped`] if history cannot be read.
     pub fn find_record(&self, id: TransferId) -> LedgerResult<Option<Transfer>> {
-        if let Some(record) = self.book.tail().find(id) {
+        if let Some(record) = self.book.journal_tail().find(id) {
             return Ok(Some(*record));
         }
         let found = self.journal.find_transfers_before(self.tail_start(), &[id]);
@@ -361,7 +362,7 @@ impl Shard {
         }
         let next = self.next_chunk_to_seal;
         let full: Vec<Arc<Chunk>> =
-            self.book.tail().full_chunks().filter(|chunk| chunk.number >= next).cloned().collect();
+            self.book.journal_tail().full_chunks().filter(|chunk| chunk.number >= next).cloned().collect();
         if let Some(last) = full.last() {
             self.next_chunk_to_seal = last.number + 1;
         }
@@ -384,9 +385,9 @@ impl Shard {
         self.book.set_remote_payees(payees);
     }
 
-    /// See [`Book::set_cross_shard_payment_steps`].
+    /// See [`Book::mark_cross_shard_payment_steps`].
     pub fn set_cross_shard_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.book.set_cross_shard_payment_steps(steps);
+        self.book.mark_cross_shard_payment_steps(steps);
     }
 
     /// See [`Book::allow_cross_shard_steps`].
@@ -399,9 +400,9 @@ impl Shard {
         self.book.mark_next_posts_as_from_client();
     }
 
-    /// See [`Book::set_posts_to_closed_payees`].
+    /// See [`Book::declare_posts_to_closed_payees`].
     pub fn set_posts_to_closed_payees(&mut self, posts: std::collections::BTreeSet<TransferId>) {
-        self.book.set_posts_to_closed_payees(posts);
+        self.book.declare_posts_to_closed_payees(posts);
     }
 
     /// See [`Book::set_remote_product_usage`].
@@ -416,9 +417,9 @@ impl Shard {
         }
     }
 
-    /// See [`Book::set_cross_shard_claim_payments`].
+    /// See [`Book::mark_cross_shard_claim_payments`].
     pub fn set_cross_shard_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
-        self.book.set_cross_shard_claim_payments(transfers);
+        self.book.mark_cross_shard_claim_payments(transfers);
     }
 
     /// See [`Book::set_caller`].
@@ -436,9 +437,9 @@ impl Shard {
         self.book.prefault_journal_memory();
     }
 
-    /// See [`Book::free_unpacked_records`].
+    /// See [`Book::free_temporary_record_copies`].
     pub fn free_unpacked_records(&mut self) {
-        self.book.free_unpacked_records();
+        self.book.free_temporary_record_copies();
     }
 
     /// See [`Book::set_spill_storage`].
@@ -446,9 +447,9 @@ impl Shard {
         self.book.set_spill_storage(storage);
     }
 
-    /// Calls [`Book::serve`] and then [`Book::pack_customers_of_other_shards`].
+    /// Calls [`Book::set_visible_and_owned_slots`] and then [`Book::pack_customers_of_other_shards`].
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
-        self.book.serve(visible, deciding);
+        self.book.set_visible_and_owned_slots(visible, deciding);
         self.book.pack_customers_of_other_shards();
     }
 
@@ -458,7 +459,7 @@ impl Shard {
     }
 
     /// See [`Book::split_loans`].
-    pub fn split_loans(&mut self, moving: &Slots, side: Side) {
+    pub fn split_loans(&mut self, moving: &Slots, side: ShardSplitSide) {
         self.book.split_loans(moving, side);
     }
 

@@ -18,8 +18,8 @@ use crate::cursor::{Cursor, Direction};
 use crate::error::{LedgerResult, dedup_messages, error_message};
 use crate::past::HistorySource;
 use fen_book::{
-    Account, AccountFilter, AccountId, AccountSlot, Balances, BankDays, Book, BusinessDate, Entry,
-    RecordNumber, Timestamp, Transfer, TransferId,
+    Account, AccountFilter, AccountId, AccountJournalEntry, AccountSlot, Balances, BankDays, Book,
+    BusinessDate, RecordNumber, Timestamp, Transfer, TransferId,
 };
 use fen_store::journal::{EntriesQuery, Journal};
 use fen_terms::Day;
@@ -133,7 +133,7 @@ struct UnsealedStatementPart {
     balances_after_sealed: Option<Balances>,
     /// The account's balances at each bound, if the tail determines them.
     balances_at_bounds: [Option<Balances>; 2],
-    tail_entries: Vec<Entry>,
+    tail_entries: Vec<AccountJournalEntry>,
     business_days: BankDays,
     /// Explicitly set value dates, by transfer.
     value_dates: BTreeMap<TransferId, BusinessDate>,
@@ -221,7 +221,7 @@ fn read_statement_tail(book: &Book, request: &StatementQuery) -> LedgerResult<Op
     let (first, end) = period_timestamp_range(&request.period, book);
     let end = match end {
         Some(timestamp) => bound_at_timestamp(book, timestamp),
-        None => PeriodBound::Record(book.tail().next_number()),
+        None => PeriodBound::Record(book.journal_tail().next_number()),
     };
     let period_bounds = [bound_at_timestamp(book, first), end];
     let balances_at_bounds = period_bounds.map(|bound| match bound {
@@ -361,7 +361,7 @@ impl StatementPageBuilder {
         self.lines.len() > usize::try_from(self.limit).unwrap_or(usize::MAX)
     }
 
-    fn push(&mut self, entry: &Entry) {
+    fn push(&mut self, entry: &AccountJournalEntry) {
         self.lines.push(StatementLine {
             number: entry.number,
             transfer: entry.record,
@@ -375,7 +375,7 @@ impl StatementPageBuilder {
         });
     }
 
-    fn extend(&mut self, entries: Vec<Entry>) {
+    fn extend(&mut self, entries: Vec<AccountJournalEntry>) {
         for entry in entries {
             if self.has_next_page() {
                 return;
@@ -389,7 +389,7 @@ impl StatementPageBuilder {
         while !self.has_next_page() {
             match entries.next() {
                 Some(Ok((found, balances))) => {
-                    self.push(&Entry { number: found.number, record: found.record, balances });
+                    self.push(&AccountJournalEntry { number: found.number, record: found.record, balances });
                 }
                 Some(Err(error)) => errors.push(error_message(&error)),
                 None => return,

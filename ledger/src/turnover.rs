@@ -80,7 +80,7 @@ pub struct Turnovers {
 
 /// A timestamp interval that is reported as one unit: its date, its first timestamp and its exclusive end.
 #[derive(Clone, Copy)]
-struct ReportingInterval {
+struct TurnoverTimeBucket {
     date: Option<BusinessDate>,
     start_timestamp: Timestamp,
     end_timestamp: Timestamp,
@@ -89,20 +89,20 @@ struct ReportingInterval {
 /// The accumulator of a turnover query.
 struct TurnoverAccumulator {
     query: TurnoverQuery,
-    intervals: Vec<ReportingInterval>,
+    intervals: Vec<TurnoverTimeBucket>,
     sums: BTreeMap<(usize, u32, u16), Turnover>,
 }
 
-fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInterval> {
+fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<TurnoverTimeBucket> {
     let (start_timestamp, end_timestamp) =
         period_timestamp_range(&to_booking_date_period(&query.period), book);
     let end_timestamp = end_timestamp.unwrap_or(Timestamp::MAX);
     if query.split == TurnoverGranularity::Whole {
-        return vec![ReportingInterval { date: None, start_timestamp, end_timestamp }];
+        return vec![TurnoverTimeBucket { date: None, start_timestamp, end_timestamp }];
     }
     let (days, clock) = (book.loans().days(), book.clock());
     let earliest = earliest_timestamp(book);
-    let mut intervals: Vec<ReportingInterval> = Vec::new();
+    let mut intervals: Vec<TurnoverTimeBucket> = Vec::new();
     let last = Timestamp::new(clock.get().min(end_timestamp.get().saturating_sub(1)));
     let mut day = Day::from_number(days.day_of(last).get());
     let mut interval_end = end_timestamp;
@@ -112,7 +112,7 @@ fn reporting_intervals(book: &Book, query: &TurnoverQuery) -> Vec<ReportingInter
         let day_start = close.map_or(Timestamp::ZERO, |close| Timestamp::new(close.get().saturating_add(1)));
         if day_start < interval_end {
             let date = Some(BusinessDate::new(today.number()));
-            intervals.push(ReportingInterval {
+            intervals.push(TurnoverTimeBucket {
                 date,
                 start_timestamp: day_start.max(start_timestamp),
                 end_timestamp: interval_end,
@@ -175,7 +175,7 @@ impl TurnoverAccumulator {
     }
 
     fn add_unsealed_records(&mut self, book: &Book) {
-        for record in book.tail().chunks().flat_map(|chunk| &chunk.records) {
+        for record in book.journal_tail().chunks().flat_map(|chunk| &chunk.records) {
             self.add_record(record);
         }
     }

@@ -43,7 +43,9 @@ impl Ledger {
         for first in (0..u32::MAX).step_by(audit::AUDIT_BATCH_LOANS as usize) {
             let review = move |book: &fen_book::Book| {
                 let is_left = usize::try_from(first).is_ok_and(|first| first < book.loans().len());
-                is_left.then(|| book.loans().review_loans(book.accounts(), first, audit::AUDIT_BATCH_LOANS))
+                is_left.then(|| {
+                    book.loans().find_loans_needing_review(book.accounts(), first, audit::AUDIT_BATCH_LOANS)
+                })
             };
             let batch = match &self.backend {
                 Backend::Memory(memory) => review(&lock_and_expire(memory)?.book),

@@ -1,8 +1,8 @@
 //! Tests of the library API: typed commands, async use, and the handling of the caller's own mistakes.
 
 use fen_ledger::agreements::{
-    AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus, AnnualRate, Charges, DepositProduct,
-    DepositTerms,
+    AgreementAction, AgreementCommand, AgreementOperation, AgreementStatus, AnnualRate, Charges,
+    DepositProduct, DepositTerms,
 };
 use fen_ledger::lending::{Day, LoanCommand};
 use fen_ledger::past::HistorySource as _;
@@ -113,7 +113,7 @@ fn deposits_have_a_typed_api() {
     assert_eq!(put(zero_id)[0].status, AgreementStatus::IdMustNotBeZero);
     put(product).all_created().unwrap();
     let action = AgreementAction::OpenDeposit { product_id: 201, renews: false };
-    let order = AgreementOrder { account_id: savings, effective_on: BusinessDate::new(0), act: action };
+    let order = AgreementOperation { account_id: savings, effective_on: BusinessDate::new(0), act: action };
     ledger.agreements(&AgreementCommand::Orders(vec![order])).unwrap().all_created().unwrap();
     let found = ledger.lookup_deposits(&[savings, AccountId::new(1)]).unwrap();
     assert_eq!(found[0].as_ref().map(|deposit| deposit.product_id), Some(201));
@@ -126,7 +126,7 @@ fn holds_are_returned_with_the_account() {
     ledger.create_accounts(&[account(2)]).unwrap().all_created().unwrap();
     let action = AgreementAction::Hold { reference: 7, amount: Amount::new(500), released_by: Vec::new() };
     let order =
-        AgreementOrder { account_id: AccountId::new(2), effective_on: BusinessDate::new(0), act: action };
+        AgreementOperation { account_id: AccountId::new(2), effective_on: BusinessDate::new(0), act: action };
     ledger.agreements(&AgreementCommand::Orders(vec![order])).unwrap().all_created().unwrap();
     let rules = ledger.lookup_rules(&[AccountId::new(2)]).unwrap().remove(0).unwrap();
     assert_eq!(rules.standing.holds[&7].amount, Amount::new(500));

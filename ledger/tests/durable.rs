@@ -3,7 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_ledger::{
     Account, AccountFilter, AccountFlags, AccountId, Amount, BusinessDate, Code, CreateTransferStatus,
@@ -130,7 +130,7 @@ fn day_ends_count_towards_a_checkpoint_by_their_work() {
             amount: Amount::new(90_000),
             ..Opening::default()
         };
-        LoanOrder {
+        LoanOperation {
             id,
             loan_id: id,
             effective_on: BusinessDate::new(20_000),

@@ -4,7 +4,7 @@
 use fen_book::command::kind;
 use fen_book::loan::command::LoanReply;
 use fen_book::loan::money::Money;
-use fen_book::loan::product::{Band, Limits, Product};
+use fen_book::loan::product::{Band, LendingLimits, Product};
 use fen_book::{Behaviour, Command};
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::{
@@ -78,7 +78,7 @@ fn ledger_with_an_undecodable_entry_opens_without_loss() {
     let too_many = Product {
         id: 900,
         ledger: CNY,
-        limits: Limits { regions: (0..1_025).collect(), ..Limits::default() },
+        limits: LendingLimits { regions: (0..1_025).collect(), ..LendingLimits::default() },
         ..Product::default()
     };
     let undecodable = LoanCommand::PutProduct(Box::new(too_many)).encode();

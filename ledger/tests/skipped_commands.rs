@@ -3,7 +3,7 @@
 
 use fen_book::fault_injection::inject_assertion_failure;
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::{
@@ -156,7 +156,7 @@ fn day_end_quarantines_only_the_failing_loan() {
     let lend = |(id, loan_id)| {
         let opening =
             Opening { product_id: 7, account_id: BANK, amount: Amount::new(10_000), ..Opening::default() };
-        LoanOrder {
+        LoanOperation {
             id,
             loan_id,
             effective_on: date("2026-01-01"),

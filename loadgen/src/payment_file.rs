@@ -1,7 +1,7 @@
 //! Submits a payment file and executes it, as `fen batch submit` does.
 
 use crate::error::{LoadError, LoadResult};
-use fen_book::batches::{BatchFile, BatchOrder, BatchProgress};
+use fen_book::batches::{BatchFile, BatchOperation, BatchProgress};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::PaymentLedger;
 use fen_payments::rules::PaymentFileRules;
@@ -73,7 +73,7 @@ impl FileSubmission<'_> {
         file: BatchFile,
         on_progress: &dyn Fn(u64),
     ) -> LoadResult<BatchProgress> {
-        let reply = books.registry(&BatchOrder::Enter(Box::new(file)));
+        let reply = books.registry(&BatchOperation::Enter(Box::new(file)));
         let entry = reply.map_err(|error| payment_file_run_error(&error))?.entry;
         let entry = entry
             .ok_or_else(|| LoadError::ChildProcess("the registry did not accept the file".to_owned()))?;

@@ -11,10 +11,10 @@ use crate::rejections::RejectionsByBatch;
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::target::Target;
 use crate::workload::{WorkloadRng, account_id};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::receivables::status::ReceivableStatus;
 use fen_connection::report_query;
@@ -76,9 +76,9 @@ impl AssignmentStream {
         self.receivable_count() + receivable % self.supplier_count()
     }
 
-    fn build_operation(&self, receivable: u64, act: ReceivableAction) -> AgreementOrder {
-        let order = ReceivableOrder { receivable_id: self.receivable_id_from_index(receivable), act };
-        AgreementOrder {
+    fn build_operation(&self, receivable: u64, act: ReceivableAction) -> AgreementOperation {
+        let order = ReceivableOperation { receivable_id: self.receivable_id_from_index(receivable), act };
+        AgreementOperation {
             account_id: self.account_id_for(receivable),
             effective_on: BusinessDate::default(),
             act: AgreementAction::Receivable(order),

@@ -13,7 +13,7 @@ use fen_cluster::local::LocalCluster;
 use fen_connection::Connection;
 use fen_ledger::{
     Account, AccountFilter, AccountId, Body, CreateAccountStatus, CreateTransferStatus, Ledger, LoanCommand,
-    LoanReply, Outcome, Reply, Transfer, TransferId,
+    LoanReply, Reply, TimestampedStatus, Transfer, TransferId,
 };
 use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
@@ -58,10 +58,10 @@ impl PendingTargetReply {
 /// Maps `Exists` to `Created`, because an earlier attempt created the record.
 fn map_exists_to_created(reply: Reply) -> Reply {
     fn map_statuses<S: PartialEq + Copy>(
-        mut outcomes: Vec<Outcome<S>>,
+        mut outcomes: Vec<TimestampedStatus<S>>,
         exists: S,
         created: S,
-    ) -> Vec<Outcome<S>> {
+    ) -> Vec<TimestampedStatus<S>> {
         for outcome in outcomes.iter_mut().filter(|outcome| outcome.status == exists) {
             outcome.status = created;
         }

@@ -24,7 +24,7 @@ pub enum AccessChangeError {
     #[error(transparent)]
     InvalidProposalChange(#[from] ProposalError),
     /// The caller may not decide on the proposal. The message starts with the [denial code](crate::denial).
-    #[error("{}", denial::encode(&.0.to_string(), false))]
+    #[error("{}", denial::encode_denial(&.0.to_string(), false))]
     DecisionNotPermitted(#[from] ProposalAuthorizationError),
     /// The approver and the requester are the same person.
     #[error("proposal {id} was made by {requester}: a different person must approve it")]

@@ -7,11 +7,11 @@ const DENIED_PREFIX: &str = "[permission_denied] ";
 const NEEDS_APPROVAL_PREFIX: &str = "[approval_required] ";
 
 /// Encodes a denial, and whether maker-checker approval can overcome it.
-pub fn encode(message: &str, needs_approval: bool) -> String {
+pub fn encode_denial(message: &str, needs_approval: bool) -> String {
     format!("{}{message}", if needs_approval { NEEDS_APPROVAL_PREFIX } else { DENIED_PREFIX })
 }
 
-/// Decodes the output of [`encode`] into the denial's message and whether approval can overcome it. Returns `None`
+/// Decodes the output of [`encode_denial`] into the denial's message and whether approval can overcome it. Returns `None`
 /// if the response carries no code.
 pub fn decode(response: &str) -> Option<(&str, bool)> {
     let denied = response.strip_prefix(DENIED_PREFIX).map(|message| (message, false));

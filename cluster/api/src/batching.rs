@@ -45,11 +45,11 @@ pub trait BatchSender: Clone + Send + Sync + 'static {
     fn batcher(&self) -> &Batcher;
 
     /// Makes one attempt to send the transfers of several calls as a single request.
-    fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedRequestOutcome> + Send;
+    fn send_merged(&self, transfers: &[Transfer]) -> impl Future<Output = MergedBatchSendOutcome> + Send;
 }
 
 /// The outcome of [`BatchSender::send_merged`].
-pub enum MergedRequestOutcome {
+pub enum MergedBatchSendOutcome {
     /// The request succeeded, with one result for each transfer.
     Succeeded(SubmissionResults),
     /// The request failed or timed out, but its transfers may have been applied.
@@ -95,7 +95,7 @@ pub enum DispatchOutcome {
 }
 
 /// Marks a call that is sent alone as in flight. Queued calls wait, for a limited time, until the guard is dropped.
-pub struct InFlightGuard(#[expect(dead_code, reason = "dropping it is the signal")] oneshot::Sender<()>);
+pub struct InFlightGuard(#[expect(dead_code, reason = "never read: dropping the sender wakes the queued calls")] oneshot::Sender<()>);
 
 impl DispatchOutcome {
     /// Returns whether the call's results come from a retry, so that an earlier attempt may have applied its transfers.
@@ -228,16 +228,16 @@ async fn send_queued_calls(client: impl BatchSender) {
 async fn send_calls_as_one_request(client: &impl BatchSender, calls: Vec<QueuedCall>) {
     let events: Vec<Transfer> = calls.iter().flat_map(|call| &call.transfers).copied().collect();
     let was_sent = match client.send_merged(&events).await {
-        MergedRequestOutcome::Succeeded(submitted) if submitted.results.len() == events.len() => {
+        MergedBatchSendOutcome::Succeeded(submitted) if submitted.results.len() == events.len() => {
             client.batcher().lock_queue().predict_next_call_count();
             return distribute_results_to_calls(calls, &submitted);
         }
-        MergedRequestOutcome::Succeeded(_) | MergedRequestOutcome::MaybeApplied => {
+        MergedBatchSendOutcome::Succeeded(_) | MergedBatchSendOutcome::MaybeApplied => {
             client.batcher().lock_queue().merging_paused_until =
                 Some(Instant::now() + MERGE_BACKOFF_AFTER_FAILURE);
             true
         }
-        MergedRequestOutcome::NotSent => false,
+        MergedBatchSendOutcome::NotSent => false,
     };
     for call in calls {
         call.send_outcome(DispatchOutcome::Unmerged { was_sent });

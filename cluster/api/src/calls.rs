@@ -11,8 +11,9 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, AccountOpening, BusinessDate, ChainEnd, ChainOutcome, LimitChange, OpeningStatus,
-    Outcome, Position, QueryFilter, Receipt, SetLimitStatus, Transfer,
+    Account, AccountId, AccountOpening, AccountWithReservations, BusinessDate, ChainEnd, ChainOutcome,
+    LimitChange, OpeningStatus, QueryFilter, SetLimitStatus, TimestampedStatus, Transfer,
+    TransferOutcomeWithBalances,
 };
 use fen_connection::{Report, ReportDocument};
 
@@ -41,7 +42,7 @@ impl Client {
     pub async fn create_transfers_with_balances(
         &self,
         transfers: &[Transfer],
-    ) -> Result<Vec<Receipt>, ClientError> {
+    ) -> Result<Vec<TransferOutcomeWithBalances>, ClientError> {
         let transfers: Vec<_> = transfers.iter().map(records::encode_transfer).collect();
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
@@ -60,7 +61,7 @@ impl Client {
     pub async fn open_accounts(
         &self,
         openings: &[AccountOpening],
-    ) -> Result<Vec<Outcome<OpeningStatus>>, ClientError> {
+    ) -> Result<Vec<TimestampedStatus<OpeningStatus>>, ClientError> {
         let message = wire::OpenAccountsRequest {
             openings: openings.iter().map(records::encode_account_opening).collect(),
         };
@@ -79,7 +80,7 @@ impl Client {
     pub async fn set_limits(
         &self,
         changes: &[LimitChange],
-    ) -> Result<Vec<Outcome<SetLimitStatus>>, ClientError> {
+    ) -> Result<Vec<TimestampedStatus<SetLimitStatus>>, ClientError> {
         let message =
             wire::SetOverdraftLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
         require_one_result_per_event(
@@ -110,7 +111,10 @@ impl Client {
     }
 
     /// Returns accounts with all their pending transfers. Each account is read atomically.
-    pub async fn lookup_positions(&self, ids: &[AccountId]) -> Result<Vec<Option<Position>>, ClientError> {
+    pub async fn lookup_positions(
+        &self,
+        ids: &[AccountId],
+    ) -> Result<Vec<Option<AccountWithReservations>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let found: Result<_, String> =
             call!(self.call_with_retry, new_ledger_client.lookup_positions(message))
@@ -161,7 +165,7 @@ impl Client {
     pub async fn submit_agreement_command(
         &self,
         command: &AgreementCommand,
-    ) -> Result<Vec<Outcome<AgreementStatus>>, ClientError> {
+    ) -> Result<Vec<TimestampedStatus<AgreementStatus>>, ClientError> {
         let message = wire::PackedLoanCommand { command: command.encode() };
         let outcomes = call!(self.call_with_retry, new_ledger_client.loans(message))
             .await?

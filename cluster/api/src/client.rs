@@ -193,7 +193,7 @@ impl Client {
     /// Sets a shorter timeout that applies while no node has ever responded to this client. Once a node has responded,
     /// the full timeout applies. Must be called before the client is cloned.
     #[must_use]
-    pub fn with_unreachable_timeout(mut self, timeout: Duration) -> Self {
+    pub fn with_first_contact_timeout(mut self, timeout: Duration) -> Self {
         if let Some(shared) = Arc::get_mut(&mut self.shared) {
             shared.first_contact_timeout = FirstContactTimeout::with_timeout(timeout);
         }

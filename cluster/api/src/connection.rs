@@ -8,7 +8,7 @@ use crate::texts::BlockingRemittanceTextClient;
 use crate::{Client, ClientError, CodedError, export, replies, with_error_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::payment_files::BatchOrder;
+use fen_book::payment_files::BatchOperation;
 use fen_book::{EVENTS_MAX, Reply};
 use fen_connection::{
     Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
@@ -352,7 +352,7 @@ async fn send_ledger_command(client: &Client, command: &Body) -> Result<Reply, C
             Reply::Agreements(client.submit_agreement_command(&command).await?)
         }
         Body::Batch(packed) => {
-            let order = BatchOrder::decode(packed).map_err(ClientError::Setup)?;
+            let order = BatchOperation::decode(packed).map_err(ClientError::Setup)?;
             Reply::Batch(client.submit_payment_file_command(&order).await?)
         }
         Body::Behave(_) | Body::Caller(_) | Body::Pulse => {

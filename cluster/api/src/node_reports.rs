@@ -21,15 +21,15 @@ pub struct NodeReport {
     pub health: Option<wire::HealthReply>,
     /// The node's metrics samples from the last hour, oldest first.
     #[prost(message, repeated, tag = "3")]
-    pub samples: Vec<Sample>,
+    pub samples: Vec<MetricsSample>,
     /// Events since the node started, oldest first.
     #[prost(message, repeated, tag = "4")]
-    pub events: Vec<Event>,
+    pub events: Vec<NodeEvent>,
 }
 
 /// A node's metrics over an interval of a few seconds.
 #[derive(Clone, Copy, PartialEq, Message)]
-pub struct Sample {
+pub struct MetricsSample {
     /// The end of the sampling interval, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "1")]
     pub at_ms: u64,
@@ -61,7 +61,7 @@ pub struct Sample {
 
 /// An event on a node that the console shows to operators, such as a leader change.
 #[derive(Clone, PartialEq, Eq, Hash, Message)]
-pub struct Event {
+pub struct NodeEvent {
     /// The event's time, in milliseconds since the Unix epoch.
     #[prost(uint64, tag = "1")]
     pub at_ms: u64,
@@ -73,7 +73,7 @@ pub struct Event {
     pub text: String,
 }
 
-/// The kind of a node [`Event`] that the console shows to operators.
+/// The kind of a node [`NodeEvent`] that the console shows to operators.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, prost::Enumeration)]
 #[repr(i32)]
 pub enum EventKind {
@@ -107,3 +107,7 @@ pub struct ClusterReport {
     /// Each node's own report, by node id, if its release provides one.
     pub reports: Vec<(u64, NodeReport)>,
 }
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{MetricsSample as Sample, NodeEvent as Event};

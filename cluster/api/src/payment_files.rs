@@ -11,16 +11,17 @@ use crate::wire::batches_client::BatchesClient;
 use crate::wire::{self, batch_order::RegistryAction, batch_report};
 use fen_book::loan::order::LoanId;
 use fen_book::payment_files::{
-    Acceptance, BatchEntry, BatchFile, BatchNextStep, BatchOrder, BatchProgress, BatchReply, BatchState,
-    BatchStatus, Decision, Instruction, InstructionFilter, Instructions,
+    BatchAcceptanceMode, BatchEntry, BatchFile, BatchNextStep, BatchOperation, BatchProgress, BatchReply,
+    BatchReservationDecision, BatchState, BatchStatus, Instruction, InstructionFilter,
+    StandingInstructionListing,
 };
-use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Outcome, Timestamp};
+use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Timestamp, TimestampedStatus};
 pub use fen_connection::LoanEventAmounts;
 use fen_terms::{Period, PeriodUnit};
 
 /// Maximum number of payment files or standing instructions in one response. At a few hundred bytes each, they fit into
 /// one message.
-pub const ENTRIES_MAX: u32 = 1_000;
+pub const REGISTRY_ENTRIES_PER_PAGE_MAX: u32 = 1_000;
 
 const UNSUPPORTED_REGISTRY_ENTRY_ERROR: ClientError =
     ClientError::Garbled("registry entry not supported by this release");
@@ -36,10 +37,10 @@ message_mappings! {
 }
 
 /// The modes of accepting a payment file (item by item, or all or nothing), indexed by wire number.
-const PAYMENT_FILE_ACCEPTANCE_MODES: [Acceptance; 3] =
-    [Acceptance::Items, Acceptance::Whole, Acceptance::Held];
+const PAYMENT_FILE_ACCEPTANCE_MODES: [BatchAcceptanceMode; 3] =
+    [BatchAcceptanceMode::Items, BatchAcceptanceMode::Whole, BatchAcceptanceMode::Held];
 
-impl MessageField<u32> for Acceptance {
+impl MessageField<u32> for BatchAcceptanceMode {
     fn to_wire(&self) -> u32 {
         (0..)
             .zip(PAYMENT_FILE_ACCEPTANCE_MODES)
@@ -118,14 +119,14 @@ pub fn decode_standing_instruction(message: wire::StandingInstruction) -> Option
 }
 
 /// Encodes a command that registers or updates payment files or standing instructions.
-pub fn encode_payment_file_command(order: &BatchOrder) -> wire::PaymentFileCommand {
+pub fn encode_payment_file_command(order: &BatchOperation) -> wire::PaymentFileCommand {
     let action =
         |key: &u128, by: &String| wire::PaymentFileUserAction { key: u128_to_wire(*key), by: by.clone() };
     let order = match order {
-        BatchOrder::Enter(file) => RegistryAction::Enter(file.to_wire()),
-        BatchOrder::Release { key, by } => RegistryAction::Release(action(key, by)),
-        BatchOrder::Cancel { key, by } => RegistryAction::Cancel(action(key, by)),
-        BatchOrder::Report { key, progress, next } => {
+        BatchOperation::Enter(file) => RegistryAction::Enter(file.to_wire()),
+        BatchOperation::Release { key, by } => RegistryAction::Release(action(key, by)),
+        BatchOperation::Cancel { key, by } => RegistryAction::Cancel(action(key, by)),
+        BatchOperation::Report { key, progress, next } => {
             RegistryAction::Report(wire::PaymentFileProgressUpdate {
                 key: u128_to_wire(*key),
                 progress: progress.to_wire(),
@@ -136,35 +137,35 @@ pub fn encode_payment_file_command(order: &BatchOrder) -> wire::PaymentFileComma
                 },
             })
         }
-        BatchOrder::Decide { key, decision } => RegistryAction::Decide(wire::PaymentFileCommitDecision {
+        BatchOperation::Decide { key, decision } => RegistryAction::Decide(wire::PaymentFileCommitDecision {
             key: u128_to_wire(*key),
-            posts: *decision == Decision::Post,
+            posts: *decision == BatchReservationDecision::Post,
         }),
-        BatchOrder::Instruct(instruction) => {
+        BatchOperation::Instruct(instruction) => {
             RegistryAction::Instruct(encode_standing_instruction(instruction))
         }
-        BatchOrder::Withdraw { name, by } => {
+        BatchOperation::Withdraw { name, by } => {
             RegistryAction::Withdraw(wire::StandingInstructionCancellation {
                 name: name.clone(),
                 by: by.clone(),
             })
         }
-        BatchOrder::Begin { day } => RegistryAction::Begin(day.get()),
+        BatchOperation::Begin { day } => RegistryAction::Begin(day.get()),
     };
     wire::PaymentFileCommand { order: Some(order) }
 }
 
 /// Decodes a command for the payment file registry. Returns `None` if the message is invalid.
-pub fn decode_payment_file_command(message: wire::PaymentFileCommand) -> Option<BatchOrder> {
+pub fn decode_payment_file_command(message: wire::PaymentFileCommand) -> Option<BatchOperation> {
     Some(match message.order? {
-        RegistryAction::Enter(file) => BatchOrder::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
+        RegistryAction::Enter(file) => BatchOperation::Enter(Box::new(BatchFile::from_wire(&file).ok()?)),
         RegistryAction::Release(action) => {
-            BatchOrder::Release { key: u128_from_wire(action.key), by: action.by }
+            BatchOperation::Release { key: u128_from_wire(action.key), by: action.by }
         }
         RegistryAction::Cancel(action) => {
-            BatchOrder::Cancel { key: u128_from_wire(action.key), by: action.by }
+            BatchOperation::Cancel { key: u128_from_wire(action.key), by: action.by }
         }
-        RegistryAction::Report(report) => BatchOrder::Report {
+        RegistryAction::Report(report) => BatchOperation::Report {
             key: u128_from_wire(report.key),
             progress: BatchProgress::from_wire(&report.progress).ok()?,
             next: match report.next {
@@ -175,15 +176,19 @@ pub fn decode_payment_file_command(message: wire::PaymentFileCommand) -> Option<
                 Some(batch_report::NextStep::IsDone(true)) => BatchNextStep::Done,
             },
         },
-        RegistryAction::Decide(decision) => BatchOrder::Decide {
+        RegistryAction::Decide(decision) => BatchOperation::Decide {
             key: u128_from_wire(decision.key),
-            decision: if decision.posts { Decision::Post } else { Decision::Void },
+            decision: if decision.posts {
+                BatchReservationDecision::Post
+            } else {
+                BatchReservationDecision::Void
+            },
         },
         RegistryAction::Instruct(instruction_msg) => {
-            BatchOrder::Instruct(Box::new(decode_standing_instruction(instruction_msg)?))
+            BatchOperation::Instruct(Box::new(decode_standing_instruction(instruction_msg)?))
         }
-        RegistryAction::Withdraw(action) => BatchOrder::Withdraw { name: action.name, by: action.by },
-        RegistryAction::Begin(day) => BatchOrder::Begin { day: BusinessDate::new(day) },
+        RegistryAction::Withdraw(action) => BatchOperation::Withdraw { name: action.name, by: action.by },
+        RegistryAction::Begin(day) => BatchOperation::Begin { day: BusinessDate::new(day) },
     })
 }
 
@@ -205,7 +210,7 @@ pub fn decode_payment_file_reply(message: wire::PaymentFileReply) -> Option<Batc
     let result = message.result?;
     let status = BatchStatus::from_number(u16::try_from(result.status).ok()?)?;
     Some(BatchReply {
-        outcome: Outcome { timestamp: Timestamp::new(result.timestamp), status },
+        outcome: TimestampedStatus { timestamp: Timestamp::new(result.timestamp), status },
         entry: match message.entry {
             Some(entry_msg) => Some(Box::new(decode_payment_file_entry(entry_msg)?)),
             None => None,
@@ -220,13 +225,16 @@ pub(crate) fn new_payment_files_client(channel: AuthChannel) -> BatchesClient<Au
 impl Client {
     /// Sends a command to the payment file registry. A retry after a lost response returns `exists` or the
     /// file's current state.
-    pub async fn submit_payment_file_command(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
+    pub async fn submit_payment_file_command(
+        &self,
+        order: &BatchOperation,
+    ) -> Result<BatchReply, ClientError> {
         let message = encode_payment_file_command(order);
         decode_payment_file_reply(call!(self.call_with_retry, new_payment_files_client.order(message)).await?)
             .ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)
     }
 
-    /// Returns at most [`ENTRIES_MAX`] registered payment files whose keys follow `after`, and the business date.
+    /// Returns at most [`REGISTRY_ENTRIES_PER_PAGE_MAX`] registered payment files whose keys follow `after`, and the business date.
     pub async fn list_payment_files(
         &self,
         after: u128,
@@ -235,7 +243,7 @@ impl Client {
         let message = wire::PaymentFileQuery {
             after: u128_to_wire(after),
             message_id: message_id.to_owned(),
-            limit: ENTRIES_MAX,
+            limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
         };
         let list = call!(self.call_with_retry, new_payment_files_client.list(message)).await?;
         let entries: Option<_> = list.entries.into_iter().map(decode_payment_file_entry).collect();
@@ -243,15 +251,18 @@ impl Client {
     }
 
     /// Returns the standing instructions (recurring payments) that match the filter.
-    pub async fn standing_instructions(&self, which: InstructionFilter) -> Result<Instructions, ClientError> {
-        let mut all = Instructions::default();
+    pub async fn standing_instructions(
+        &self,
+        which: InstructionFilter,
+    ) -> Result<StandingInstructionListing, ClientError> {
+        let mut all = StandingInstructionListing::default();
         loop {
             let after = all.found.last().map(|last| last.name.clone()).unwrap_or_default();
             let is_first = after.is_empty();
             let message = wire::StandingInstructionQuery {
                 after,
                 of_day: which == InstructionFilter::OfDay,
-                limit: ENTRIES_MAX,
+                limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
             };
             let list = call!(self.call_with_retry, new_payment_files_client.standing(message)).await?;
             if is_first {
@@ -296,7 +307,8 @@ impl Client {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    LoanEventAmounts as Moved, decode_payment_file_command as order, decode_payment_file_entry as entry,
+    LoanEventAmounts as Moved, REGISTRY_ENTRIES_PER_PAGE_MAX as ENTRIES_MAX,
+    decode_payment_file_command as order, decode_payment_file_entry as entry,
     decode_payment_file_reply as reply, decode_standing_instruction as instruction,
     encode_payment_file_command as order_message, encode_payment_file_entry as entry_message,
     encode_payment_file_reply as reply_message, encode_standing_instruction as instruction_message,
@@ -312,7 +324,7 @@ mod tests {
             key: u128::MAX - 7,
             message_id: "M-1".to_owned(),
             content: [3; 32],
-            acceptance: Acceptance::Held,
+            acceptance: BatchAcceptanceMode::Held,
             items: 9,
             sum: Amount::new(1 << 100),
             first_on: BusinessDate::new(-3),
@@ -321,17 +333,17 @@ mod tests {
         };
         let by = || "anna".to_owned();
         let progress = BatchProgress { position: 5, taken: 2, taken_sum: Amount::new(7), refused: 1 };
-        let report = |next| BatchOrder::Report { key: 1, progress, next };
+        let report = |next| BatchOperation::Report { key: 1, progress, next };
         for command in [
-            BatchOrder::Enter(Box::new(file.clone())),
-            BatchOrder::Release { key: 1, by: by() },
-            BatchOrder::Cancel { key: 2, by: by() },
+            BatchOperation::Enter(Box::new(file.clone())),
+            BatchOperation::Release { key: 1, by: by() },
+            BatchOperation::Cancel { key: 2, by: by() },
             report(BatchNextStep::GoesOn),
             report(BatchNextStep::WaitsFor(BusinessDate::ZERO)),
             report(BatchNextStep::Done),
-            BatchOrder::Decide { key: 3, decision: Decision::Post },
-            BatchOrder::Decide { key: 3, decision: Decision::Void },
-            BatchOrder::Instruct(Box::new(Instruction {
+            BatchOperation::Decide { key: 3, decision: BatchReservationDecision::Post },
+            BatchOperation::Decide { key: 3, decision: BatchReservationDecision::Void },
+            BatchOperation::Instruct(Box::new(Instruction {
                 name: "RENT".to_owned(),
                 debit_account_id: AccountId::new(1 << 70),
                 credit_account_id: AccountId::new(0),
@@ -344,8 +356,8 @@ mod tests {
                 given_by: by(),
                 cancelled_by: String::new(),
             })),
-            BatchOrder::Withdraw { name: "RENT".to_owned(), by: by() },
-            BatchOrder::Begin { day: BusinessDate::new(20_001) },
+            BatchOperation::Withdraw { name: "RENT".to_owned(), by: by() },
+            BatchOperation::Begin { day: BusinessDate::new(20_001) },
         ] {
             assert_eq!(decode_payment_file_command(encode_payment_file_command(&command)), Some(command));
         }
@@ -362,7 +374,7 @@ mod tests {
             goes_since: Timestamp::new(8),
             goes_from: 3,
         };
-        let outcome = Outcome { timestamp: Timestamp::new(9), status: BatchStatus::AlreadyDecided };
+        let outcome = TimestampedStatus { timestamp: Timestamp::new(9), status: BatchStatus::AlreadyDecided };
         for entry in [None, Some(Box::new(stored_entry))] {
             let expected_reply = BatchReply { outcome, entry };
             assert_eq!(

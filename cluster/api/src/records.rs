@@ -8,8 +8,9 @@ use crate::mapping::{MessageField as _, message_mappings};
 use crate::wire;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_book::{
-    Account, AccountFilter, AccountOpening, Amount, BalanceLine, Balances, ChainEnd, CreateAccountStatus,
-    CreateTransferStatus, LimitChange, OpenPending, Position, QueryFilter, Timestamp, Transfer, TransferId,
+    Account, AccountFilter, AccountOpening, AccountWithReservations, Amount, Balances, BalancesAfterEntry,
+    ChainEnd, CreateAccountStatus, CreateTransferStatus, LimitChange, OpenPending, QueryFilter, Timestamp,
+    Transfer, TransferId,
 };
 use zerocopy::{FromBytes, IntoBytes};
 
@@ -66,7 +67,7 @@ message_mappings! {
 }
 
 /// Encodes an account's balances after one of its transfers.
-pub fn encode_balance_history_entry(line: &BalanceLine) -> wire::BalanceHistoryEntry {
+pub fn encode_balance_history_entry(line: &BalancesAfterEntry) -> wire::BalanceHistoryEntry {
     wire::BalanceHistoryEntry {
         timestamp: line.timestamp.get(),
         debits_pending: u128_to_wire(line.balances.debits_pending.get()),
@@ -77,8 +78,8 @@ pub fn encode_balance_history_entry(line: &BalanceLine) -> wire::BalanceHistoryE
 }
 
 /// Decodes an account's balances after one of its transfers.
-pub fn decode_balance_history_entry(message: &wire::BalanceHistoryEntry) -> BalanceLine {
-    BalanceLine {
+pub fn decode_balance_history_entry(message: &wire::BalanceHistoryEntry) -> BalancesAfterEntry {
+    BalancesAfterEntry {
         timestamp: Timestamp::new(message.timestamp),
         balances: Balances {
             debits_pending: Amount::new(u128_from_wire(message.debits_pending)),
@@ -108,7 +109,7 @@ pub fn decode_open_pending_transfer(message: &wire::OpenPendingTransfer) -> Open
 }
 
 /// Encodes an account with its overdraft limit and open pending transfers.
-pub fn encode_account_position(position: &Position) -> wire::AccountWithPendingTransfers {
+pub fn encode_account_position(position: &AccountWithReservations) -> wire::AccountWithPendingTransfers {
     wire::AccountWithPendingTransfers {
         account: Some(encode_account(&position.account)),
         pendings: position.pendings.iter().map(encode_open_pending_transfer).collect(),
@@ -120,10 +121,10 @@ pub fn encode_account_position(position: &Position) -> wire::AccountWithPendingT
 /// exist.
 pub fn decode_account_position(
     message: &wire::AccountWithPendingTransfers,
-) -> Result<Option<Position>, String> {
+) -> Result<Option<AccountWithReservations>, String> {
     let Some(found) = &message.account else { return Ok(None) };
     let pendings = message.pendings.iter().map(decode_open_pending_transfer).collect();
-    Ok(Some(Position {
+    Ok(Some(AccountWithReservations {
         account: decode_account(found)?,
         limit: Amount::new(u128_from_wire(message.limit)),
         pendings,

@@ -12,10 +12,12 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanId;
-use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, InstructionFilter, Instructions};
+use fen_book::payment_files::{
+    BatchEntry, BatchOperation, BatchReply, InstructionFilter, StandingInstructionListing,
+};
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, BusinessDate, ChainEnd, ChainOutcome, OpenPending,
-    Outcome, TransferId,
+    Account, AccountFilter, AccountId, BalancesAfterEntry, BusinessDate, ChainEnd, ChainOutcome, OpenPending,
+    TimestampedStatus, TransferId,
 };
 use fen_connection::{LoanEventAmounts, Report};
 use fen_ledger::proof::HistoryHead;
@@ -26,6 +28,10 @@ use tonic::transport::Channel;
 
 #[doc(hidden)]
 impl Client {
+    pub fn move_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
+        self.change_node_addresses(node)
+    }
+
     pub async fn opened_by(&self, ids: &[AccountId]) -> Result<Vec<Option<String>>, ClientError> {
         self.lookup_account_openers(ids).await
     }
@@ -34,7 +40,10 @@ impl Client {
         self.lookup_position(id).await
     }
 
-    pub async fn account_balances(&self, filter: &AccountFilter) -> Result<Vec<BalanceLine>, ClientError> {
+    pub async fn account_balances(
+        &self,
+        filter: &AccountFilter,
+    ) -> Result<Vec<BalancesAfterEntry>, ClientError> {
         self.account_balance_history(filter).await
     }
 
@@ -113,7 +122,7 @@ impl Client {
     pub async fn deposits(
         &self,
         command: &AgreementCommand,
-    ) -> Result<Vec<Outcome<AgreementStatus>>, ClientError> {
+    ) -> Result<Vec<TimestampedStatus<AgreementStatus>>, ClientError> {
         self.submit_agreement_command(command).await
     }
 
@@ -129,7 +138,7 @@ impl Client {
         Self::from_channel(channel, options)
     }
 
-    pub async fn batch(&self, order: &BatchOrder) -> Result<BatchReply, ClientError> {
+    pub async fn batch(&self, order: &BatchOperation) -> Result<BatchReply, ClientError> {
         self.submit_payment_file_command(order).await
     }
 
@@ -157,7 +166,10 @@ impl Client {
         self.list_lost_records(from).await
     }
 
-    pub async fn standing(&self, which: InstructionFilter) -> Result<Instructions, ClientError> {
+    pub async fn standing(
+        &self,
+        which: InstructionFilter,
+    ) -> Result<StandingInstructionListing, ClientError> {
         self.standing_instructions(which).await
     }
 
@@ -174,7 +186,7 @@ impl Client {
     }
 
     pub fn reaching_somebody_within(self, timeout: Duration) -> Self {
-        self.with_unreachable_timeout(timeout)
+        self.with_first_contact_timeout(timeout)
     }
 
     pub fn telling_age(self, on_stale_response: fn(Duration)) -> Self {

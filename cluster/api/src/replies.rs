@@ -13,8 +13,8 @@ use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
-    Balances, BusinessDate, ChainOutcome, CreateAccountStatus, CreateTransferStatus, OpeningStatus, Outcome,
-    Receipt, Reply, SetLimitStatus, Timestamp,
+    Balances, BusinessDate, ChainOutcome, CreateAccountStatus, CreateTransferStatus, OpeningStatus, Reply,
+    SetLimitStatus, Timestamp, TimestampedStatus, TransferOutcomeWithBalances,
 };
 use prost::Message;
 
@@ -53,7 +53,7 @@ fn encode_message(message: &impl Message) -> Bytes {
     Bytes::from(message.encode_to_vec())
 }
 
-fn pack_outcomes<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) -> Bytes {
+fn pack_outcomes<S: Copy>(outcomes: &[TimestampedStatus<S>], number: impl Fn(S) -> u16) -> Bytes {
     let mut packed = BytesMut::with_capacity(outcomes.len() * RESULT_BYTES);
     for outcome in outcomes {
         let result = PackedResult { timestamp: outcome.timestamp, status: number(outcome.status) };
@@ -66,12 +66,12 @@ fn pack_outcomes<S: Copy>(outcomes: &[Outcome<S>], number: impl Fn(S) -> u16) ->
 /// result is encoded directly, because building a list with an allocated name per result would dominate the
 /// cost.
 fn encode_outcomes_as_protobuf<S>(
-    outcomes: &[Outcome<S>],
+    outcomes: &[TimestampedStatus<S>],
     describe_status: impl Fn(&S) -> (u16, &'static str),
 ) -> Bytes {
     let mut bytes = BytesMut::with_capacity(outcomes.len() * TYPICAL_ENCODED_RESULT_BYTES);
     let mut entry = wire::Result::default();
-    for Outcome { timestamp, status } in outcomes {
+    for TimestampedStatus { timestamp, status } in outcomes {
         let (number, name) = describe_status(status);
         (entry.timestamp, entry.status) = (timestamp.get(), u32::from(number));
         entry.name.clear();
@@ -86,8 +86,8 @@ fn to_wire_result(timestamp: Timestamp, status: u16, name: &str) -> wire::Result
     wire::Result { timestamp: timestamp.get(), status: u32::from(status), name: name.to_owned() }
 }
 
-fn encode_transfer_receipt(receipt: &Receipt) -> wire::TransferReceipt {
-    let Outcome { timestamp, status } = receipt.outcome;
+fn encode_transfer_receipt(receipt: &TransferOutcomeWithBalances) -> wire::TransferReceipt {
+    let TimestampedStatus { timestamp, status } = receipt.outcome;
     wire::TransferReceipt {
         timestamp: timestamp.get(),
         status: u32::from(status.number()),
@@ -107,7 +107,7 @@ pub fn decode_balances(message: wire::Balances) -> Balances {
     Balances::from_wire(&message).unwrap_or_default()
 }
 
-fn encode_account_opening_result(outcome: &Outcome<OpeningStatus>) -> wire::AccountOpeningResult {
+fn encode_account_opening_result(outcome: &TimestampedStatus<OpeningStatus>) -> wire::AccountOpeningResult {
     let OpeningStatus { account, transfer } = outcome.status;
     wire::AccountOpeningResult {
         timestamp: outcome.timestamp.get(),
@@ -119,7 +119,7 @@ fn encode_account_opening_result(outcome: &Outcome<OpeningStatus>) -> wire::Acco
 }
 
 fn encode_chain_result(chain_outcome: &ChainOutcome) -> wire::PendingChainResult {
-    let Outcome { timestamp, status } = chain_outcome.outcome;
+    let TimestampedStatus { timestamp, status } = chain_outcome.outcome;
     wire::PendingChainResult {
         timestamp: timestamp.get(),
         status: u32::from(status.number()),
@@ -143,7 +143,7 @@ fn encode_loan_reply(reply: &LoanReply) -> Bytes {
             encode_outcomes_as_protobuf(outcomes, |status: &LoanStatus| (status.number(), status.name()))
         }
         LoanReply::DayEnd(step) => {
-            let Outcome { timestamp, status } = step.outcome;
+            let TimestampedStatus { timestamp, status } = step.outcome;
             let day_end = wire::DayEndStepResult {
                 result: Some(to_wire_result(timestamp, status.number(), status.name())),
                 business_date: step.business_date.get(),
@@ -163,15 +163,18 @@ fn decode_outcome<S>(
     timestamp: u64,
     number: u32,
     from_number: impl Fn(u16) -> Option<S>,
-) -> Option<Outcome<S>> {
-    Some(Outcome { timestamp: Timestamp::new(timestamp), status: decode_status_number(number, from_number)? })
+) -> Option<TimestampedStatus<S>> {
+    Some(TimestampedStatus {
+        timestamp: Timestamp::new(timestamp),
+        status: decode_status_number(number, from_number)?,
+    })
 }
 
 /// Decodes a transfer's outcome with the resulting balances of both accounts. Returns `None` if this release does not
 /// know the status.
-pub fn decode_transfer_receipt(message: &wire::TransferReceipt) -> Option<Receipt> {
+pub fn decode_transfer_receipt(message: &wire::TransferReceipt) -> Option<TransferOutcomeWithBalances> {
     let outcome = decode_outcome(message.timestamp, message.status, CreateTransferStatus::from_number)?;
-    Some(Receipt {
+    Some(TransferOutcomeWithBalances {
         outcome,
         debit: message.debit.map(decode_balances),
         credit: message.credit.map(decode_balances),
@@ -179,18 +182,20 @@ pub fn decode_transfer_receipt(message: &wire::TransferReceipt) -> Option<Receip
 }
 
 /// Decodes the result of an account opening. Returns `None` if this release does not know its statuses.
-pub fn decode_account_opening_result(message: &wire::AccountOpeningResult) -> Option<Outcome<OpeningStatus>> {
+pub fn decode_account_opening_result(
+    message: &wire::AccountOpeningResult,
+) -> Option<TimestampedStatus<OpeningStatus>> {
     let account = decode_status_number(message.status, CreateAccountStatus::from_number)?;
     let transfer = match message.transfer_status {
         Some(number) => Some(decode_status_number(number, CreateTransferStatus::from_number)?),
         None => None,
     };
     let status = OpeningStatus { account, transfer };
-    Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
+    Some(TimestampedStatus { timestamp: Timestamp::new(message.timestamp), status })
 }
 
 /// Decodes the result of an overdraft limit change. Returns `None` if this release does not know its status.
-pub fn decode_limit_change_result(message: &wire::Result) -> Option<Outcome<SetLimitStatus>> {
+pub fn decode_limit_change_result(message: &wire::Result) -> Option<TimestampedStatus<SetLimitStatus>> {
     decode_outcome(message.timestamp, message.status, SetLimitStatus::from_number)
 }
 
@@ -212,14 +217,14 @@ pub fn decode_loan_reply(command: &LoanCommand, reply: &wire::LoanCommandReply) 
 }
 
 /// Decodes the result of a loan event. Returns `None` if this release does not know its status.
-fn decode_loan_outcome(message: &wire::Result) -> Option<Outcome<LoanStatus>> {
+fn decode_loan_outcome(message: &wire::Result) -> Option<TimestampedStatus<LoanStatus>> {
     decode_outcome(message.timestamp, message.status, LoanStatus::from_number)
 }
 
 /// Decodes the result of a loan product command, whose status is identified by name instead of by number.
-fn decode_loan_product_outcome(message: &wire::Result) -> Option<Outcome<ProductStatus>> {
+fn decode_loan_product_outcome(message: &wire::Result) -> Option<TimestampedStatus<ProductStatus>> {
     let status = ProductStatus::from_name(&message.name)?;
-    Some(Outcome { timestamp: Timestamp::new(message.timestamp), status })
+    Some(TimestampedStatus { timestamp: Timestamp::new(message.timestamp), status })
 }
 
 /// Decodes the result of one step of day-end, the process that closes a business date.
@@ -234,7 +239,7 @@ fn decode_day_end_reply(message: &wire::DayEndStepResult) -> Option<DayEndReply>
 
 /// Decodes one result of an agreement command: a deposit product, an account operation (such as opening a deposit) or a
 /// loan with its credit decision. Returns `None` if this release does not know its status.
-pub fn decode_agreement_result(message: &wire::Result) -> Option<Outcome<AgreementStatus>> {
+pub fn decode_agreement_result(message: &wire::Result) -> Option<TimestampedStatus<AgreementStatus>> {
     decode_outcome(message.timestamp, message.status, AgreementStatus::from_number)
 }
 
@@ -260,15 +265,19 @@ mod tests {
 
     #[test]
     fn replies_round_trip() {
-        let outcome = |status| Outcome { timestamp: Timestamp::new(7), status };
+        let outcome = |status| TimestampedStatus { timestamp: Timestamp::new(7), status };
         let with_debits = |posted| Balances { debits_posted: Amount::new(posted), ..Balances::default() };
         let receipts = vec![
-            Receipt {
+            TransferOutcomeWithBalances {
                 outcome: outcome(CreateTransferStatus::Created),
                 debit: Some(with_debits(u128::MAX)),
                 credit: Some(with_debits(0)),
             },
-            Receipt { outcome: outcome(CreateTransferStatus::ExceedsCredits), debit: None, credit: None },
+            TransferOutcomeWithBalances {
+                outcome: outcome(CreateTransferStatus::ExceedsCredits),
+                debit: None,
+                credit: None,
+            },
         ];
         let bytes = encode_reply(&Reply::Receipts(receipts.clone()));
         let decoded = wire::TransferReceipts::decode(bytes).unwrap();
@@ -281,7 +290,7 @@ mod tests {
             account: CreateAccountStatus::OpeningBalanceRefused,
             transfer: Some(CreateTransferStatus::ExceedsCredits),
         };
-        let openings = vec![Outcome { timestamp: Timestamp::new(9), status: rejected }];
+        let openings = vec![TimestampedStatus { timestamp: Timestamp::new(9), status: rejected }];
         let decoded =
             wire::AccountOpeningResults::decode(encode_reply(&Reply::Openings(openings.clone()))).unwrap();
         assert_eq!(
@@ -291,7 +300,7 @@ mod tests {
 
         let loan_outcomes = [LoanStatus::Created, LoanStatus::ExceedsCredits];
         let loan_outcomes =
-            loan_outcomes.map(|status| Outcome { timestamp: Timestamp::new(8), status }).to_vec();
+            loan_outcomes.map(|status| TimestampedStatus { timestamp: Timestamp::new(8), status }).to_vec();
         let decoded = wire::LoanCommandReply::decode(encode_reply(&Reply::Loans(LoanReply::Orders(
             loan_outcomes.clone(),
         ))))

@@ -12,7 +12,9 @@ use crate::wire;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::{BusinessDate, Timestamp};
-use fen_ledger::reports::{DayEndStatus, Portfolio, ProductPortfolio, Slice, TrialBalanceLine, Vintage};
+use fen_ledger::reports::{
+    DayEndStatus, LoanGroupTotals, Portfolio, ProductPortfolio, TrialBalanceLine, Vintage,
+};
 use std::collections::BTreeMap;
 
 message_mappings! {
@@ -23,7 +25,7 @@ message_mappings! {
         ledger, code, role, accounts, debits, credits, debit_balances, credit_balances,
     };
 
-    Slice as PortfolioSegment { loans, principal, provision };
+    LoanGroupTotals as PortfolioSegment { loans, principal, provision };
     Vintage as LoanVintage {
         loans, drawn, principal, principal_past_due_30, principal_past_due_90, written_off,
     }, ..wire::LoanVintage::default();
@@ -53,13 +55,13 @@ impl MessageField<Option<String>> for Option<&'static str> {
     }
 }
 
-impl<const N: usize> MessageField<Vec<wire::PortfolioSegment>> for [Slice; N] {
+impl<const N: usize> MessageField<Vec<wire::PortfolioSegment>> for [LoanGroupTotals; N] {
     fn to_wire(&self) -> Vec<wire::PortfolioSegment> {
-        self.iter().map(Slice::to_wire).collect()
+        self.iter().map(LoanGroupTotals::to_wire).collect()
     }
 
     fn from_wire(message: &Vec<wire::PortfolioSegment>) -> Result<Self, FieldError> {
-        let slices = Vec::<Slice>::from_wire(message)?;
+        let slices = Vec::<LoanGroupTotals>::from_wire(message)?;
         slices.try_into().map_err(|_| FieldError::WrongLength { expected: N })
     }
 }
@@ -143,7 +145,7 @@ pub fn merge_portfolio(sum: &mut Portfolio, part: Portfolio) {
     }
 }
 
-fn merge_portfolio_slice(sum: &mut Slice, part: &Slice) {
+fn merge_portfolio_slice(sum: &mut LoanGroupTotals, part: &LoanGroupTotals) {
     sum.loans = sum.loans.saturating_add(part.loans);
     sum.principal += part.principal;
     sum.provision += part.provision;
@@ -239,12 +241,18 @@ mod tests {
     use super::*;
 
     fn sample_product_portfolio(id: u128, principal: i128) -> ProductPortfolio {
-        let part = Slice { loans: 1, principal: Money::new(principal), provision: Money::new(1) };
+        let part = LoanGroupTotals { loans: 1, principal: Money::new(principal), provision: Money::new(1) };
         ProductPortfolio {
             product_id: id,
             open: part,
             borrowers: 1,
-            classes: [part, Slice::default(), Slice::default(), Slice::default(), Slice::default()],
+            classes: [
+                part,
+                LoanGroupTotals::default(),
+                LoanGroupTotals::default(),
+                LoanGroupTotals::default(),
+                LoanGroupTotals::default(),
+            ],
             vintages: [((2018, 9), Vintage { loans: 1, drawn: Money::new(principal), ..Vintage::default() })]
                 .into(),
             funders: vec![(7, Money::new(-principal))],

@@ -7,7 +7,7 @@
 
 use crate::error::ClientError;
 use fen_book::{
-    Account, AccountFlags, CreateAccountStatus, CreateTransferStatus, Outcome, Timestamp, Transfer,
+    Account, AccountFlags, CreateAccountStatus, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer,
     TransferFlags,
 };
 use std::ops::Range;
@@ -62,7 +62,7 @@ impl LinkedChainEvent for Transfer {
 /// the index range of each such chain without its first event.
 fn find_resent_chain_tails<E: LinkedChainEvent>(
     events: &[E],
-    outcomes: &[Outcome<E::Status>],
+    outcomes: &[TimestampedStatus<E::Status>],
 ) -> Vec<Range<usize>> {
     let (mut tails, mut first) = (Vec::new(), 0);
     for last in (0..events.len()).filter(|index| !events[*index].is_linked()) {
@@ -81,7 +81,7 @@ fn find_resent_chain_tails<E: LinkedChainEvent>(
 /// entry for each of `events`. `look_up` returns the stored record of each event that it is given.
 pub(crate) async fn correct_retried_chain_outcomes<E, F>(
     events: &[E],
-    outcomes: &mut [Outcome<E::Status>],
+    outcomes: &mut [TimestampedStatus<E::Status>],
     look_up: impl FnOnce(Vec<E>) -> F,
 ) where
     E: LinkedChainEvent,
@@ -109,7 +109,7 @@ pub(crate) async fn correct_retried_chain_outcomes<E, F>(
             pairs.filter_map(|(event, stored)| event.timestamp_if_matches(stored.as_ref()?)).collect();
         if timestamps.len() == tail.len() {
             for (outcome, timestamp) in outcomes[tail].iter_mut().zip(timestamps) {
-                *outcome = Outcome { timestamp, status: E::EXISTS };
+                *outcome = TimestampedStatus { timestamp, status: E::EXISTS };
             }
         }
     }
@@ -136,7 +136,7 @@ mod tests {
         ];
         let flags = |is_linked| if is_linked { TransferFlags::LINKED } else { TransferFlags::NONE };
         let events = batch.map(|(is_linked, _)| Transfer { flags: flags(is_linked), ..Transfer::default() });
-        let outcomes = batch.map(|(_, status)| Outcome { timestamp: Timestamp::ZERO, status });
+        let outcomes = batch.map(|(_, status)| TimestampedStatus { timestamp: Timestamp::ZERO, status });
         assert_eq!(find_resent_chain_tails(&events, &outcomes), [2..4, 7..8]);
     }
 }

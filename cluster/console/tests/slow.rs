@@ -22,6 +22,15 @@ impl SlowConnection {
     }
 }
 
+/// Unblocks the queries when the test ends. The runtime waits for them, so a failed assertion would otherwise hang.
+struct UnblockOnDrop(Arc<SlowConnection>);
+
+impl Drop for UnblockOnDrop {
+    fn drop(&mut self) {
+        self.0.set_totals_unblocked(true);
+    }
+}
+
 impl Connection for SlowConnection {
     fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
         Connection::submit(&*self.ledger, command)
@@ -61,6 +70,7 @@ async fn page_shows_progress_until_totals_are_ready() {
         should_fail,
     });
     let mut manager = Browser::for_ledger(connection.clone());
+    let _unblock = UnblockOnDrop(connection.clone());
     let pending_page = manager.get("/console/portfolio").await;
     assert!(
         pending_page.visible_text().contains("The totals are being calculated and will appear here shortly."),

@@ -135,7 +135,7 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
             let reply = Hello {
                 from: local.1,
                 to: hello.from,
-                supported_versions: peer_versions.release(),
+                supported_versions: peer_versions.supported_versions(),
                 ..*hello
             };
             let body = FrameBody::from(reply.encode(&peer_versions.hello_trailer(hello.from)));

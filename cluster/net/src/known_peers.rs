@@ -202,7 +202,7 @@ impl KnownPeers {
     }
 
     /// Records that a peer runs on its newest disk.
-    pub(crate) fn clear_stale(&mut self, peer: NodeId) {
+    pub(crate) fn clear_stale_disk_evidence(&mut self, peer: NodeId) {
         self.stale_disk_evidence.remove(&peer.0);
     }
 

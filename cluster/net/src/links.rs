@@ -105,7 +105,7 @@ impl LinkPool {
     /// Returns a new pool that announces the given versions and identity. Existing connections are not
     /// carried over.
     #[must_use]
-    pub fn with_peer_versions(&self, peer_versions: HandshakeContext) -> Self {
+    pub fn with_handshake_context(&self, peer_versions: HandshakeContext) -> Self {
         let LinkContext { cluster, local_node_id, .. } = *self.shared;
         let (security, transport) = (self.shared.security.clone(), self.shared.transport.clone());
         Self {
@@ -121,7 +121,7 @@ impl LinkPool {
     }
 
     /// Returns the versions and identity that this node announces.
-    pub fn peer_versions(&self) -> &HandshakeContext {
+    pub fn handshake_context(&self) -> &HandshakeContext {
         &self.shared.peer_versions
     }
 
@@ -129,7 +129,7 @@ impl LinkPool {
     pub fn link_to(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
         let mut links = self.shared.links.lock().unwrap_or_else(PoisonError::into_inner);
         let link = links.entry((to, address.to_owned(), stream_kind)).or_insert_with(|| {
-            let supported_versions = self.shared.peer_versions.release();
+            let supported_versions = self.shared.peer_versions.supported_versions();
             let hello = Hello {
                 cluster: self.shared.cluster,
                 from: self.shared.local_node_id,
@@ -145,7 +145,7 @@ impl LinkPool {
     /// Returns a dedicated connection to exactly this address, ignoring the node's address in the cluster
     /// directory.
     pub fn link_to_address(&self, to: NodeId, address: &str, stream_kind: StreamKind) -> Link {
-        let supported_versions = self.shared.peer_versions.release();
+        let supported_versions = self.shared.peer_versions.supported_versions();
         let hello = Hello {
             cluster: self.shared.cluster,
             from: self.shared.local_node_id,
@@ -199,7 +199,7 @@ impl Link {
     }
 
     /// Starts an exchange of frames under a new id.
-    pub fn open(&self) -> LinkCall {
+    pub fn start_call(&self) -> LinkCall {
         let (sender, responses) = mpsc::channel(BUFFERED_RESPONSES_MAX);
         let call_id = self.register_call(ResponseSender::Stream(sender));
         LinkCall { link: self.clone(), call_id, responses, sends_end_frame_on_drop: false }
@@ -325,7 +325,7 @@ impl Dialler {
         let mut not_before = Instant::now();
         while let Some(first) = frames.recv().await {
             if Instant::now() >= not_before {
-                match self.dial().await {
+                match self.connect_and_exchange_hellos().await {
                     Ok((pipe, peer, protocol)) => {
                         self.protocol_version.store(protocol, Ordering::Relaxed);
                         backoff = BACKOFF_INITIAL;
@@ -366,11 +366,14 @@ impl Dialler {
         }
     }
 
-    async fn dial(&self) -> Result<(BoxedStream, Option<RemoteIdentity>, u16), NetError> {
+    async fn connect_and_exchange_hellos(
+        &self,
+    ) -> Result<(BoxedStream, Option<RemoteIdentity>, u16), NetError> {
         let handshake_timeout = Duration::from_secs(HANDSHAKE_TIMEOUT_SECONDS);
         let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
-        let (mut pipe, peer) =
-            tokio::time::timeout(handshake_timeout, self.connect()).await.map_err(|_| timeout_error)??;
+        let (mut pipe, peer) = tokio::time::timeout(handshake_timeout, self.open_stream())
+            .await
+            .map_err(|_| timeout_error)??;
         let timeout_error = NetError::Timeout { milliseconds: HANDSHAKE_TIMEOUT_SECONDS * 1_000 };
         let protocol = tokio::time::timeout(
             handshake_timeout,
@@ -382,7 +385,7 @@ impl Dialler {
         Ok((pipe, peer, protocol))
     }
 
-    async fn connect(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
+    async fn open_stream(&self) -> Result<(BoxedStream, Option<RemoteIdentity>), NetError> {
         // The node's address may have changed since the group's membership was recorded.
         let current_address =
             if self.is_address_pinned { None } else { self.peer_versions.address_of(self.hello.to) };

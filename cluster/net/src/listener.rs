@@ -116,7 +116,7 @@ impl PeerListener {
 
     /// Sets the versions and identity that this node advertises.
     #[must_use]
-    pub fn with_versions(self, versions: HandshakeContext) -> Self {
+    pub fn with_handshake_context(self, versions: HandshakeContext) -> Self {
         Self { versions, ..self }
     }
 

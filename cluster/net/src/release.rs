@@ -29,7 +29,7 @@
 //! that the active version does not support.
 
 use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection};
-use crate::stale_disk::{DiskHistory, LocalDisk, StaleDisk, StaleDiskError};
+use crate::stale_disk::{DiskHistory, LocalDisk, StaleDiskError, StaleDiskSide};
 use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -111,7 +111,7 @@ impl HandshakeContext {
     /// Returns a receiver that yields the reason once a peer detects that this node runs on a stale copy of
     /// its disk.
     pub fn subscribe_to_stale_disk(&self) -> watch::Receiver<Option<StaleDiskError>> {
-        self.local_disk_state.stale()
+        self.local_disk_state.subscribe_to_stale_disk()
     }
 
     /// Marks this node as participating: from now on it votes and accepts entries.
@@ -140,7 +140,7 @@ impl HandshakeContext {
             .local_disk_state
             .check_peer_hello(local, peer, Incarnation::decode(trailer), disk)
             .map_err(|stale| self.reject_stale_disk(peer, stale))?;
-        self.lock_peers().clear_stale(peer);
+        self.lock_peers().clear_stale_disk_evidence(peer);
         if let Some(reason) =
             self.local_disk_state.data_dir_mismatch_reason((local, self.local_incarnation), disk)
         {
@@ -156,19 +156,19 @@ impl HandshakeContext {
     pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
         match self.local_disk_state.parse_rejection(nodes, reason) {
             // The rejection is not specific to this node: the peer would reject any node.
-            Some(StaleDisk::Peer(error)) => {
+            Some(StaleDiskSide::Peer(error)) => {
                 let reason = error.to_string();
                 self.lock_peers().mark_stale(nodes.1, reason.clone());
                 NetError::SecurityCheckFailed(reason)
             }
-            Some(StaleDisk::Local(_)) | None => NetError::Rejected(reason.to_owned()),
+            Some(StaleDiskSide::Local(_)) | None => NetError::Rejected(reason.to_owned()),
         }
     }
 
-    fn reject_stale_disk(&self, peer: NodeId, stale: StaleDisk) -> NetError {
+    fn reject_stale_disk(&self, peer: NodeId, stale: StaleDiskSide) -> NetError {
         match stale {
-            StaleDisk::Local(error) => NetError::Rejected(error.to_string()),
-            StaleDisk::Peer(error) => {
+            StaleDiskSide::Local(error) => NetError::Rejected(error.to_string()),
+            StaleDiskSide::Peer(error) => {
                 let reason = error.to_string();
                 self.lock_peers().mark_stale(peer, reason.clone());
                 NetError::Rejected(reason)
@@ -228,7 +228,7 @@ impl HandshakeContext {
     }
 
     /// Returns the versions that this node supports.
-    pub fn release(&self) -> ReleaseVersions {
+    pub fn supported_versions(&self) -> ReleaseVersions {
         self.supported_versions
     }
 

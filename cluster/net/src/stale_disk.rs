@@ -107,7 +107,7 @@ pub enum StaleDiskError {
 }
 
 /// Identifies the node whose disk is older than previously observed.
-pub(crate) enum StaleDisk {
+pub(crate) enum StaleDiskSide {
     /// This node's disk is stale.
     Local(StaleDiskError),
     /// The peer's disk is stale.
@@ -163,7 +163,7 @@ impl LocalDisk {
     }
 
     /// Returns a receiver that yields the reason once this node's disk is known to be stale.
-    pub(crate) fn stale(&self) -> watch::Receiver<Option<StaleDiskError>> {
+    pub(crate) fn subscribe_to_stale_disk(&self) -> watch::Receiver<Option<StaleDiskError>> {
         self.stale_reason.subscribe()
     }
 
@@ -181,13 +181,13 @@ impl LocalDisk {
         self.rollback_state_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn mark_stale(&self, reason: StaleDiskError) -> StaleDisk {
+    fn mark_stale(&self, reason: StaleDiskError) -> StaleDiskSide {
         self.stale_reason.send_if_modified(|known| {
             let is_new = known.is_none();
             known.get_or_insert_with(|| reason.clone());
             is_new
         });
-        StaleDisk::Local(reason)
+        StaleDiskSide::Local(reason)
     }
 
     /// Encodes the data that follows [`Incarnation`] in a hello to this peer.
@@ -213,9 +213,9 @@ impl LocalDisk {
         peer: NodeId,
         identity: Incarnation,
         trailer: &[u8],
-    ) -> Result<NodeStart, StaleDisk> {
+    ) -> Result<NodeStart, StaleDiskSide> {
         if let Some(reason) = &*self.stale_reason.borrow() {
-            return Err(StaleDisk::Local(reason.clone()));
+            return Err(StaleDiskSide::Local(reason.clone()));
         }
         let trailer = DiskStateHelloTrailer::decode(trailer);
         let start = NodeStart {
@@ -242,7 +242,7 @@ impl LocalDisk {
             }
         }
         if trailer.is_disk_stale {
-            return Err(StaleDisk::Peer(StaleDiskError::DeclaredByNodeItself(peer)));
+            return Err(StaleDiskSide::Peer(StaleDiskError::DeclaredByNodeItself(peer)));
         }
         let observed = history.observed(peer).latest_node_start;
         let is_older = start.start_counter < observed.start_counter
@@ -253,7 +253,7 @@ impl LocalDisk {
                 observer: local,
                 start_number: observed.start_counter,
             };
-            return Err(StaleDisk::Peer(error));
+            return Err(StaleDiskSide::Peer(error));
         }
         Ok(start)
     }
@@ -287,12 +287,16 @@ impl LocalDisk {
     }
 
     /// Determines whether a peer's rejection concerns a stale disk, and if so, which node's.
-    pub(crate) fn parse_rejection(&self, (local, peer): (NodeId, NodeId), reason: &str) -> Option<StaleDisk> {
+    pub(crate) fn parse_rejection(
+        &self,
+        (local, peer): (NodeId, NodeId),
+        reason: &str,
+    ) -> Option<StaleDiskSide> {
         let error = || StaleDiskError::HelloRejected { reason: reason.to_owned() };
         if reports_stale_disk(reason, local) {
             return Some(self.mark_stale(error()));
         }
-        reports_stale_disk(reason, peer).then(|| StaleDisk::Peer(error()))
+        reports_stale_disk(reason, peer).then(|| StaleDiskSide::Peer(error()))
     }
 }
 
@@ -396,7 +400,7 @@ mod tests {
         local_disk: &LocalDisk,
         peer_disk: &LocalDisk,
         nonce: u64,
-    ) -> Result<NodeStart, StaleDisk> {
+    ) -> Result<NodeStart, StaleDiskSide> {
         let identity = Incarnation { data_dir_id: DATA_DIR_ID, start_id: nonce };
         local_disk.check_peer_hello(NodeId(3), NodeId(1), identity, &peer_disk.hello_trailer(NodeId(3)))
     }
@@ -411,7 +415,7 @@ mod tests {
         assert!(presented(8, 80).is_ok(), "the next start is accepted");
         assert!(presented(0, 90).is_ok(), "an earlier release does not count starts");
         for (number, token) in [(6, 60), (7, 71)] {
-            let Err(StaleDisk::Peer(error)) = presented(number, token) else {
+            let Err(StaleDiskSide::Peer(error)) = presented(number, token) else {
                 panic!("start {number} should be stale")
             };
             let reason = error.to_string();
@@ -427,21 +431,21 @@ mod tests {
     fn node_stops_participating_if_peer_observed_later_start() {
         let local_disk = test_local_disk(start(4, 40), NodeStart::default());
         let peer = test_local_disk(start(9, 90), start(5, 50));
-        assert!(matches!(check_peer_hello(&local_disk, &peer, 90), Err(StaleDisk::Local(_))));
+        assert!(matches!(check_peer_hello(&local_disk, &peer, 90), Err(StaleDiskSide::Local(_))));
         assert!(
             local_disk
-                .stale()
+                .subscribe_to_stale_disk()
                 .borrow()
                 .as_ref()
                 .is_some_and(|reason| reason.to_string().contains("node 1 has seen start 5"))
         );
         let other = test_local_disk(start(2, 20), NodeStart::default());
         assert!(
-            matches!(check_peer_hello(&local_disk, &other, 20), Err(StaleDisk::Local(_))),
+            matches!(check_peer_hello(&local_disk, &other, 20), Err(StaleDiskSide::Local(_))),
             "still stale towards peers that have observed nothing"
         );
         assert!(
-            matches!(check_peer_hello(&other, &local_disk, 40), Err(StaleDisk::Peer(_))),
+            matches!(check_peer_hello(&other, &local_disk, 40), Err(StaleDiskSide::Peer(_))),
             "the node reports its stale disk to peers"
         );
     }

@@ -64,7 +64,7 @@ async fn frames_of_all_sizes_round_trip_in_order_over_tls() {
     let server = start_echo_server(one).await;
     let links = LinkPool::new(CLUSTER, NodeId(2), two);
     let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::AppendEntries);
-    let mut call = link.open();
+    let mut call = link.start_call();
     for size in [0_usize, 1, 31, 70_000, 3_000_000] {
         let mut body = FrameBody::EMPTY;
         body.push(Bytes::from_static(b"head"));
@@ -153,8 +153,10 @@ async fn calls_fail_while_peer_is_down_and_succeed_after_restart() {
         protocol_version_max: ReleaseVersions::CURRENT.protocol_version_min,
         ..ReleaseVersions::CURRENT
     };
-    let _server =
-        listener.with_versions(HandshakeContext::new(earlier)).serve(Arc::new(ReverseEchoServer)).unwrap();
+    let _server = listener
+        .with_handshake_context(HandshakeContext::new(earlier))
+        .serve(Arc::new(ReverseEchoServer))
+        .unwrap();
     let retry = async {
         while link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_err() {
             tokio::task::yield_now().await;

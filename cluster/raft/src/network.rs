@@ -209,7 +209,7 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
             let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.send_heartbeat(request)));
             return Box::pin(async move { Ok(responses) });
         }
-        let mut peer_call = self.data_link.open();
+        let mut peer_call = self.data_link.start_call();
         peer_call.send_end_on_drop();
         let (window, in_flight_has_entries) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
         let log = (self.group, self.follower.clone(), self.heartbeat_activity.clone());
@@ -465,7 +465,7 @@ impl PeerClient {
         let content_to_list = content.clone();
         let parts = self.executor.run_blocking(move || content_to_list.parts()).await.flatten();
         let parts = parts.map_err(|error| io_to_rpc_error(&error))?;
-        let mut call = self.data_link.open();
+        let mut call = self.data_link.start_call();
         call.send_end_on_drop();
         let mut writer = BytesWriter::default();
         writer.vote(&vote).optional_log_id(snapshot.meta.last_log_id.as_ref());

@@ -4,7 +4,7 @@
 use super::facts::AuthorisationFacts;
 use fen_access::Operation;
 use fen_access::check::EventAttributes;
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::home::{Home, home};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
@@ -35,7 +35,7 @@ pub(super) fn receivable_amount(action: &AgreementAction) -> Option<Amount> {
 
 /// Returns the currency of an agreement. For the assignment of part of a receivable, the currency may come from
 /// any of the accounts involved, because the debtor may be omitted and the holders may be on another shard.
-pub(super) fn ledger_of_agreement(order: &AgreementOrder, facts: &dyn AuthorisationFacts) -> u32 {
+pub(super) fn ledger_of_agreement(order: &AgreementOperation, facts: &dyn AuthorisationFacts) -> u32 {
     let account_ledger = facts.ledger_of(order.account_id).get();
     let assignment = order.act.receivable().and_then(|receivable| receivable.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);

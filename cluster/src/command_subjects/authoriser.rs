@@ -17,9 +17,9 @@ use fen_access::check::{
 };
 use fen_access::day_sums::DailyTotalKind;
 use fen_access::{AccessDenial, Operation, Principal};
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::command::kind;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::Product;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LimitChange, Transfer,
@@ -204,7 +204,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may submit all these loan events.
-    pub(crate) fn check_loan_events(&self, events: &[LoanOrder]) -> Result<(), AccessDenial> {
+    pub(crate) fn check_loan_events(&self, events: &[LoanOperation]) -> Result<(), AccessDenial> {
         if !self.checks_all_money_movements() {
             return self.check_loan_events_legacy(events);
         }
@@ -243,7 +243,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Applies the original rules, in which repayments and reversals count as zero.
-    fn check_loan_events_legacy(&self, events: &[LoanOrder]) -> Result<(), AccessDenial> {
+    fn check_loan_events_legacy(&self, events: &[LoanOperation]) -> Result<(), AccessDenial> {
         combine_authorization_results(events.iter().map(|order| {
             let (operation, product_id, amount) = classify_loan_event(&order.act);
             let counts = !matches!(
@@ -272,7 +272,7 @@ impl<'a> CommandAuthoriser<'a> {
     /// state of a shard, so only gateways check it.
     pub(crate) fn authorise_decision_currencies(
         &self,
-        events: &[AgreementOrder],
+        events: &[AgreementOperation],
     ) -> Result<(), AccessDenial> {
         events.iter().try_for_each(|order| {
             let AgreementAction::Decide(decision) = &order.act else { return Ok(()) };
@@ -282,7 +282,7 @@ impl<'a> CommandAuthoriser<'a> {
     }
 
     /// Checks that the principal may submit all these account agreements.
-    pub(crate) fn authorise_agreements(&self, events: &[AgreementOrder]) -> Result<(), AccessDenial> {
+    pub(crate) fn authorise_agreements(&self, events: &[AgreementOperation]) -> Result<(), AccessDenial> {
         let mut sums = (
             self.new_moved_amount_totals(DailyTotalKind::Paid),
             self.new_moved_amount_totals(DailyTotalKind::Lent),

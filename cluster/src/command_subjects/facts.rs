@@ -4,7 +4,7 @@
 use fen_access::Principal;
 use fen_access::day_sums::DailyTotalKind;
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{LoanId, LoanOrder};
+use fen_book::loan::order::{LoanId, LoanOperation};
 use fen_book::loan::product::ProductId;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::{AccountId, Amount, LedgerCode, TransferId};
@@ -16,7 +16,7 @@ pub(crate) type LedgerAndProduct = (u32, ProductId);
 /// Details of a command's subjects that only the ledger knows. A gateway knows few of them.
 pub(crate) trait AuthorisationFacts {
     /// Returns the currency and product of a loan event, from the event itself or from its loan.
-    fn loan_ledger_and_product(&self, order: &LoanOrder, product_id: ProductId) -> LedgerAndProduct;
+    fn loan_ledger_and_product(&self, order: &LoanOperation, product_id: ProductId) -> LedgerAndProduct;
 
     /// Returns the currency of a loan product, or zero if the product is unknown.
     fn ledger_of_product(&self, product_id: ProductId) -> u32;
@@ -27,7 +27,7 @@ pub(crate) trait AuthorisationFacts {
     }
 
     /// Returns the amount of a loan event whose amount the ledger determines.
-    fn amount_moved_by(&self, _order: &LoanOrder) -> Amount {
+    fn amount_moved_by(&self, _order: &LoanOperation) -> Amount {
         Amount::ZERO
     }
 
@@ -68,7 +68,7 @@ pub(crate) trait AuthorisationFacts {
     }
 
     /// Returns the account and amount that a loan event debits by reversing a payment to the borrower.
-    fn debit_of_payout_reversal(&self, _order: &LoanOrder) -> Option<(AccountId, Amount)> {
+    fn debit_of_payout_reversal(&self, _order: &LoanOperation) -> Option<(AccountId, Amount)> {
         None
     }
 

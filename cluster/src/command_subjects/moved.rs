@@ -9,9 +9,9 @@ use super::agreements::{agreement_operation, ledger_of_agreement};
 use super::facts::AuthorisationFacts;
 use super::{classify_loan_event, iter_packed_records};
 use fen_access::day_sums::DailyTotalKind;
-use fen_book::agreement::command::AgreementOrder;
+use fen_book::agreement::command::AgreementOperation;
 use fen_book::command::kind;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use fen_book::{AccountOpening, Amount, ChainEnd, LedgerCode, Transfer, TransferFlags, TransferId};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -121,10 +121,10 @@ pub(super) fn opening_balance(opening: &AccountOpening) -> u128 {
 }
 
 /// Returns the amount of a loan event: the one that it specifies, or else the one that the ledger determines.
-pub(crate) fn amount_of_loan_event(order: &LoanOrder, facts: &dyn AuthorisationFacts) -> Amount {
+pub(crate) fn amount_of_loan_event(order: &LoanOperation, facts: &dyn AuthorisationFacts) -> Amount {
     match order.act.amount() {
         Some(amount) if amount != ALL_AMOUNTS_DUE => amount,
-        Some(_) | None if order.act.event().is_some() || order.act.amount().is_some() => {
+        Some(_) | None if order.act.referenced_event_id().is_some() || order.act.amount().is_some() => {
             facts.amount_moved_by(order)
         }
         None if matches!(order.act, LoanAction::Reschedule(_)) => facts.amount_moved_by(order),
@@ -178,10 +178,10 @@ pub(crate) fn amounts_moved_by_chain_ends(
 
 /// Returns the amount that each loan event moves.
 pub(crate) fn amounts_moved_by_loan_events(
-    orders: &[LoanOrder],
+    orders: &[LoanOperation],
     facts: &dyn AuthorisationFacts,
 ) -> Vec<MovedAmount> {
-    let moved = |order: &LoanOrder| {
+    let moved = |order: &LoanOperation| {
         let (operation, product_id, _) = classify_loan_event(&order.act);
         let (ledger, _) = facts.loan_ledger_and_product(order, product_id);
         (ledger, DailyTotalKind::for_operation(operation), amount_of_loan_event(order, facts).get())
@@ -191,10 +191,10 @@ pub(crate) fn amounts_moved_by_loan_events(
 
 /// Returns the amount that each account agreement moves.
 pub(crate) fn amounts_moved_by_agreements(
-    orders: &[AgreementOrder],
+    orders: &[AgreementOperation],
     facts: &dyn AuthorisationFacts,
 ) -> Vec<MovedAmount> {
-    let moved = |order: &AgreementOrder| {
+    let moved = |order: &AgreementOperation| {
         let kind = DailyTotalKind::for_operation(agreement_operation(&order.act));
         (ledger_of_agreement(order, facts), kind, order.act.amount_towards_limits())
     };

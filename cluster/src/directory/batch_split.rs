@@ -16,7 +16,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RECORD_BYTES, RESULT_BYTES};
 use fen_book::clearing::is_clearing;
 use fen_book::command::kind;
-use fen_book::home::{self, Home, Path};
+use fen_book::home::{self, Home, SlotRoute};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, ChainEnd, CreateTransferStatus, LimitChange, Timestamp,
     Transfer, TransferFlags, TransferId, first_difference,
@@ -152,7 +152,7 @@ pub fn pending_ids_to_locate(records: &[u8]) -> Vec<TransferId> {
     let mut opened = BTreeSet::new();
     let mut to_find = Vec::new();
     for transfer in transfers {
-        if home::path(&transfer) == Path::WithPending && !opened.contains(&transfer.pending_id) {
+        if home::slot_route(&transfer) == SlotRoute::WithPending && !opened.contains(&transfer.pending_id) {
             to_find.push(transfer.pending_id);
         }
         if transfer.flags.contains(TransferFlags::PENDING) {
@@ -212,9 +212,9 @@ pub fn split_transfers_by_shard(
         let transfer =
             Transfer::read_from_bytes(record).map_err(|_| BatchError::InvalidTransferRecordSize)?;
         let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
-        let route = match home::path(&transfer) {
-            Path::Within(slot) => TransferRoute::Local(shard(slot)?),
-            Path::Between(debit, credit) => {
+        let route = match home::slot_route(&transfer) {
+            SlotRoute::Within(slot) => TransferRoute::Local(shard(slot)?),
+            SlotRoute::Between(debit, credit) => {
                 let (source, target) = (shard(debit)?, shard(credit)?);
                 if source == target {
                     TransferRoute::Local(source)
@@ -222,7 +222,7 @@ pub fn split_transfers_by_shard(
                     TransferRoute::CrossShard(source, target)
                 }
             }
-            Path::WithPending => {
+            SlotRoute::WithPending => {
                 let pending_shard =
                     opened.get(&transfer.pending_id).or_else(|| found.get(&transfer.pending_id));
                 TransferRoute::Local(pending_shard.copied().unwrap_or(first_transfer))
@@ -267,14 +267,14 @@ pub fn group_payments_by_payer_shard(
     let mut parts = SubBatchesByShard::new();
     for (event, payment) in payments.iter().enumerate() {
         let payment = mark_ledger_initiated(payment);
-        let (group, payment) = match home::path(&payment) {
-            Path::Within(slot) => (shard(slot)?, payment),
-            Path::Between(payer, payee) => match (shard(payer)?, shard(payee)?) {
+        let (group, payment) = match home::slot_route(&payment) {
+            SlotRoute::Within(slot) => (shard(slot)?, payment),
+            SlotRoute::Between(payer, payee) => match (shard(payer)?, shard(payee)?) {
                 (source, target) if source == target => (source, payment),
                 (source, target) => (source, mark_cross_shard(&payment, target.0)),
             },
             // These payments never resolve a reservation.
-            Path::WithPending => (first, payment),
+            SlotRoute::WithPending => (first, payment),
         };
         let part = parts.entry(group).or_default();
         part.is_cross_shard = true;

@@ -10,7 +10,7 @@ use crate::command_subjects::payment_file_operation;
 use fen_access::check::EventAttributes;
 use fen_access::shard_grants::{RequesterAndApprover, authorize_requesters};
 use fen_access::{AccessDenial, EnforcementMode, Operation};
-use fen_book::payment_files::{BatchOrder, Batches, Instruction, InstructionFilter};
+use fen_book::payment_files::{BatchOperation, Batches, Instruction, InstructionFilter};
 use fen_book::{Behaviour, LedgerCode};
 
 impl DirectoryChange {
@@ -71,12 +71,12 @@ impl Directory {
     pub(super) fn authorise_registry_command(
         &self,
         by: &str,
-        command: &BatchOrder,
+        command: &BatchOperation,
         registry: &Batches,
     ) -> Result<(), AccessDenial> {
         let operation = payment_file_operation(command);
         if !Behaviour::new(self.behaviour_version).authorises_file_commands_by_operation() {
-            let legacy_operation = if matches!(command, BatchOrder::Begin { .. }) {
+            let legacy_operation = if matches!(command, BatchOperation::Begin { .. }) {
                 Operation::ReportFile
             } else if operation == Operation::EnterStanding {
                 Operation::SubmitFile
@@ -88,21 +88,23 @@ impl Directory {
         let touching =
             |ledger: LedgerCode| EventAttributes { ledger: ledger.get(), ..EventAttributes::default() };
         let touched = match command {
-            BatchOrder::Enter(file) if operation == Operation::SubmitFile => Some(touching(file.ledger)),
-            BatchOrder::Cancel { key, .. }
-            | BatchOrder::Report { key, .. }
-            | BatchOrder::Decide { key, .. } => registry.get(*key).map(|entry| touching(entry.file.ledger)),
-            BatchOrder::Release { key, .. } => registry.get(*key).map(|entry| EventAttributes {
+            BatchOperation::Enter(file) if operation == Operation::SubmitFile => Some(touching(file.ledger)),
+            BatchOperation::Cancel { key, .. }
+            | BatchOperation::Report { key, .. }
+            | BatchOperation::Decide { key, .. } => {
+                registry.get(*key).map(|entry| touching(entry.file.ledger))
+            }
+            BatchOperation::Release { key, .. } => registry.get(*key).map(|entry| EventAttributes {
                 // A multi-currency file has no total to check against an amount limit. Its payments are
                 // authorised individually.
                 amount: if entry.file.ledger.is_zero() { 0 } else { entry.file.sum.get() },
                 ..touching(entry.file.ledger)
             }),
-            BatchOrder::Instruct(standing) => Some(touching(standing.ledger)),
-            BatchOrder::Withdraw { name, .. } => {
+            BatchOperation::Instruct(standing) => Some(touching(standing.ledger)),
+            BatchOperation::Withdraw { name, .. } => {
                 find_standing_instruction(registry, name).map(|standing| touching(standing.ledger))
             }
-            BatchOrder::Enter(_) | BatchOrder::Begin { .. } => None,
+            BatchOperation::Enter(_) | BatchOperation::Begin { .. } => None,
         };
         self.authorise_callers(by, operation, touched)
     }

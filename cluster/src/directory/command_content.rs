@@ -20,10 +20,10 @@ use fen_access::allowed_sums;
 use fen_access::check::{ApprovalRole, EventAttributes};
 use fen_access::day_sums::{DailyTotal, DailyTotalKind};
 use fen_access::{AccessDenial, Operation, Principal};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOrder};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOperation};
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::{
@@ -47,13 +47,13 @@ pub(crate) enum CommandContent<'a> {
     /// Packed records of one kind.
     PackedRecords(u16, &'a [u8]),
     /// Loan events.
-    LoanEvents(&'a [LoanOrder]),
+    LoanEvents(&'a [LoanOperation]),
     /// A version of a product.
     LoanProduct(&'a Product),
     /// A version of a deposit product.
     DepositProduct(&'a DepositProduct),
     /// Operations on account agreements.
-    AgreementOperations(&'a [AgreementOrder]),
+    AgreementOperations(&'a [AgreementOperation]),
     /// A change to the cluster directory.
     DirectoryChange(&'a DirectoryChange),
 }
@@ -123,7 +123,7 @@ impl<'a> GatewayAuthorisationFacts<'a> {
 }
 
 impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
-    fn loan_ledger_and_product(&self, order: &LoanOrder, named_product: ProductId) -> LedgerAndProduct {
+    fn loan_ledger_and_product(&self, order: &LoanOperation, named_product: ProductId) -> LedgerAndProduct {
         if let Some(details) = self.loan_event_details.get(&order.id) {
             return (details.ledger, details.product.parse().unwrap_or(named_product));
         }
@@ -139,7 +139,7 @@ impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
         self.products_by_loan.get(&loan_id).copied().unwrap_or(0)
     }
 
-    fn amount_moved_by(&self, order: &LoanOrder) -> Amount {
+    fn amount_moved_by(&self, order: &LoanOperation) -> Amount {
         let amount = self.loan_event_details.get(&order.id).and_then(|details| details.amount.parse().ok());
         amount.map_or(Amount::ZERO, Amount::new)
     }

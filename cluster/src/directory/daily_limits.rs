@@ -17,7 +17,7 @@ use crate::shard::books::grants::NANOSECONDS_PER_DAY;
 use fen_access::day_sums::{DailyTotalKind, DailyTotals};
 use fen_access::shard_grants::RequesterAndApprover;
 use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
-use fen_book::payment_files::{BatchOrder, Batches, Instruction, InstructionFilter};
+use fen_book::payment_files::{BatchOperation, Batches, Instruction, InstructionFilter};
 use fen_book::{Behaviour, BusinessDate, LedgerCode};
 
 const DAYS_PER_YEAR_MAX: i32 = 366;
@@ -106,7 +106,7 @@ impl Directory {
     pub(super) fn check_daily_limit(
         &self,
         by: &str,
-        command: &mut BatchOrder,
+        command: &mut BatchOperation,
         (payment_file_registry, daily_file_totals): (&Batches, &DailyTotals),
         now: u64,
     ) -> Result<Option<FileDailyLimitUsage>, AccessDenial> {
@@ -125,7 +125,7 @@ impl Directory {
         let submitter =
             SubmitterHistory { submitter: person, payment_file_registry, daily_file_totals, today };
         match command {
-            BatchOrder::Enter(file)
+            BatchOperation::Enter(file)
                 if !file.needs_release
                     && !is_standing_instruction_file(file)
                     && payment_file_registry.get(file.key).is_none() =>
@@ -142,7 +142,7 @@ impl Directory {
                 Ok((!file.needs_release).then_some(usage))
             }
             // Invalid and already registered instructions are not checked here: the registry handles them.
-            BatchOrder::Instruct(candidate)
+            BatchOperation::Instruct(candidate)
                 if candidate.violated_invariant(&candidate.name).is_none()
                     && find_standing_instruction(payment_file_registry, &candidate.name).is_none() =>
             {
@@ -161,14 +161,14 @@ impl Directory {
                 }
                 Ok(None)
             }
-            BatchOrder::Enter(_)
-            | BatchOrder::Instruct(_)
-            | BatchOrder::Release { .. }
-            | BatchOrder::Cancel { .. }
-            | BatchOrder::Withdraw { .. }
-            | BatchOrder::Report { .. }
-            | BatchOrder::Decide { .. }
-            | BatchOrder::Begin { .. } => Ok(None),
+            BatchOperation::Enter(_)
+            | BatchOperation::Instruct(_)
+            | BatchOperation::Release { .. }
+            | BatchOperation::Cancel { .. }
+            | BatchOperation::Withdraw { .. }
+            | BatchOperation::Report { .. }
+            | BatchOperation::Decide { .. }
+            | BatchOperation::Begin { .. } => Ok(None),
         }
     }
 }

@@ -174,7 +174,10 @@ fn access_change_cause(error: &AccessChangeError) -> ErrorCause {
 }
 
 fn encode_denial(denial: &AccessDenial) -> String {
-    fen_access::denial::encode(&denial.to_string(), matches!(denial, AccessDenial::NeedsApproval { .. }))
+    fen_access::denial::encode_denial(
+        &denial.to_string(),
+        matches!(denial, AccessDenial::NeedsApproval { .. }),
+    )
 }
 
 /// A change that this release cannot read.

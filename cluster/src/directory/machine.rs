@@ -19,7 +19,7 @@ use fen_access::day_sums::DailyTotals;
 use fen_api::ErrorCause;
 use fen_book::Timestamp;
 use fen_book::behaviour::Behaviour;
-use fen_book::payment_files::{BatchOrder, BatchReply, BatchStatus, Batches};
+use fen_book::payment_files::{BatchOperation, BatchReply, BatchStatus, Batches};
 use fen_raft::{
     CheckpointProgress, EntryBatch, LogPosition, MachineResponse, Members, ResponseRecipient,
     SnapshotMetadata, StateMachine, StateSnapshot,
@@ -269,13 +269,13 @@ impl DirectoryMachine {
         command: &[u8],
         timestamp: u64,
     ) -> io::Result<MachineResponse> {
-        let command = BatchOrder::decode(command).map_err(newer_release_error)?;
+        let command = BatchOperation::decode(command).map_err(newer_release_error)?;
         Ok(MachineResponse(Bytes::from(self.apply_registry_command(&command, timestamp).encode())))
     }
 
-    fn apply_registry_command(&mut self, command: &BatchOrder, timestamp: u64) -> BatchReply {
+    fn apply_registry_command(&mut self, command: &BatchOperation, timestamp: u64) -> BatchReply {
         self.last_registry_timestamp = timestamp.max(self.last_registry_timestamp + 1);
-        self.payment_file_registry.take(command, Timestamp::new(self.last_registry_timestamp))
+        self.payment_file_registry.apply_command(command, Timestamp::new(self.last_registry_timestamp))
     }
 
     /// Authorises and executes a registry command that names its requester.
@@ -283,7 +283,7 @@ impl DirectoryMachine {
         let truncated = || newer_release_error("truncated registry command");
         let (length, rest) = rest.split_first().ok_or_else(truncated)?;
         let (requester, command) = rest.split_at_checked(usize::from(*length)).ok_or_else(truncated)?;
-        let mut command = BatchOrder::decode(command).map_err(newer_release_error)?;
+        let mut command = BatchOperation::decode(command).map_err(newer_release_error)?;
         let (requester, submitted) =
             (String::from_utf8_lossy(requester), (&self.payment_file_registry, &self.submitted_daily_totals));
         let authorised = self.cluster_directory.authorise_registry_command(
@@ -478,7 +478,7 @@ mod tests {
     use fen_access::Role;
     use fen_access::access::{AccessChange, AccessCommand, AccessControl, Scope};
     use fen_book::payment_files::{BatchFile, BatchState, Instruction};
-    use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, Outcome};
+    use fen_book::{AccountId, Amount, Behaviour, BusinessDate, LedgerCode, TimestampedStatus};
     use fen_terms::{Period, PeriodUnit};
 
     fn bootstrap_entry(shards: u32) -> EntryBatch {
@@ -516,7 +516,7 @@ mod tests {
         assert!(counts.len() == 7 && counts.values().all(|count| (800..1_200).contains(count)), "{counts:?}");
 
         let file = BatchFile { key: 7, message_id: "M".into(), items: 1, ..BatchFile::default() };
-        let register = BatchOrder::Enter(Box::new(file)).encode();
+        let register = BatchOperation::Enter(Box::new(file)).encode();
         let mut outcomes = Vec::new();
         for timestamp in [90, 20] {
             let response = machine
@@ -527,7 +527,7 @@ mod tests {
         let timestamp = Timestamp::new(90);
         assert_eq!(
             outcomes,
-            [BatchStatus::Created, BatchStatus::Exists].map(|status| Outcome { timestamp, status })
+            [BatchStatus::Created, BatchStatus::Exists].map(|status| TimestampedStatus { timestamp, status })
         );
         for unknown_entry in
             [registry_entry_batch(1, b"?"), EntryBatch { timestamp: 1, body: Bytes::from_static(b"{}") }]
@@ -569,7 +569,7 @@ mod tests {
     fn apply_as_principal(
         machine: &mut DirectoryMachine,
         requester: &str,
-        command: &BatchOrder,
+        command: &BatchOperation,
         timestamp: u64,
     ) -> Bytes {
         let entry_batch = registry_batch_with_requester(timestamp, timestamp, requester, &command.encode());
@@ -602,7 +602,7 @@ mod tests {
                 ..BatchFile::default()
             };
             let response =
-                apply_as_principal(machine, "person/li", &BatchOrder::Enter(Box::new(file)), timestamp);
+                apply_as_principal(machine, "person/li", &BatchOperation::Enter(Box::new(file)), timestamp);
             BatchReply::decode(&response).unwrap().entry.unwrap().state
         };
         let states = [1, 2, 2, 3, 4].map(|key| submit(&mut machine, key, 100, 1));
@@ -647,7 +647,7 @@ mod tests {
             let response = apply_as_principal(
                 &mut machine,
                 "person/li",
-                &BatchOrder::Instruct(Box::new(instruction)),
+                &BatchOperation::Instruct(Box::new(instruction)),
                 1,
             );
             parse_rejection(&response).map_or_else(

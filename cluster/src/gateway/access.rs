@@ -21,7 +21,7 @@ use fen_access::proposal::{Proposal, pending_message};
 use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Principal};
 use fen_api::ErrorCause;
 use fen_book::Behaviour;
-use fen_book::payment_files::BatchOrder;
+use fen_book::payment_files::BatchOperation;
 use fen_terms::shown::{currency, unsigned_money};
 use futures_util::future::BoxFuture;
 use std::sync::Arc;
@@ -345,7 +345,10 @@ impl Gateway {
 
     /// Authorises a command to the payment file registry, and checks that the user name in it is the
     /// caller's.
-    pub(super) fn authorize_batch_command(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
+    pub(super) fn authorize_batch_command(
+        &self,
+        mut command: BatchOperation,
+    ) -> Result<BatchOperation, ServeError> {
         Self::set_audit_subject(|| describe_batch_command(&command));
         self.authorize_current_caller(payment_file_operation(&command))?;
         let directory = self.node_context.shard_router.directory();
@@ -357,13 +360,13 @@ impl Gateway {
         let Some(principal) = &caller.principal else { return Ok(command) };
         let actor_name = match &mut command {
             // The standing instructions were authorised when they were created.
-            BatchOrder::Enter(file) if is_standing_instruction_file(file) => return Ok(command),
-            BatchOrder::Enter(file) => &mut file.submitted_by,
-            BatchOrder::Release { by, .. }
-            | BatchOrder::Cancel { by, .. }
-            | BatchOrder::Withdraw { by, .. } => by,
-            BatchOrder::Instruct(instruction) => &mut instruction.given_by,
-            BatchOrder::Report { .. } | BatchOrder::Decide { .. } | BatchOrder::Begin { .. } => {
+            BatchOperation::Enter(file) if is_standing_instruction_file(file) => return Ok(command),
+            BatchOperation::Enter(file) => &mut file.submitted_by,
+            BatchOperation::Release { by, .. }
+            | BatchOperation::Cancel { by, .. }
+            | BatchOperation::Withdraw { by, .. } => by,
+            BatchOperation::Instruct(instruction) => &mut instruction.given_by,
+            BatchOperation::Report { .. } | BatchOperation::Decide { .. } | BatchOperation::Begin { .. } => {
                 return Ok(command);
             }
         };
@@ -388,9 +391,9 @@ impl Gateway {
 }
 
 /// Describes a payment file registry command for the audit stream.
-fn describe_batch_command(command: &BatchOrder) -> String {
+fn describe_batch_command(command: &BatchOperation) -> String {
     match command {
-        BatchOrder::Enter(file) => {
+        BatchOperation::Enter(file) => {
             let sum = format!(
                 "{} {}",
                 unsigned_money(file.ledger.get(), file.sum.get()),
@@ -399,15 +402,15 @@ fn describe_batch_command(command: &BatchOrder) -> String {
             let sum = if file.ledger.is_zero() { "several currencies".to_owned() } else { sum };
             format!("payment file '{}' ({:x}), {} items, {sum}", file.message_id, file.key, file.items)
         }
-        BatchOrder::Release { key, .. }
-        | BatchOrder::Cancel { key, .. }
-        | BatchOrder::Report { key, .. }
-        | BatchOrder::Decide { key, .. } => format!("payment file {key:x}"),
-        BatchOrder::Instruct(instruction) => format!(
+        BatchOperation::Release { key, .. }
+        | BatchOperation::Cancel { key, .. }
+        | BatchOperation::Report { key, .. }
+        | BatchOperation::Decide { key, .. } => format!("payment file {key:x}"),
+        BatchOperation::Instruct(instruction) => format!(
             "standing instruction '{}', account {} to account {}",
             instruction.name, instruction.debit_account_id, instruction.credit_account_id
         ),
-        BatchOrder::Withdraw { name, .. } => format!("standing instruction '{name}'"),
-        BatchOrder::Begin { day } => format!("standing instructions of day {}", day.get()),
+        BatchOperation::Withdraw { name, .. } => format!("standing instruction '{name}'"),
+        BatchOperation::Begin { day } => format!("standing instructions of day {}", day.get()),
     }
 }

@@ -17,12 +17,12 @@ use crate::shard::new_ids::{
 };
 use data_encoding::HEXLOWER;
 use fen_api::wire;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_account};
 use fen_book::home::{Home, home};
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Behaviour, BusinessDate};
 use fen_json::report::Report;
@@ -78,7 +78,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
         let required = if product.terms.has_extended_fields() {
-            Behaviour::since(Behaviour::supports_extended_deposit_terms)
+            Behaviour::first_with_rule(Behaviour::supports_extended_deposit_terms)
         } else {
             Behaviour::V3
         };
@@ -110,14 +110,17 @@ impl Gateway {
     /// Applies agreement operations, each on its account's shard.
     pub(super) async fn apply_agreements(
         &self,
-        operations: Vec<AgreementOrder>,
+        operations: Vec<AgreementOperation>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting_behaviour(Behaviour::V3, call).await?;
         self.check_microfinance_supported(&operations, call).await?;
         if operations.iter().any(|operation| matches!(operation.act, AgreementAction::Collections(_))) {
-            self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_collections), call)
-                .await?;
+            self.directory_supporting_behaviour(
+                Behaviour::first_with_rule(Behaviour::supports_collections),
+                call,
+            )
+            .await?;
         }
         let operations = self.resolve_debtors_and_holders(&directory, operations, call).await?;
         let content = CommandContent::AgreementOperations(&operations);
@@ -130,7 +133,7 @@ impl Gateway {
     async fn apply_agreements_in_sub_batches(
         &self,
         directory: &Directory,
-        operations: &[AgreementOrder],
+        operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = directory.shards.len() > 1;
@@ -141,7 +144,7 @@ impl Gateway {
         };
         let mut results = Vec::with_capacity(operations.len());
         // An operation with parties on other shards is checked against the results of the earlier ones.
-        let is_separate = |operation: &AgreementOrder| is_sharded && may_involve_other_shards(operation);
+        let is_separate = |operation: &AgreementOperation| is_sharded && may_involve_other_shards(operation);
         let mut parts = Vec::new();
         for run in runs {
             parts.extend(run.chunk_by(|one, next| !is_separate(one) && !is_separate(next)));
@@ -168,7 +171,7 @@ impl Gateway {
     async fn authorise_agreements_on_shards(
         &self,
         directory: &Directory,
-        operations: &[AgreementOrder],
+        operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<(), ServeError> {
         if !authorises_on_shards(directory) {
@@ -186,7 +189,7 @@ impl Gateway {
     async fn apply_cross_shard_loan_security(
         &self,
         directory: &Directory,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
         if let Some(status) = self.check_loan_security_parties(operation, call).await? {
@@ -203,7 +206,7 @@ impl Gateway {
     async fn apply_authorized_agreements(
         &self,
         directory: &Directory,
-        operations: Vec<AgreementOrder>,
+        operations: Vec<AgreementOperation>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         if operations.iter().any(|operation| operation.act.is_bank_wide()) {
@@ -226,7 +229,7 @@ impl Gateway {
             return Ok(insert_rejections(rejections, results));
         }
         let opens =
-            |operation: &&AgreementOrder| matches!(operation.act, AgreementAction::OpenDeposit { .. });
+            |operation: &&AgreementOperation| matches!(operation.act, AgreementAction::OpenDeposit { .. });
         let dates = operations.iter().filter(opens).map(|operation| operation.effective_on);
         self.set_first_business_date(
             directory,
@@ -235,7 +238,7 @@ impl Gateway {
         )
         .await?;
         let confirmed = self.debtors_of_existing_receivables(directory, &operations, call).await?;
-        let route = |operation: AgreementOrder| {
+        let route = |operation: AgreementOperation| {
             // Route to the shard that already has a receivable with this id, so that it reports the duplicate
             // even if the debtor differs.
             let existing_account =
@@ -268,8 +271,9 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting_behaviour(Behaviour::V4, call).await?;
-        let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
-        let operations: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
+        let decisions: Vec<AgreementOperation> =
+            loans.iter().map(DecidedLoan::to_decision_operation).collect();
+        let operations: Vec<LoanOperation> = loans.iter().map(|loan| loan.order.clone()).collect();
         self.authorise_command(CommandContent::AgreementOperations(&decisions), call).await?;
         if let Err(rejection) = self.authorise_command(CommandContent::LoanEvents(&operations), call).await {
             // The decision is recorded even if the caller may not disburse or the loan needs approval.
@@ -292,8 +296,9 @@ impl Gateway {
             if is_sharded { split_at_id_conflicts(loans, ids_created_by_decided_loan) } else { vec![loans] };
         let mut results = Vec::with_capacity(loans.len());
         for run in runs {
-            let decisions: Vec<AgreementOrder> = run.iter().map(DecidedLoan::recorded).collect();
-            let operations: Vec<LoanOrder> = run.iter().map(|loan| loan.order.clone()).collect();
+            let decisions: Vec<AgreementOperation> =
+                run.iter().map(DecidedLoan::to_decision_operation).collect();
+            let operations: Vec<LoanOperation> = run.iter().map(|loan| loan.order.clone()).collect();
             let mut rejections = self.duplicate_decision_rejections(directory, &decisions, call).await?;
             let shards = self.check_and_route_loan_events(&operations, call).await?;
             for (index, (group, decision)) in shards.iter().zip(decisions).enumerate() {
@@ -319,7 +324,7 @@ impl Gateway {
     async fn duplicate_decision_rejections(
         &self,
         directory: &Directory,
-        operations: &[AgreementOrder],
+        operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<RejectionsByIndex, ServeError> {
         let decided = operations
@@ -373,7 +378,7 @@ impl Gateway {
     async fn apply_on_all_shards(
         &self,
         directory: &Directory,
-        operations: &[AgreementOrder],
+        operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let encode = |operations| AgreementCommand::Orders(operations).encode();

@@ -257,7 +257,10 @@ impl Gateway {
         if open.is_empty()
             || directory.shards.len() < 2
             || !self
-                .is_behaviour_active(Behaviour::since(Behaviour::shows_payer_ids_of_reservations), call)
+                .is_behaviour_active(
+                    Behaviour::first_with_rule(Behaviour::shows_payer_ids_of_reservations),
+                    call,
+                )
                 .await?
         {
             return Ok(());

@@ -11,10 +11,10 @@ use crate::shard::books::parse_denial;
 use crate::shard::caller::Caller;
 use crate::shard::new_ids::IdKind;
 use fen_access::{EnforcementMode, Operation};
-use fen_api::payment_files::ENTRIES_MAX;
+use fen_api::payment_files::REGISTRY_ENTRIES_PER_PAGE_MAX;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{ErrorCause, payment_files, records, wire};
-use fen_book::payment_files::{BatchOrder, BatchReply};
+use fen_book::payment_files::{BatchOperation, BatchReply};
 use fen_book::{Amount, LedgerCode};
 use tonic::{Request, Response, Status};
 
@@ -149,7 +149,7 @@ async_service! {
 impl Gateway {
     /// Requires approval for a file above the submitter's limit, even if the client did not request approval. A
     /// standing instruction above the limit cannot wait for approval and is rejected.
-    fn apply_amount_limit(&self, mut command: BatchOrder) -> Result<BatchOrder, ServeError> {
+    fn apply_amount_limit(&self, mut command: BatchOperation) -> Result<BatchOperation, ServeError> {
         let (directory, caller) = (self.node_context.shard_router.directory(), Caller::current());
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
         let permissions =
@@ -165,12 +165,12 @@ impl Gateway {
             needs_approval(permissions, ledger, amount.get(), amount.get())
         };
         match &mut command {
-            BatchOrder::Enter(file) if !is_standing_instruction_file(file) => {
+            BatchOperation::Enter(file) if !is_standing_instruction_file(file) => {
                 // A file with several currencies has no total.
                 let sum = if file.ledger.is_zero() { Amount::MAX } else { file.sum };
                 file.needs_release |= exceeds_limit(file.ledger, sum);
             }
-            BatchOrder::Instruct(instruction)
+            BatchOperation::Instruct(instruction)
                 if exceeds_limit(instruction.ledger, instruction.amount.unwrap_or_default()) =>
             {
                 let operation = Operation::Instruct.name().to_owned();
@@ -184,38 +184,42 @@ impl Gateway {
                     ),
                 ));
             }
-            BatchOrder::Enter(_)
-            | BatchOrder::Instruct(_)
-            | BatchOrder::Release { .. }
-            | BatchOrder::Cancel { .. }
-            | BatchOrder::Withdraw { .. }
-            | BatchOrder::Report { .. }
-            | BatchOrder::Decide { .. }
-            | BatchOrder::Begin { .. } => {}
+            BatchOperation::Enter(_)
+            | BatchOperation::Instruct(_)
+            | BatchOperation::Release { .. }
+            | BatchOperation::Cancel { .. }
+            | BatchOperation::Withdraw { .. }
+            | BatchOperation::Report { .. }
+            | BatchOperation::Decide { .. }
+            | BatchOperation::Begin { .. } => {}
         }
         Ok(command)
     }
 
     /// Checks that the caller's ledger scope covers the file that a command refers to. The registry checks
     /// the other commands by their own content.
-    async fn check_ledger_scope(&self, command: &BatchOrder, call: &CallContext) -> Result<(), ServeError> {
+    async fn check_ledger_scope(
+        &self,
+        command: &BatchOperation,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
         let operation = payment_file_operation(command);
         match command {
-            BatchOrder::Cancel { key, .. }
-            | BatchOrder::Report { key, .. }
-            | BatchOrder::Decide { key, .. } => {
+            BatchOperation::Cancel { key, .. }
+            | BatchOperation::Report { key, .. }
+            | BatchOperation::Decide { key, .. } => {
                 self.check_file_scope(operation, records::u128_to_wire(*key), call).await
             }
-            BatchOrder::Begin { .. } => match self.caller_reading_scope(operation) {
+            BatchOperation::Begin { .. } => match self.caller_reading_scope(operation) {
                 Some(scope) if !scope.allows_file(0) => {
                     Err(scope.out_of_scope_error(STANDING_INSTRUCTIONS_LABEL))
                 }
                 Some(_) | None => Ok(()),
             },
-            BatchOrder::Enter(_)
-            | BatchOrder::Release { .. }
-            | BatchOrder::Instruct(_)
-            | BatchOrder::Withdraw { .. } => Ok(()),
+            BatchOperation::Enter(_)
+            | BatchOperation::Release { .. }
+            | BatchOperation::Instruct(_)
+            | BatchOperation::Withdraw { .. } => Ok(()),
         }
     }
 
@@ -298,7 +302,11 @@ impl Gateway {
         let visibility = self.file_visibility()?;
         // The console's search box sends its text as a message id, and that text may be a customer's name.
         Self::set_audit_subject(|| "payment files".to_owned());
-        let limit = if query.limit == 0 { ENTRIES_MAX } else { query.limit.min(ENTRIES_MAX) };
+        let limit = if query.limit == 0 {
+            REGISTRY_ENTRIES_PER_PAGE_MAX
+        } else {
+            query.limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX)
+        };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let mut list = wire::PaymentFileList::default();
         loop {
@@ -335,7 +343,11 @@ impl Gateway {
             }
             visibility = FileVisibility::NamesOnly;
         }
-        let limit = if query.limit == 0 { ENTRIES_MAX } else { query.limit.min(ENTRIES_MAX) };
+        let limit = if query.limit == 0 {
+            REGISTRY_ENTRIES_PER_PAGE_MAX
+        } else {
+            query.limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX)
+        };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let mut list: Option<wire::StandingInstructionList> = None;
         loop {

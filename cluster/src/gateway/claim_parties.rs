@@ -9,11 +9,11 @@ use super::receivables::{as_receivable_command, new_receivable_holder};
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use fen_book::agreement::command::AgreementOrder;
+use fen_book::agreement::command::AgreementOperation;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::customer::CustomerState;
 use fen_book::home::home;
-use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::{AccountId, Behaviour, CreateTransferStatus as Status, TransferId};
 use fen_json::agreement_reply::{AgreementsResponse, DepositResponse};
@@ -36,7 +36,7 @@ impl ReceivableParties {
     }
 
     /// Returns the reason to reject an operation, checking in the same order as a single shard does.
-    fn rejection_status(&self, operation: &ReceivableOrder) -> Option<Status> {
+    fn rejection_status(&self, operation: &ReceivableOperation) -> Option<Status> {
         let recipient = new_receivable_holder(operation)?;
         if self.restricting_customer_state(recipient) == Some(CustomerState::Closed.name()) {
             return Some(Status::CustomerIsClosed);
@@ -58,7 +58,7 @@ impl ReceivableParties {
 }
 
 /// Returns whether a sale reverses another one, as defined by [`fen_book::reversal`].
-fn is_reversal_of(operation: &ReceivableOrder, sale: &AssignmentResponse) -> bool {
+fn is_reversal_of(operation: &ReceivableOperation, sale: &AssignmentResponse) -> bool {
     let ReceivableAction::Sell { passing: assignment, price } = &operation.act else { return false };
     let is_opposite = sale.how == "sold"
         && sale.status == "done"
@@ -87,7 +87,7 @@ impl Gateway {
     pub(super) async fn rejections_by_parties(
         &self,
         directory: &Directory,
-        operations: &[AgreementOrder],
+        operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<BTreeMap<usize, AgreementStatus>, ServeError> {
         let mut rejections = BTreeMap::new();
@@ -110,7 +110,10 @@ impl Gateway {
         let remote_holders: BTreeSet<AccountId> = remote_holders.collect();
         if remote_holders.is_empty()
             || !self
-                .is_behaviour_active(Behaviour::since(Behaviour::checks_remote_receivable_holders), call)
+                .is_behaviour_active(
+                    Behaviour::first_with_rule(Behaviour::checks_remote_receivable_holders),
+                    call,
+                )
                 .await?
         {
             return Ok(rejections);
@@ -152,7 +155,7 @@ impl Gateway {
     /// makes.
     async fn is_exempt_from_restriction(
         &self,
-        operation: &ReceivableOrder,
+        operation: &ReceivableOperation,
         status: Status,
         call: &CallContext,
     ) -> Result<bool, ServeError> {

@@ -8,12 +8,12 @@ use super::{CallContext, Gateway};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use fen_book::AccountId;
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::customer::CustomerState;
 use fen_json::report::report_query;
 
 /// Returns the customer's account if the command closes a customer.
-fn account_of_customer_closure(order: &AgreementOrder) -> Option<AccountId> {
+fn account_of_customer_closure(order: &AgreementOperation) -> Option<AccountId> {
     let AgreementAction::SetCustomer(record) = &order.act else { return None };
     (record.state == CustomerState::Closed).then_some(order.account_id)
 }
@@ -24,7 +24,7 @@ impl Gateway {
     pub(super) async fn closures_blocked_by_receivables(
         &self,
         directory: &Directory,
-        orders: &[AgreementOrder],
+        orders: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<Vec<usize>, ServeError> {
         let mut indices = Vec::new();

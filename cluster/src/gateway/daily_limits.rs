@@ -27,7 +27,7 @@ use fen_access::{AccessDenial, Principal};
 use fen_api::{records, wire};
 use fen_book::command::kind as book;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::{AccountId, Behaviour, LimitChange, Transfer};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
@@ -347,7 +347,7 @@ impl Gateway {
 
     async fn look_up_loan_events(
         &self,
-        orders: &[LoanOrder],
+        orders: &[LoanOperation],
         facts: &mut GatewayAuthorisationFacts<'_>,
         call: &CallContext,
     ) -> Result<(), ServeError> {

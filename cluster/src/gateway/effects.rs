@@ -22,7 +22,7 @@ use fen_access::request::ProposalEffect;
 use fen_api::{records as packed, wire};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::customer::CustomerRecord;
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder, Reschedule};
+use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Reschedule};
 use fen_book::operations::LoanPaymentDirection;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, BusinessDate, ChainEnd, LimitChange, Transfer,
@@ -187,7 +187,7 @@ impl VisibleAccountsAndLoans {
     }
 
     /// Returns the account named by a loan operation, or else the loan's own repayment account.
-    fn loan_operation_account(&self, operation: &LoanOrder) -> u128 {
+    fn loan_operation_account(&self, operation: &LoanOperation) -> u128 {
         let specified = operation.act.account().map_or(0, AccountId::get);
         let loan_account =
             || self.loans.get(&operation.loan_id).and_then(|loan| loan.account_id.parse().ok());
@@ -268,7 +268,7 @@ impl VisibleAccountsAndLoans {
         })
     }
 
-    fn loan_effects(&self, operation: &LoanOrder) -> Vec<ProposalEffect> {
+    fn loan_effects(&self, operation: &LoanOperation) -> Vec<ProposalEffect> {
         let (loan, account) = (self.loans.get(&operation.loan_id), self.loan_operation_account(operation));
         let amount = classify_loan_event(&operation.act).2;
         if amount == ALL_AMOUNTS_DUE {
@@ -569,7 +569,7 @@ impl Gateway {
 }
 
 impl VisibleAccountsAndLoans {
-    fn describe_loan_operation(&self, event: &LoanOrder) -> String {
+    fn describe_loan_operation(&self, event: &LoanOperation) -> String {
         let (operation, _, amount) = classify_loan_event(&event.act);
         let account = self.loan_operation_account(event);
         let name = operation.name().replace('_', " ");

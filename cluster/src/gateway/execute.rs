@@ -7,7 +7,10 @@ use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::{records, replies, wire};
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
-use fen_book::{Account, CreateAccountStatus, CreateTransferStatus, Outcome, Position, Timestamp, Transfer};
+use fen_book::{
+    Account, AccountWithReservations, CreateAccountStatus, CreateTransferStatus, Timestamp,
+    TimestampedStatus, Transfer,
+};
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::{JsonResponse, format_response};
@@ -79,10 +82,10 @@ pub(super) fn to_wire_ids(ids: impl Iterator<Item = u128>) -> wire::Ids {
 fn decode_outcomes<S>(
     packed: &[u8],
     status: impl Fn(u16) -> Option<S>,
-) -> Result<Vec<Outcome<S>>, ServeError> {
+) -> Result<Vec<TimestampedStatus<S>>, ServeError> {
     let results = records::unpack_results(packed).ok_or_else(malformed_response)?;
     let outcome = |result: records::PackedResult| {
-        Some(Outcome { timestamp: result.timestamp, status: status(result.status)? })
+        Some(TimestampedStatus { timestamp: result.timestamp, status: status(result.status)? })
     };
     require_decoded(results.into_iter().map(outcome).collect())
 }
@@ -242,7 +245,7 @@ impl Gateway {
             ExecCommand::LookupPositions(requested) => {
                 let requested = to_wire_ids(requested.iter().map(|id| id.get()));
                 let found = self.lookup_positions(&requested, call).await?.found;
-                let positions: Result<Vec<Option<Position>>, _> =
+                let positions: Result<Vec<Option<AccountWithReservations>>, _> =
                     found.iter().map(records::decode_account_position).collect();
                 format_response(op, &positions.map_err(|_| malformed_response())?)
             }

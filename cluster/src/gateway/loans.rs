@@ -24,7 +24,7 @@ use fen_book::home;
 use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -152,7 +152,7 @@ impl Gateway {
     /// Routes each loan event to the shard that holds, or will hold, the loan.
     pub(super) async fn submit_loan_commands(
         &self,
-        orders: Vec<LoanOrder>,
+        orders: Vec<LoanOperation>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let content = CommandContent::LoanEvents(&orders);
@@ -161,7 +161,7 @@ impl Gateway {
 
     async fn submit_authorized_loan_events(
         &self,
-        orders: &[LoanOrder],
+        orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.node_context.shard_router.directory();
@@ -192,7 +192,7 @@ impl Gateway {
     }
 
     /// Caches the borrowers of new loans, which saves their first repayment a query.
-    fn cache_opened_loans(&self, orders: &[LoanOrder], results: &[wire::Result]) {
+    fn cache_opened_loans(&self, orders: &[LoanOperation], results: &[wire::Result]) {
         let mut cache = self.id_location_cache.lock_generations();
         for (order, result) in orders.iter().zip(results) {
             // A further draw need not name the borrower.
@@ -209,7 +209,7 @@ impl Gateway {
     /// business date.
     pub(super) async fn check_and_route_loan_events(
         &self,
-        orders: &[LoanOrder],
+        orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
@@ -251,7 +251,7 @@ impl Gateway {
     /// Returns the shards that would receive these events.
     pub(super) async fn shards_for_loan_events(
         &self,
-        orders: &[LoanOrder],
+        orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let directory = self.node_context.shard_router.directory();
@@ -269,15 +269,15 @@ impl Gateway {
     async fn route_loan_events(
         &self,
         directory: &Directory,
-        orders: &[LoanOrder],
+        orders: &[LoanOperation],
         call: &CallContext,
     ) -> Result<Vec<GroupId>, ServeError> {
         let call = &call.with_leader_only_reads();
         let account_shard =
-            |order: &LoanOrder| directory.shard_of_slot(home::home(order.act.account()?).slot()?);
+            |order: &LoanOperation| directory.shard_of_slot(home::home(order.act.account()?).slot()?);
         let with_loan = orders.iter().filter(|order| order.loan_id != 0);
         // A new loan is on no shard yet, so give no hint: only the id's home shard can confirm that it is unused.
-        let wanted = |order: &LoanOrder| {
+        let wanted = |order: &LoanOperation| {
             (order.loan_id, account_shard(order).filter(|_| opened_loan_id(order).is_none()))
         };
         let loan_shards = if should_locate_by_home_shard(directory) {
@@ -296,11 +296,12 @@ impl Gateway {
             ids.iter().map(|id| found.get(id).copied()).collect()
         };
         let mut loan_shards = loan_shards.into_iter();
-        let bare_event = |order: &LoanOrder| order.act.event().filter(|_| order.loan_id == 0);
+        let bare_event =
+            |order: &LoanOperation| order.act.referenced_event_id().filter(|_| order.loan_id == 0);
         let events: BTreeSet<u128> = orders.iter().filter_map(bare_event).collect();
         let events = self.search_loans_and_events(events, call).await?;
         let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
-        let route = |order: &LoanOrder| {
+        let route = |order: &LoanOperation| {
             let existing = if order.loan_id == 0 {
                 bare_event(order).and_then(|event| events.get(&event).copied())
             } else {

@@ -6,7 +6,7 @@ use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::security_courier as courier;
 use crate::shard::new_ids::{IdKind, OwningCustomer};
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::microfinance::{
@@ -26,11 +26,11 @@ const OUTBOX_DELIVERY_ROUNDS: usize = 3;
 const BEST_EFFORT_DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns whether an operation can concern accounts on other shards than its own.
-pub(super) fn may_involve_other_shards(operation: &AgreementOrder) -> bool {
+pub(super) fn may_involve_other_shards(operation: &AgreementOperation) -> bool {
     operation.act.as_microfinance().is_some_and(Action::may_involve_other_accounts)
 }
 
-fn loan_security_message_of(operation: &AgreementOrder) -> Option<&SecurityMessage> {
+fn loan_security_message_of(operation: &AgreementOperation) -> Option<&SecurityMessage> {
     operation.act.as_microfinance()?.message()
 }
 
@@ -39,15 +39,18 @@ impl Gateway {
     /// activated.
     pub(super) async fn check_microfinance_supported(
         &self,
-        operations: &[AgreementOrder],
+        operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<(), ServeError> {
         if operations.iter().any(|operation| loan_security_message_of(operation).is_some()) {
             return Err(ServeError::invalid_input("only the cluster itself can send security messages"));
         }
         if operations.iter().any(|operation| operation.act.as_microfinance().is_some()) {
-            self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_microfinance), call)
-                .await?;
+            self.directory_supporting_behaviour(
+                Behaviour::first_with_rule(Behaviour::supports_microfinance),
+                call,
+            )
+            .await?;
         }
         Ok(())
     }
@@ -56,7 +59,7 @@ impl Gateway {
     /// their replies to the operation's shard.
     pub(super) async fn check_loan_security_parties(
         &self,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         call: &CallContext,
     ) -> Result<Option<MicrofinanceStatus>, ServeError> {
         let router = &self.node_context.shard_router;
@@ -74,7 +77,7 @@ impl Gateway {
     /// failure, the shard's leader completes the delivery.
     pub(super) async fn deliver_messages_to_parties(
         &self,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let is_safe_if_late = matches!(
@@ -92,12 +95,16 @@ impl Gateway {
         self.deliver_outbox(operation, call.deadline).await
     }
 
-    async fn deliver_outbox(&self, operation: &AgreementOrder, deadline: Instant) -> Result<(), ServeError> {
+    async fn deliver_outbox(
+        &self,
+        operation: &AgreementOperation,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
         let router = &self.node_context.shard_router;
         let loan_id = operation.act.as_microfinance().and_then(Action::loan_id).unwrap_or(0);
         let act =
             AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
-        let outbox = AgreementOrder { act, ..operation.clone() };
+        let outbox = AgreementOperation { act, ..operation.clone() };
         for _ in 0..OUTBOX_DELIVERY_ROUNDS {
             let messages =
                 courier::preview_loan_security_replies(router, vec![outbox.clone()], deadline).await?;
@@ -113,7 +120,7 @@ impl Gateway {
     pub(super) async fn duplicate_loan_id_rejections(
         &self,
         directory: &Directory,
-        operations: &[AgreementOrder],
+        operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<BTreeMap<usize, AgreementStatus>, ServeError> {
         let (mut rejections, mut new_loans) = (BTreeMap::new(), Vec::new());

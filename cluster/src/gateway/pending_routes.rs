@@ -22,7 +22,7 @@ use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::{ErrorCause, records};
 use fen_book::clearing::{NO_TRANSFER, is_clearing};
-use fen_book::home::{Path, owning_slot, path};
+use fen_book::home::{SlotRoute, owning_slot, slot_route};
 use fen_book::{Behaviour, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -156,7 +156,8 @@ impl Gateway {
         let events: Vec<Transfer> = command_subjects::iter_packed_records(records).collect();
         let mut shards: BTreeMap<usize, BTreeSet<GroupId>> = BTreeMap::new();
         for (index, event) in events.iter().enumerate() {
-            if let Some(matches) = matches.get(&event.pending_id).filter(|_| path(event) == Path::WithPending)
+            if let Some(matches) =
+                matches.get(&event.pending_id).filter(|_| slot_route(event) == SlotRoute::WithPending)
             {
                 shards.insert(index, candidate_shards(directory, event, matches));
             }

@@ -19,11 +19,11 @@ use crate::shard::kind;
 use crate::shard::new_ids::confirmed_receivable_id;
 use bytes::Bytes;
 use fen_api::{records, wire};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::home::{Home, home};
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
-use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
+use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
 use fen_book::reversal::reversed_payment_id;
@@ -40,25 +40,25 @@ use std::sync::Arc;
 /// The status of each payment, by transfer id.
 pub(super) type PaymentStatusesById = BTreeMap<u128, CreateTransferStatus>;
 
-pub(super) fn as_receivable_command(order: &AgreementOrder) -> Option<&ReceivableOrder> {
+pub(super) fn as_receivable_command(order: &AgreementOperation) -> Option<&ReceivableOperation> {
     order.act.receivable()
 }
 
 /// Returns the accounts that an agreement command refers to.
-pub(super) fn referenced_accounts(order: &AgreementOrder) -> Vec<AccountId> {
+pub(super) fn referenced_accounts(order: &AgreementOperation) -> Vec<AccountId> {
     let assignment = as_receivable_command(order).and_then(|order| order.act.assignment());
     let holders = assignment.into_iter().flat_map(|assignment| [assignment.from, assignment.to]);
     std::iter::once(order.account_id).chain(holders).collect()
 }
 
 /// Returns the account that will hold a part.
-pub(super) fn new_receivable_holder(order: &ReceivableOrder) -> Option<AccountId> {
+pub(super) fn new_receivable_holder(order: &ReceivableOperation) -> Option<AccountId> {
     order.act.new_holder()
 }
 
 /// Returns whether a command sells a part, which may require a cross-shard payment.
-pub(super) fn is_sale(order: &AgreementOrder) -> bool {
-    as_receivable_command(order).is_some_and(|order| order.act.sale().is_some())
+pub(super) fn is_sale(order: &AgreementOperation) -> bool {
+    as_receivable_command(order).is_some_and(|order| order.act.sale_id().is_some())
 }
 
 fn is_paid(status: CreateTransferStatus) -> bool {
@@ -77,7 +77,7 @@ fn set_status(result: &mut wire::Result, status: AgreementStatus) {
 
 /// Returns whether both the seller's and the buyer's account are on the debtor's shard, which then made the
 /// payment itself.
-fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOrder) -> bool {
+fn is_shard_local(directory: &Directory, group: GroupId, order: &AgreementOperation) -> bool {
     let is_local = |account| match home(account) {
         Home::Slot(slot) => directory.shard_of_slot(slot) == Some(group),
         Home::Everywhere | Home::Inherited => true,
@@ -92,9 +92,9 @@ impl Gateway {
     pub(super) async fn resolve_debtors_and_holders(
         &self,
         directory: &Directory,
-        mut orders: Vec<AgreementOrder>,
+        mut orders: Vec<AgreementOperation>,
         call: &CallContext,
-    ) -> Result<Vec<AgreementOrder>, ServeError> {
+    ) -> Result<Vec<AgreementOperation>, ServeError> {
         let receivables = || orders.iter().filter_map(|order| Some((order, as_receivable_command(order)?)));
         if receivables().any(|(_, order)| matches!(order.act, ReceivableAction::Settle { .. })) {
             return Err(ServeError::invalid_input(
@@ -148,7 +148,7 @@ impl Gateway {
     pub(super) async fn debtors_of_existing_receivables(
         &self,
         directory: &Directory,
-        orders: &[AgreementOrder],
+        orders: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<BTreeMap<u128, AccountId>, ServeError> {
         let ids: BTreeSet<u128> = orders.iter().filter_map(confirmed_receivable_id).collect();
@@ -203,7 +203,7 @@ impl Gateway {
     /// Pays for parts sold across shards, and sets each sale's result from the outcome of its payment.
     pub(super) async fn pay_for_receivable_sales(
         &self,
-        sales: Vec<(usize, GroupId, AgreementOrder)>,
+        sales: Vec<(usize, GroupId, AgreementOperation)>,
         results: &mut [wire::Result],
         call: &CallContext,
     ) -> Result<(), ServeError> {
@@ -212,7 +212,7 @@ impl Gateway {
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
-            let payment = as_receivable_command(&order).and_then(|order| payments.get(&order.act.sale()?));
+            let payment = as_receivable_command(&order).and_then(|order| payments.get(&order.act.sale_id()?));
             match payment {
                 Some(status) if is_paid(*status) => {}
                 Some(rejected) => set_status(result, AgreementStatus::Payment(*rejected)),
@@ -261,7 +261,10 @@ impl Gateway {
             .collect();
         if reversals.is_empty()
             || !self
-                .is_behaviour_active(Behaviour::since(Behaviour::reverses_sales_across_shards), call)
+                .is_behaviour_active(
+                    Behaviour::first_with_rule(Behaviour::reverses_sales_across_shards),
+                    call,
+                )
                 .await?
         {
             return Ok(indexes);
@@ -378,7 +381,8 @@ impl Gateway {
                 let Some(group) = directory.shard_of_slot(slot) else { continue };
                 let action =
                     AgreementAction::ValueTransfer { transfer_id: payment.id, value_on, correction: None };
-                let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
+                let order =
+                    AgreementOperation { account_id, effective_on: BusinessDate::default(), act: action };
                 orders.push((group, order));
             }
         }
@@ -406,10 +410,10 @@ impl Gateway {
                 continue;
             }
             let action = ReceivableAction::Settle { id: payment.id.get(), is_paid: is_paid(status) };
-            orders.push(AgreementOrder {
+            orders.push(AgreementOperation {
                 account_id: AccountId::ZERO,
                 effective_on: BusinessDate::default(),
-                act: AgreementAction::Receivable(ReceivableOrder {
+                act: AgreementAction::Receivable(ReceivableOperation {
                     receivable_id: payment.user_data_128,
                     act: action,
                 }),

@@ -178,7 +178,7 @@ impl Gateway {
         if let Some(reason) = self.node_context.shard_router.read_only_reason() {
             return Ok(Some(ErrorDetail::new(ErrorCause::ReadOnlySite, reason)));
         }
-        let behaviour = Behaviour::since(Behaviour::reads_consistent_cuts);
+        let behaviour = Behaviour::first_with_rule(Behaviour::reads_consistent_cuts);
         let is_active = self.is_behaviour_active(behaviour, call).await?;
         let cause = ErrorCause::UpgradeRequired { behaviour_version: behaviour.get() };
         Ok((!is_active).then(|| ErrorDetail::new(cause, "run `fen cluster upgrade` first")))

@@ -10,7 +10,7 @@ use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
 use fen_api::findings::{Finding, FindingCode};
-use fen_api::payment_files::{self, ENTRIES_MAX};
+use fen_api::payment_files::{self, REGISTRY_ENTRIES_PER_PAGE_MAX};
 use fen_api::{records, wire};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -105,8 +105,11 @@ impl Gateway {
         let mut errors = Vec::new();
         let mut after = None;
         loop {
-            let query =
-                wire::PaymentFileQuery { after, limit: ENTRIES_MAX, ..wire::PaymentFileQuery::default() };
+            let query = wire::PaymentFileQuery {
+                after,
+                limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
+                ..wire::PaymentFileQuery::default()
+            };
             let response = self
                 .node_context
                 .shard_router
@@ -127,8 +130,11 @@ impl Gateway {
         }
         let mut after = String::new();
         loop {
-            let query =
-                wire::StandingInstructionQuery { after: after.clone(), of_day: false, limit: ENTRIES_MAX };
+            let query = wire::StandingInstructionQuery {
+                after: after.clone(),
+                of_day: false,
+                limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
+            };
             let response = self
                 .node_context
                 .shard_router

@@ -4,7 +4,7 @@
 //! a call increments one counter.
 
 use super::{NodeContext, payment_latency};
-use fen_api::node_reports::{Event, EventKind, NodeReport, Sample};
+use fen_api::node_reports::{EventKind, MetricsSample, NodeEvent, NodeReport};
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
 use std::collections::{HashMap, VecDeque};
@@ -24,8 +24,8 @@ const SHARD_SAMPLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// The recent samples and events of a node.
 #[derive(Default)]
 pub(crate) struct RecentActivity {
-    metric_samples: Mutex<VecDeque<Sample>>,
-    events: Mutex<VecDeque<Event>>,
+    metric_samples: Mutex<VecDeque<MetricsSample>>,
+    events: Mutex<VecDeque<NodeEvent>>,
     /// The node's context, which provides its status once it has started.
     node_context: OnceLock<Weak<NodeContext>>,
 }
@@ -49,7 +49,7 @@ fn now_ms() -> u64 {
 impl RecentActivity {
     /// Records an event.
     pub(crate) fn record_event(&self, kind: EventKind, text: String) {
-        push(&self.events, ACTIVITY_EVENTS_MAX, Event { at_ms: now_ms(), kind: kind.into(), text });
+        push(&self.events, ACTIVITY_EVENTS_MAX, NodeEvent { at_ms: now_ms(), kind: kind.into(), text });
     }
 
     /// Attaches the context of the node to report on.
@@ -138,8 +138,8 @@ async fn read_counters(context: &NodeContext) -> WorkCounters {
             continue;
         }
         let records = proposer.group().read_local(|machine| {
-            let open = machine.shard().book().tail().open_chunk();
-            open.first().get().saturating_add(open.records.len() as u64)
+            let open = machine.shard().book().journal_tail().open_chunk();
+            open.first_record_number().get().saturating_add(open.records.len() as u64)
         });
         if let Ok(Ok(records)) = tokio::time::timeout(SHARD_SAMPLE_TIMEOUT, records).await {
             current.ledger_records_by_shard.insert(proposer.group().id(), records);
@@ -153,14 +153,14 @@ fn build_activity_sample(
     before: &WorkCounters,
     current: &WorkCounters,
     interval: Duration,
-) -> Sample {
+) -> MetricsSample {
     // Skip shards that this node did not lead before, because another node booked their records.
     let booked = current.ledger_records_by_shard.iter().filter_map(|(group, records)| {
         before.ledger_records_by_shard.get(group).map(|before| records.saturating_sub(*before))
     });
     let groups = context.status().groups;
     let lags = groups.iter().filter(|group| group.leader == context.node_id.0).flat_map(|group| &group.lags);
-    Sample {
+    MetricsSample {
         at_ms: now_ms(),
         lasts_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),
         transfers: booked.sum(),

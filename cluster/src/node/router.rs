@@ -223,7 +223,7 @@ impl ShardRouter {
 
     /// Returns the id of a node's data directory, if the node was seen recently.
     pub(crate) fn data_dir_id_of(&self, node: u64) -> Option<u64> {
-        let local_id = self.peer_connections.peer_versions().identity().data_dir_id;
+        let local_id = self.peer_connections.handshake_context().identity().data_dir_id;
         if node == self.node.0 { Some(local_id) } else { self.peer_clock_monitor.peer_data_dir_id(node) }
     }
 

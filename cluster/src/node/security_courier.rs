@@ -18,7 +18,7 @@ use crate::shard::new_ids::OwningCustomer;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::Behaviour;
-use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -62,7 +62,7 @@ async fn deliver_outbox(router: &ShardRouter, proposer: &Proposer) {
 /// Delivers messages and their replies. A shard that fails does not keep messages from reaching the others.
 pub(crate) async fn deliver_loan_security_messages(
     router: &ShardRouter,
-    messages: Vec<AgreementOrder>,
+    messages: Vec<AgreementOperation>,
     deadline: Instant,
 ) -> Result<(), ServeError> {
     let deliveries = group_by_shard(router, messages).into_iter().map(|(group, messages)| async move {
@@ -79,21 +79,22 @@ pub(crate) async fn deliver_loan_security_messages(
 /// Returns the replies of the shards that the operations are addressed to, without applying anything.
 pub(crate) async fn preview_loan_security_replies(
     router: &ShardRouter,
-    operations: Vec<AgreementOrder>,
+    operations: Vec<AgreementOperation>,
     deadline: Instant,
-) -> Result<Vec<AgreementOrder>, ServeError> {
+) -> Result<Vec<AgreementOperation>, ServeError> {
     let parts = group_by_shard(router, operations);
     let queries = parts
         .iter()
         .map(|(group, operations)| preview_security_on_shard(router, *group, operations, deadline));
-    let replies: Result<Vec<Vec<AgreementOrder>>, ServeError> = join_all(queries).await.into_iter().collect();
+    let replies: Result<Vec<Vec<AgreementOperation>>, ServeError> =
+        join_all(queries).await.into_iter().collect();
     Ok(replies?.concat())
 }
 
 /// Applies messages on the shards that they are addressed to.
 pub(crate) async fn submit(
     router: &ShardRouter,
-    messages: Vec<AgreementOrder>,
+    messages: Vec<AgreementOperation>,
     deadline: Instant,
 ) -> Result<(), ServeError> {
     for (group, messages) in group_by_shard(router, messages) {
@@ -104,10 +105,10 @@ pub(crate) async fn submit(
 
 fn group_by_shard(
     router: &ShardRouter,
-    operations: Vec<AgreementOrder>,
-) -> BTreeMap<GroupId, Vec<AgreementOrder>> {
+    operations: Vec<AgreementOperation>,
+) -> BTreeMap<GroupId, Vec<AgreementOperation>> {
     let directory = router.directory();
-    let mut parts: BTreeMap<GroupId, Vec<AgreementOrder>> = BTreeMap::new();
+    let mut parts: BTreeMap<GroupId, Vec<AgreementOperation>> = BTreeMap::new();
     for operation in operations {
         parts
             .entry(directory.shard_of_owner(OwningCustomer::from_account(operation.account_id)))
@@ -117,14 +118,14 @@ fn group_by_shard(
     parts
 }
 
-fn encode(operations: &[AgreementOrder]) -> Bytes {
+fn encode(operations: &[AgreementOperation]) -> Bytes {
     Bytes::from(AgreementCommand::Orders(operations.to_vec()).encode())
 }
 
 async fn submit_messages_to_shard(
     router: &ShardRouter,
     group: GroupId,
-    messages: &[AgreementOrder],
+    messages: &[AgreementOperation],
     deadline: Instant,
 ) -> Result<(), ServeError> {
     let request =
@@ -138,9 +139,9 @@ async fn submit_messages_to_shard(
 async fn preview_security_on_shard(
     router: &ShardRouter,
     group: GroupId,
-    operations: &[AgreementOrder],
+    operations: &[AgreementOperation],
     deadline: Instant,
-) -> Result<Vec<AgreementOrder>, ServeError> {
+) -> Result<Vec<AgreementOperation>, ServeError> {
     let request = PeerRequest::Read(ShardQuery::SecurityReplies(encode(operations)));
     let response = Arc::new(Caller::cluster_internal())
         .run_in_scope(router.request_from_leader(group, &request, deadline))

@@ -169,11 +169,11 @@ async fn attempt_handshake(link: &Link) -> HandshakeResult {
 /// Retries the handshake with a peer until it succeeds or times out. A peer that may be running gets a longer
 /// timeout.
 async fn handshake_with_retry(links: &LinkPool, node: NodeId, link: Link) {
-    let (stale, started) = (links.peer_versions().subscribe_to_stale_disk(), Instant::now());
+    let (stale, started) = (links.handshake_context().subscribe_to_stale_disk(), Instant::now());
     loop {
         let result = attempt_handshake(&link).await;
         let is_rejected =
-            || links.peer_versions().rejections_by_peers().iter().any(|(peer, _)| *peer == node.0);
+            || links.handshake_context().rejections_by_peers().iter().any(|(peer, _)| *peer == node.0);
         let timeout = if result == HandshakeResult::NoResponse || is_rejected() {
             BUSY_HANDSHAKE_TIMEOUT
         } else {
@@ -193,7 +193,7 @@ pub(crate) async fn handshake_with_peers(links: &LinkPool, router: &ShardRouter)
         handshake_with_retry(links, node, links.link_to(node, &address, StreamKind::ForwardedRequests))
     });
     join_all(handshakes).await;
-    let Err(reason) = links.peer_versions().start_raft_participation() else { return Ok(()) };
+    let Err(reason) = links.handshake_context().start_raft_participation() else { return Ok(()) };
     notify_peers(links, router).await;
     Err(NodeError::StaleDisk(reason.to_string()))
 }
@@ -223,7 +223,7 @@ pub(crate) async fn watch_for_stale_disks(
 /// Waits until a peer reports that this node's disk is outdated, then stops all groups and returns the
 /// reason.
 async fn stop_groups_when_disk_is_stale(links: &LinkPool, router: &ShardRouter) -> String {
-    let mut stale = links.peer_versions().subscribe_to_stale_disk();
+    let mut stale = links.handshake_context().subscribe_to_stale_disk();
     let detected = stale.wait_for(Option::is_some).await.map(|reason| reason.clone());
     let Ok(Some(reason)) = detected else { return std::future::pending().await };
     tracing::error!(%reason, "stale disk: this node is leaving all its groups");

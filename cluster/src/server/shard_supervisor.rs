@@ -78,8 +78,8 @@ impl ShardStarter {
         let mut failed = self.router.failed_command_registry().subscribe_to_failures();
         loop {
             let directory = changes.borrow_and_update().clone();
-            self.peer_connections.peer_versions().activate_behaviour(directory.behaviour_version);
-            self.peer_connections.peer_versions().set_peers(directory.peer_identities());
+            self.peer_connections.handshake_context().activate_behaviour(directory.behaviour_version);
+            self.peer_connections.handshake_context().set_peers(directory.peer_identities());
             let is_assigned = |shard: &ShardEntry| shard.replica_nodes.contains(&self.config.node_id);
             for proposer in self.router.proposers() {
                 if !directory.shard_entry(proposer.group().id()).is_some_and(is_assigned) {

@@ -49,7 +49,7 @@ use fen_book::purpose::PaymentStep;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{
     Account, AccountId, Behaviour, ChainEnd, Code, Command, CreateTransferStatus as Status, LedgerCode,
-    Outcome, Reply, TIMESTAMP_MAX, Timestamp, Transfer, TransferFlags, TransferId,
+    Reply, TIMESTAMP_MAX, Timestamp, TimestampedStatus, Transfer, TransferFlags, TransferId,
 };
 use fen_ledger::shard::Shard;
 use fen_net::{INITIAL_BEHAVIOUR, ReleaseVersions};
@@ -438,7 +438,7 @@ impl ShardLedger {
         &mut self,
         proposed_time_ns: u64,
         events: &[Transfer],
-    ) -> io::Result<Vec<Outcome<Status>>> {
+    ) -> io::Result<Vec<TimestampedStatus<Status>>> {
         if events.is_empty() {
             return Ok(Vec::new());
         }
@@ -478,7 +478,7 @@ impl ShardLedger {
         proposed_time_ns: u64,
         events: &[Transfer],
         due: BTreeSet<TransferId>,
-    ) -> io::Result<Vec<Outcome<Status>>> {
+    ) -> io::Result<Vec<TimestampedStatus<Status>>> {
         if due.is_empty() {
             return self.post_transfers(proposed_time_ns, events);
         }
@@ -496,11 +496,11 @@ impl ShardLedger {
         proposed_time_ns: u64,
         step: Step,
         mut ends: Vec<Transfer>,
-    ) -> io::Result<Vec<Outcome<Status>>> {
+    ) -> io::Result<Vec<TimestampedStatus<Status>>> {
         let mut outcomes = self.post_transfers(proposed_time_ns, &ends)?;
         loop {
             let pendings = self.storage.book().pendings();
-            let is_taken = |(end, outcome): (&Transfer, &Outcome<Status>)| {
+            let is_taken = |(end, outcome): (&Transfer, &TimestampedStatus<Status>)| {
                 outcome.status.means_id_is_used() && pendings.get(end.pending_id).is_some()
             };
             let taken: Vec<bool> = ends.iter().zip(&outcomes).map(is_taken).collect();

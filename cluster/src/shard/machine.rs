@@ -288,7 +288,7 @@ impl ShardMachine {
         {
             self.release_memory_after_split();
         }
-        let open_chunk = self.shard_ledger.shard().book().tail().open_chunk();
+        let open_chunk = self.shard_ledger.shard().book().journal_tail().open_chunk();
         self.journal_sealer.set_open_chunk_record_count(open_chunk.records.len());
         for chunk in self.shard_ledger.shard_mut().take_full_chunks() {
             self.journal_sealer.seal(chunk)?;

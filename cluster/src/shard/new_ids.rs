@@ -6,11 +6,11 @@
 //! this node loses leadership. Announcements exist only in the leader's memory.
 
 use crate::shard::kind;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::home::{Home, Slot, home};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Book};
@@ -113,30 +113,30 @@ impl IdAvailability {
 }
 
 /// Returns the id of the loan that a command creates if it does not exist yet.
-pub(crate) fn opened_loan_id(order: &LoanOrder) -> Option<u128> {
+pub(crate) fn opened_loan_id(order: &LoanOperation) -> Option<u128> {
     matches!(order.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_)).then_some(order.loan_id)
 }
 
 /// Returns the id of the receivable that a command confirms.
-pub(crate) fn confirmed_receivable_id(order: &AgreementOrder) -> Option<u128> {
+pub(crate) fn confirmed_receivable_id(order: &AgreementOperation) -> Option<u128> {
     let AgreementAction::Receivable(receivable) = &order.act else { return None };
     matches!(receivable.act, ReceivableAction::Confirm { .. }).then_some(receivable.receivable_id)
 }
 
 /// Returns the id of the decision that a command records.
-pub(crate) fn recorded_decision_id(order: &AgreementOrder) -> Option<u128> {
+pub(crate) fn recorded_decision_id(order: &AgreementOperation) -> Option<u128> {
     let AgreementAction::Decide(decision) = &order.act else { return None };
     Some(decision.id)
 }
 
 /// Returns the loan that an event may create.
-pub(crate) fn id_created_by_loan_event(order: &LoanOrder) -> Option<IdWithOwner> {
+pub(crate) fn id_created_by_loan_event(order: &LoanOperation) -> Option<IdWithOwner> {
     let id = opened_loan_id(order)?;
     Some(IdWithOwner { kind: IdKind::Loan, id, owner: OwningCustomer::from_account(order.act.account()?) })
 }
 
 /// Returns the receivable, takings loan or decision that an operation may create.
-pub(crate) fn id_created_by_agreement(order: &AgreementOrder) -> Option<IdWithOwner> {
+pub(crate) fn id_created_by_agreement(order: &AgreementOperation) -> Option<IdWithOwner> {
     let receivable = confirmed_receivable_id(order).map(|id| (IdKind::Receivable, id));
     let loan =
         order.act.as_microfinance().and_then(MicrofinanceAction::new_loan_id).map(|id| (IdKind::Loan, id));

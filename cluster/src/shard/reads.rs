@@ -356,7 +356,7 @@ impl ShardReader<'_> {
         let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         let found = self.read_if_serving_accounts(ids, |books, ids| {
             let position = |id: &AccountId| {
-                let mut position = books.shard().book().position(*id)?;
+                let mut position = books.shard().book().account_with_reservations(*id)?;
                 position.account = books.account_view(position.account);
                 // Omit reservations that another shard decides; that shard reports them.
                 let pendings = books.shard().book().pendings();
@@ -366,7 +366,7 @@ impl ShardReader<'_> {
             };
             ids.iter().map(position).collect::<Vec<_>>()
         });
-        let message = |position: &Option<fen_book::Position>| {
+        let message = |position: &Option<fen_book::AccountWithReservations>| {
             position.as_ref().map(records::encode_account_position).unwrap_or_default()
         };
         Ok(encode_protobuf(&wire::AccountsWithPendingTransfers {

@@ -11,8 +11,8 @@ use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Command, CreateTransferStatus, Position, QueryFilter,
-    Reply, Timestamp, Transfer, TransferId,
+    Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Command,
+    CreateTransferStatus, QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_script::golden::{self, MismatchAction};
 use fen_script::{BookSubject, Subject};
@@ -68,9 +68,9 @@ impl Subject for CommandRecorder<'_> {
     delegate! {
         lookup_accounts(ids: &[AccountId]) -> Vec<Option<Account>>;
         lookup_transfers(ids: &[TransferId]) -> Vec<Option<Transfer>>;
-        position(id: AccountId) -> Option<Position>;
+        position(id: AccountId) -> Option<AccountWithReservations>;
         account_transfers(filter: &AccountFilter) -> Vec<Transfer>;
-        account_balances(filter: &AccountFilter) -> Vec<BalanceLine>;
+        account_balances(filter: &AccountFilter) -> Vec<BalancesAfterEntry>;
         query_accounts(filter: &QueryFilter) -> Vec<Account>;
         query_transfers(filter: &QueryFilter) -> Vec<Transfer>;
         loan(id: u128) -> Option<LoanView>;

@@ -4,7 +4,7 @@ use super::cluster_pair::{
     Request, SingleAndShardedClusters, SingleNodeCluster, customer_on_shard, post_of_reservation, reserve,
 };
 use crate::test_cluster::{BANK, pay};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::microfinance::{MicrofinanceAction, SecurityMessage};
 use fen_book::reversal::reversal_id;
 use fen_book::{AccountId, BusinessDate, Transfer, TransferId};
@@ -154,7 +154,7 @@ async fn cross_shard_loan_security_behaves_as_on_one_shard() {
     let act = AgreementAction::Microfinance(MicrofinanceAction::Message(Box::new(
         SecurityMessage::outbox_query(400),
     )));
-    let order = AgreementOrder { account_id: vendor, effective_on: BusinessDate::default(), act };
+    let order = AgreementOperation { account_id: vendor, effective_on: BusinessDate::default(), act };
     let rejection = clusters
         .sharded_cluster
         .send(&Request::Agreements(AgreementCommand::Orders(vec![order]).encode()))

@@ -6,7 +6,7 @@
 use fen_api::{Client, ClientOptions, wire};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, LedgerCode,
-    Outcome, Transfer, TransferId,
+    TimestampedStatus, Transfer, TransferId,
 };
 use fen_cluster::config::{AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, CrossShardConfig};
 use fen_cluster::{
@@ -381,7 +381,10 @@ pub async fn execute_status(client: &Client, json: &str) -> String {
 }
 
 /// Posts transfers. An outcome is `Created` if any attempt of this call created the transfer.
-pub async fn post_all(client: &Client, transfers: &[Transfer]) -> Vec<Outcome<CreateTransferStatus>> {
+pub async fn post_all(
+    client: &Client,
+    transfers: &[Transfer],
+) -> Vec<TimestampedStatus<CreateTransferStatus>> {
     let started = SystemTime::now();
     let mut outcomes = client.create_transfers(transfers).await.unwrap();
     for outcome in &mut outcomes {

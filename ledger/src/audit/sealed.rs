@@ -58,7 +58,7 @@ impl Shard {
     pub fn audit_position(&self, known_accounts: usize) -> AuditPosition {
         let accounts = self.book().accounts();
         let slots = (known_accounts..accounts.len()).map(|slot| u32::try_from(slot).unwrap_or(u32::MAX));
-        let new_accounts = slots.map(|slot| accounts.read(AccountSlot::new(slot)).id).collect();
+        let new_accounts = slots.map(|slot| accounts.get_copy(AccountSlot::new(slot)).id).collect();
         AuditPosition { first_in_memory_record: self.tail_start(), new_accounts }
     }
 }
@@ -144,7 +144,7 @@ impl SealedAudit {
         self.recount_records_below(position.first_in_memory_record);
         // The book's tail is added for this call only and undone afterwards.
         let balances = std::mem::take(&mut self.recount.balances);
-        let tail = shard.book().tail();
+        let tail = shard.book().journal_tail();
         let touched = tail.chunks().flat_map(|chunk| chunk.touches.iter().map(|touch| touch.slot));
         let balances_of =
             |slot: AccountSlot| usize::try_from(slot.get()).ok().and_then(|index| balances.get(index));

@@ -10,7 +10,7 @@ use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
-use fen_book::{AccountId, Amount, BusinessDate, Outcome, TransferId};
+use fen_book::{AccountId, Amount, BusinessDate, TimestampedStatus, TransferId};
 use fen_terms::Day;
 
 const REPLY_MISMATCH_MESSAGE: &str = "the reply type matches the command";
@@ -21,7 +21,7 @@ const fn repay_action(account_id: AccountId, amount: Amount) -> LoanAction {
     LoanAction::Repay { account_id, amount, in_advance: None }
 }
 
-fn accepted_loan_outcome(reply: &LoanReply) -> Result<Outcome<LoanStatus>, LendingError> {
+fn accepted_loan_outcome(reply: &LoanReply) -> Result<TimestampedStatus<LoanStatus>, LendingError> {
     let LoanReply::Orders(outcomes) = reply else { unreachable!("{REPLY_MISMATCH_MESSAGE}") };
     let outcome = *outcomes.first().expect("the reply to a loan operation must contain its outcome");
     let is_accepted = matches!(outcome.status, LoanStatus::Created | LoanStatus::Exists);
@@ -114,7 +114,7 @@ macro_rules! lending_methods {
             &self,
             request: LoanRequest,
             $($argument: $kind),*
-        ) -> Result<Outcome<LoanStatus>, LendingError> {
+        ) -> Result<TimestampedStatus<LoanStatus>, LendingError> {
             let command = LoanCommand::Orders(vec![request.into_loan_order($action)]);
             accepted_loan_outcome(&$run!(self.loans(&command))?)
         }

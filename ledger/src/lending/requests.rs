@@ -1,7 +1,7 @@
 //! The ids, arguments and error of the typed lending methods.
 
 use crate::LedgerError;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -36,9 +36,9 @@ impl LoanRequest {
         Self { effective_on: Some(day), ..self }
     }
 
-    pub(super) fn into_loan_order(self, act: LoanAction) -> LoanOrder {
+    pub(super) fn into_loan_order(self, act: LoanAction) -> LoanOperation {
         let effective_on = BusinessDate::new(self.effective_on.map_or(0, Day::number));
-        LoanOrder { id: self.id.get(), loan_id: self.loan.0, effective_on, act }
+        LoanOperation { id: self.id.get(), loan_id: self.loan.0, effective_on, act }
     }
 }
 

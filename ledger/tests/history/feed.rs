@@ -3,7 +3,7 @@
 use crate::history::world::{DORMANT_ACCOUNT, HistoryFixture, open, segment, world};
 use fen_book::LimitChange;
 use fen_book::non_money::LIMIT_CODE;
-use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOrder, AgreementStatus};
+use fen_ledger::agreements::{AgreementAction, AgreementCommand, AgreementOperation, AgreementStatus};
 use fen_ledger::{
     Account, AccountFlags, AccountId, Amount, Change, Code, FeedPage, FeedPosition, FeedRequest, Ledger,
     LedgerCode, LedgerError, Timestamp, Transfer, TransferId,
@@ -214,7 +214,7 @@ fn opened_accounts_have_no_internal_flags() {
         Account { id, ledger: LedgerCode::new(156), code: Code::new(1), flags, ..Account::default() };
     ledger.create_accounts(&[account]).unwrap();
     let act = AgreementAction::Hold { reference: 7, amount: Amount::MAX, released_by: Vec::new() };
-    let hold = AgreementOrder { account_id: id, effective_on: fen_book::BusinessDate::default(), act };
+    let hold = AgreementOperation { account_id: id, effective_on: fen_book::BusinessDate::default(), act };
     assert_eq!(
         ledger.agreements(&AgreementCommand::Orders(vec![hold])).unwrap()[0].status,
         AgreementStatus::Created

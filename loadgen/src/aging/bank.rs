@@ -4,7 +4,7 @@
 use super::AgingPlan;
 use crate::error::{LoadError, LoadResult};
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::portfolio::Portfolio;
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
@@ -132,7 +132,7 @@ impl AgingBank {
         Ok(())
     }
 
-    fn build_disbursement(&self, day: u64, number: u64) -> LoanOrder {
+    fn build_disbursement(&self, day: u64, number: u64) -> LoanOperation {
         let random = hash_of(u128::from(number));
         let opening = Opening {
             product_id: PRODUCT_ID,
@@ -144,7 +144,7 @@ impl AgingBank {
             },
             ..Opening::default()
         };
-        LoanOrder {
+        LoanOperation {
             id: self.generate_id(GeneratedIdKind::Disbursement, day, number),
             loan_id: self.generate_id(GeneratedIdKind::Loan, day, number),
             effective_on: business_date_of_day(day),
@@ -156,7 +156,7 @@ impl AgingBank {
     fn submit_loan_operations(
         &mut self,
         ledger: &Ledger,
-        orders: &[LoanOrder],
+        orders: &[LoanOperation],
         expected: LoanStatus,
     ) -> LoadResult<()> {
         for batch in orders.chunks(BATCH_SIZE) {
@@ -175,7 +175,7 @@ impl AgingBank {
     pub(super) fn run_day(&mut self, ledger: &Ledger) -> LoadResult<u64> {
         let day = self.closed_day_count;
         let numbers = self.first_loan_number_of_day(day)..self.first_loan_number_of_day(day + 1);
-        let mut orders: Vec<LoanOrder> =
+        let mut orders: Vec<LoanOperation> =
             numbers.clone().map(|number| self.build_disbursement(day, number)).collect();
         let mut operations = numbers.end - numbers.start;
         self.disbursed_loans = numbers.end;
@@ -186,7 +186,7 @@ impl AgingBank {
                     self.generate_id(GeneratedIdKind::WriteOff, day, number),
                     self.generate_id(GeneratedIdKind::Loan, opened, number),
                 );
-                orders.push(LoanOrder {
+                orders.push(LoanOperation {
                     id,
                     loan_id,
                     effective_on: business_date_of_day(day),

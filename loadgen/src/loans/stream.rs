@@ -4,7 +4,7 @@ use super::{Borrowers, DEPOSIT_ACCOUNT_CODE, DISBURSEMENT_SPREAD_DAYS, PRODUCT_I
 use crate::error::{LoadError, LoadResult};
 use crate::stream::{CommandStream, RejectedEvent, collect_rejections};
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id};
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::loan::status::LoanStatus;
 use fen_ledger::{
@@ -168,7 +168,7 @@ impl BorrowerCommands {
         }
     }
 
-    fn build_loan_operation(&self, number: u64) -> LoanOrder {
+    fn build_loan_operation(&self, number: u64) -> LoanOperation {
         let amount = Amount::new(u128::from(self.transfer_amount(number)));
         let (earlier_loan_count, action) = match self.action {
             BorrowerAction::Disburse { earlier_loan_count } => {
@@ -194,7 +194,7 @@ impl BorrowerCommands {
             }
         };
         let loan_id = self.borrowers.loan_id(number, earlier_loan_count);
-        LoanOrder { id: self.event_id(number), loan_id, effective_on: self.business_date, act: action }
+        LoanOperation { id: self.event_id(number), loan_id, effective_on: self.business_date, act: action }
     }
 
     fn build_transfer(&self, number: u64) -> Transfer {

@@ -22,7 +22,7 @@ use crate::scenario::lending::{business_date, close_days};
 use crate::target::Target as _;
 use fen_api::ClusterConnection;
 use fen_book::batches::BatchFile;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_connection::Connection;
 use fen_ledger::{AccountId, Amount, EVENTS_MAX, LoanCommand};
@@ -58,7 +58,7 @@ impl TwoInstalmentLoan {
         [principal, principal / 2].map(|balance| principal / 2 + balance * daily_rate_bps / 10_000)
     }
 
-    fn build_disbursement(self, today: u64) -> LoanOrder {
+    fn build_disbursement(self, today: u64) -> LoanOperation {
         let terms = SpecifiedTerms {
             periods: Some(self.terms.periods),
             rate: Some(daily_interest_rate(self.terms)),
@@ -70,7 +70,7 @@ impl TwoInstalmentLoan {
         self.build_operation(DISBURSEMENT_ID_TAG, today, LoanAction::Disburse(Box::new(opening)))
     }
 
-    fn build_repayment(self, today: u64) -> LoanOrder {
+    fn build_repayment(self, today: u64) -> LoanOperation {
         let amount = Amount::new(u128::from(self.instalment_amounts()[0]));
         self.build_operation(
             REPAYMENT_ID_TAG,
@@ -79,8 +79,8 @@ impl TwoInstalmentLoan {
         )
     }
 
-    fn build_operation(self, kind: u128, today: u64, act: LoanAction) -> LoanOrder {
-        LoanOrder { id: self.id | kind, loan_id: self.id, effective_on: business_date(today), act }
+    fn build_operation(self, kind: u128, today: u64, act: LoanAction) -> LoanOperation {
+        LoanOperation { id: self.id | kind, loan_id: self.id, effective_on: business_date(today), act }
     }
 }
 

@@ -23,11 +23,11 @@ use crate::target::Target;
 use crate::workload::{CNY_LEDGER, WorkloadRng, account_id, build_account};
 use crate::{NoProgress, ProgressObserver};
 use fen_book::agreement::command::{
-    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder,
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOperation,
 };
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::deposit::product::{Charges, DepositProduct};
-use fen_deposits::{AnnualRate, DepositTerms, Posting, PostingEvery, RateChange};
+use fen_deposits::{AnnualRate, DepositTerms, InterestPostingSchedule, PostingEvery, RateChange};
 use fen_ledger::{
     Account, AccountId, Amount, Body, BusinessDate, Code, CreateTransferStatus, EVENTS_MAX, Reply, Transfer,
     TransferId,
@@ -116,9 +116,9 @@ impl SaverCommands {
         }
     }
 
-    fn build_open_deposit_command(&self, number: u64) -> AgreementOrder {
+    fn build_open_deposit_command(&self, number: u64) -> AgreementOperation {
         let action = AgreementAction::OpenDeposit { product_id: PRODUCT_ID, renews: false };
-        AgreementOrder {
+        AgreementOperation {
             account_id: self.savers.account_id(number),
             effective_on: parse_business_date("2026-01-01"),
             act: action,
@@ -166,7 +166,7 @@ fn build_deposit_product(changes: &[(&str, &str)]) -> DepositProduct {
     let simple = |rate: &str| DepositTerms::simple(AnnualRate::parse(rate).expect("a rate"));
     let change = |(on, rate): &(&str, &str)| RateChange { on: parse_day(on), tiers: simple(rate).tiers };
     let terms = DepositTerms {
-        posting: Posting { every: PostingEvery::Quarter, last_day: None, booked: None },
+        posting: InterestPostingSchedule { every: PostingEvery::Quarter, last_day: None, booked: None },
         changes: changes.iter().map(change).collect(),
         ..simple(ANNUAL_RATE_PERCENT)
     };

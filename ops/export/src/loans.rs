@@ -10,8 +10,8 @@
 //! **Limits.** Only embedded ledgers are supported; use a backup for a cluster. Loan ids are held in memory.
 
 use crate::{ExportError, ExportSelection, ExportSummary, file_error, temp_path};
-use fen_book::loan::order::{LoanAction, LoanOrder};
-use fen_book::non_money::{Applied, NonMoneyRecord};
+use fen_book::loan::order::{LoanAction, LoanOperation};
+use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::feed::write_non_monetary_record;
 use fen_ledger::feed::CHANGES_MAX;
@@ -96,7 +96,7 @@ struct SeenLoans {
 
 impl SeenLoans {
     fn add_loans_from_record(&mut self, record: &NonMoneyRecord) {
-        let Ok(Applied::Loans(LoanCommand::Orders(events))) = record.applied() else { return };
+        let Ok(NonMoneyCommand::Loans(LoanCommand::Orders(events))) = record.decode_command() else { return };
         for event in events {
             let is_opening = matches!(event.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
             if is_opening && self.ids.insert(event.loan_id) {
@@ -116,14 +116,15 @@ fn commands_from_changes(ledger: &Ledger, changes: &[Change]) -> Result<Vec<NonM
         let event = |id: &TransferId| {
             book.loans().applied_operation(id.get(), book.accounts()).map(|(event, _)| event)
         };
-        ids.iter().map(event).collect::<Vec<Option<LoanOrder>>>()
+        ids.iter().map(event).collect::<Vec<Option<LoanOperation>>>()
     });
     let mut events = events.map_err(|error| ledger_error(&error))?.into_iter();
     let to_record = |change: &Change| match change {
-        Change::Applied(to_record) => {
-            (!matches!(to_record.applied(), Ok(Applied::File(_) | Applied::Caller(_) | Applied::Grants(_))))
-                .then(|| to_record.clone())
-        }
+        Change::Applied(to_record) => (!matches!(
+            to_record.decode_command(),
+            Ok(NonMoneyCommand::File(_) | NonMoneyCommand::Caller(_) | NonMoneyCommand::Grants(_))
+        ))
+        .then(|| to_record.clone()),
         Change::Transfer(_) | Change::Opened(_) | Change::Expired(_) | Change::Burned(_) => {
             let posting = as_first_loan_posting(change)?;
             events.next().flatten().map(|event| to_command_record(event, posting))
@@ -139,7 +140,7 @@ fn as_first_loan_posting(change: &Change) -> Option<&Transfer> {
     (is_first && matches!(loan_posting(posting), Some("disbursed" | "repaid" | "prepaid"))).then_some(posting)
 }
 
-fn to_command_record(event: LoanOrder, posting: &Transfer) -> NonMoneyRecord {
+fn to_command_record(event: LoanOperation, posting: &Transfer) -> NonMoneyRecord {
     let product_id = if let LoanAction::Disburse(opening) = &event.act { opening.product_id } else { 0 };
     NonMoneyRecord {
         code: posting.code,

@@ -9,7 +9,7 @@ use crate::ids::parse_id_or_iban;
 use crate::print::{self, Column};
 use crate::statement;
 use clap::{Args, Subcommand};
-use fen_book::{AccountFlags, Position, Transfer};
+use fen_book::{AccountFlags, AccountWithReservations, Transfer};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::reply::JsonResponse as _;
 use fen_ledger::actor::LOCAL_CALLER_NAME;
@@ -124,7 +124,11 @@ impl AccountAndEntryRequesters {
     }
 }
 
-fn render(position: &Position, entries: &[Transfer], callers: &AccountAndEntryRequesters) -> String {
+fn render(
+    position: &AccountWithReservations,
+    entries: &[Transfer],
+    callers: &AccountAndEntryRequesters,
+) -> String {
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |amount: u128| print::unsigned_money(ledger, amount);

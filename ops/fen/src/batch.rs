@@ -25,13 +25,15 @@ use crate::ids::user_name_parser;
 use crate::progress;
 use clap::{Args, Subcommand, ValueEnum};
 use fen_book::BusinessDate;
-use fen_book::payment_files::{BatchEntry, BatchOrder, BatchStatus};
+use fen_book::payment_files::{BatchEntry, BatchOperation, BatchStatus};
 use fen_export::temp_path;
 use fen_ledger::{Clock as _, SystemClock};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ids::FileIds;
 use fen_payments::ledger::LedgerError;
-use fen_workflows::files::{DuePaymentWork, FileProgressEvent, LoadedRules, PaymentFilesError, ReportFormat};
+use fen_workflows::files::{
+    DuePaymentWork, FileProgressEvent, LoadedPaymentFileRules, PaymentFilesError, ReportFormat,
+};
 use indicatif::ProgressBar;
 use serde_json::Value;
 use std::fs::{self, File};
@@ -215,7 +217,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Release(arguments) => {
             let bank = arguments.location.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
-            let command = BatchOrder::Release { key: entry.file.key, by: arguments.by.clone() };
+            let command = BatchOperation::Release { key: entry.file.key, by: arguments.by.clone() };
             resume_file(
                 &bank,
                 &bank.payment_files().send_command(&command).map_err(payment_files_failure)?,
@@ -225,7 +227,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Cancel(arguments) => {
             let bank = arguments.location.open_existing()?;
             let entry = find_batch_entry(&bank, &arguments.message_id, arguments.initiator.as_deref())?;
-            let command = BatchOrder::Cancel { key: entry.file.key, by: arguments.by.clone() };
+            let command = BatchOperation::Cancel { key: entry.file.key, by: arguments.by.clone() };
             let entry = bank.payment_files().send_command(&command).map_err(payment_files_failure)?;
             // If the file is stored locally, release its reservations and collect the results so far.
             if bank.payment_files().is_stored_locally(&entry) {
@@ -253,13 +255,13 @@ fn unknown_payment_file_failure(id: &str) -> Failure {
 }
 
 /// Loads the processing rules for a file.
-pub(crate) fn load_processing_rules(path: Option<&Path>) -> Result<LoadedRules, Failure> {
-    let Some(path) = path else { return Ok(LoadedRules::default()) };
+pub(crate) fn load_processing_rules(path: Option<&Path>) -> Result<LoadedPaymentFileRules, Failure> {
+    let Some(path) = path else { return Ok(LoadedPaymentFileRules::default()) };
     let bytes = fs::read(path).map_err(|error| {
         Failure::unreachable(translate!("cli-batch-cannot-be-read", path = path.display(), error))
             .with_help(text!("cli-batch-check-path-of-rules-file"))
     })?;
-    LoadedRules::parse_rules(&bytes).map_err(|reason| {
+    LoadedPaymentFileRules::parse_rules(&bytes).map_err(|reason| {
         Failure::usage(format!("{}: {reason}", path.display()))
             .with_help(text!("cli-batch-ops-examples-batch-toml-explains-every-key"))
     })
@@ -493,7 +495,7 @@ fn run_due_files_command(arguments: &RunDueFilesArguments, json: bool) -> Result
 /// stored on another machine or cannot be resumed is reported and skipped, so it does not block the others.
 pub(crate) fn execute_due_payment_files(
     bank: &LedgerWithPaymentFiles,
-    rules: &LoadedRules,
+    rules: &LoadedPaymentFileRules,
     json: bool,
 ) -> Result<(Exit, Option<BusinessDate>), Failure> {
     let mut exit = Exit::Success;

@@ -341,7 +341,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let text = format!("node {} now has the address {}", node.id, node.peer_address);
             // If the moved node is a leader, the others cannot reach it yet, so contact it first.
             let reach = move_node.watch.reach.with_preferred_node(&node.client_address);
-            let change = async |client: &Client| client.move_node(node).await;
+            let change = async |client: &Client| client.change_node_addresses(node).await;
             membership_change::apply_membership_change(&reach, move_node.watch.detach, json, &text, change)?;
         }
         Command::MoveReplica(move_replica) => {
@@ -419,7 +419,7 @@ async fn bootstrap_cluster(
     addresses.dedup();
     let probe = Client::new(&addresses, options.clone())
         .map_err(client_failure)?
-        .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
+        .with_first_contact_timeout(FIRST_RESPONSE_TIMEOUT);
     if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
         eprintln!(
             "fen: {error}. The node may still be starting: waiting up to {} s more",

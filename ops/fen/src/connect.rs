@@ -108,7 +108,7 @@ impl ClusterArgs {
     /// Creates a client with these options.
     pub(crate) fn connect(&self, options: ClientOptions) -> Result<Client, ClientError> {
         let client = Client::with_token(load_bearer_token()?, &self.endpoint, options)?
-            .with_unreachable_timeout(FIRST_RESPONSE_TIMEOUT);
+            .with_first_contact_timeout(FIRST_RESPONSE_TIMEOUT);
         if let Some(reason) = APPROVAL_REQUEST_REASON.get() {
             client.with_approval_reason(reason)
         } else {

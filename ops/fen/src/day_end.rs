@@ -17,7 +17,7 @@ use fen_json::report::format_business_date;
 use fen_ledger::reports::DayEndStatus;
 use fen_terms::Day;
 use fen_workflows::day_end::close_days;
-use fen_workflows::files::LoadedRules;
+use fen_workflows::files::LoadedPaymentFileRules;
 use serde::Serialize;
 use std::path::PathBuf;
 
@@ -99,7 +99,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 
 fn close_business_days(
     bank: &LedgerWithPaymentFiles,
-    rules: &LoadedRules,
+    rules: &LoadedPaymentFileRules,
     through: Option<Day>,
     json: bool,
 ) -> Result<Exit, Failure> {

@@ -10,7 +10,7 @@ use crate::order::{
 };
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::deposit::sweep;
 use fen_book::{AccountId, Amount, TransferId};
 use fen_connection::{Connection, report_query};
@@ -198,7 +198,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let connection = books.open()?;
             let is_first_day = connection.day_end_status()?.business_date.is_none();
             let on = on.as_deref().map(|text| input::parse_date("effective_on", text)).transpose()?;
-            let order = AgreementOrder {
+            let order = AgreementOperation {
                 account_id: AccountId::new(*account),
                 effective_on: if on.is_none() && is_first_day {
                     calendar::today()

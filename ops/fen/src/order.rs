@@ -25,7 +25,7 @@ pub(crate) fn submit_account_action(
 
 /// Returns a successful outcome unchanged, and converts a rejection to a failure with a remedy.
 pub(crate) fn require_success(outcome: CommandOutcome) -> Result<CommandOutcome, Failure> {
-    if outcome.is_done() {
+    if outcome.is_success() {
         return Ok(outcome);
     }
     let status = &outcome.status;

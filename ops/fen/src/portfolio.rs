@@ -11,7 +11,7 @@ use crate::print::{self, Column, count};
 use clap::Args;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
-use fen_book::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice};
+use fen_book::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
 use fen_json::report;
 use fen_json::report::format_business_date;
 use fen_workflows::formatting;
@@ -127,7 +127,7 @@ fn format_product_portfolio(product: &ProductPortfolio) -> String {
         &columns,
         summary_rows.into_iter().map(|(name, value)| vec![name.to_owned(), value]),
     );
-    let slices = |head, names: Vec<String>, slices: &[Slice]| {
+    let slices = |head, names: Vec<String>, slices: &[LoanGroupTotals]| {
         let columns = [
             Column::Text(head),
             Column::Number(text!("cli-portfolio-loans")),

@@ -14,7 +14,7 @@ use crate::print::{self, Column};
 use clap::{Args, Subcommand};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::{AccountId, Amount};
 use fen_connection::{Connection, report_query};
@@ -221,7 +221,7 @@ fn require_receivable(connection: &dyn Connection, receivable: u128) -> Result<R
 
 /// Builds an action on a receivable.
 pub(crate) fn build_receivable_action(receivable_id: u128, act: ReceivableAction) -> AgreementAction {
-    AgreementAction::Receivable(ReceivableOrder { receivable_id, act })
+    AgreementAction::Receivable(ReceivableOperation { receivable_id, act })
 }
 
 /// Builds the assignment of a part, which is also the basis of a sale.

@@ -11,7 +11,7 @@ use fen_ledger::reports::TrialBalanceLine;
 use fen_ledger::{BusinessDate, Total};
 use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
-use fen_workflows::files::now;
+use fen_workflows::files::current_local_day_and_minute;
 
 /// Print the trial balance, and check that debits equal credits.
 #[derive(Args, Debug)]
@@ -36,8 +36,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let business_date = connection.day_end_status()?.business_date;
     // Until the ledger has a business date, it uses the UTC calendar date.
-    let today =
-        business_date.unwrap_or_else(|| BusinessDate::new(now(&PaymentFileRules::default()).0.number()));
+    let today = business_date.unwrap_or_else(|| {
+        BusinessDate::new(current_local_day_and_minute(&PaymentFileRules::default()).0.number())
+    });
     let date_label = if business_date.is_some() {
         text!("cli-trial-balance-business-date")
     } else {

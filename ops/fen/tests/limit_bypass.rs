@@ -9,7 +9,7 @@ use fen_access::Role;
 use fen_access::access::Scope;
 use fen_api::{ClientError, records, wire};
 use fen_book::BusinessDate;
-use fen_book::payment_files::{BatchNextStep, BatchOrder, BatchProgress};
+use fen_book::payment_files::{BatchNextStep, BatchOperation, BatchProgress};
 
 const PRODUCTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/deposits");
 
@@ -202,8 +202,9 @@ async fn scoped_teller_cannot_block_files_in_other_currencies() {
     let (entries, _) = bank.client_for_user("rel").list_payment_files(0, "").await.unwrap();
     let key = entries[0].file.key;
     let teller = bank.client_for_user("eva");
-    let report = BatchOrder::Report { key, progress: BatchProgress::default(), next: BatchNextStep::Done };
-    for command in [report, BatchOrder::Begin { day: BusinessDate::new(40_000) }] {
+    let report =
+        BatchOperation::Report { key, progress: BatchProgress::default(), next: BatchNextStep::Done };
+    for command in [report, BatchOperation::Begin { day: BusinessDate::new(40_000) }] {
         let reply = teller.submit_payment_file_command(&command).await;
         assert!(matches!(reply, Err(ClientError::Refused(_))), "{command:?}: {reply:?}");
     }

@@ -9,7 +9,7 @@ use fen_credit::Model;
 use fen_ledger::{Ledger, Timestamp};
 use fen_tabular::{TextEncoding, TextReader, read_document};
 use fen_terms::Currency;
-use fen_workflows::files::{LoadedRules, PaymentFiles};
+use fen_workflows::files::{LoadedPaymentFileRules, PaymentFiles};
 use serde_json::{Value, json};
 use std::fmt::Debug;
 use std::fs;
@@ -182,7 +182,11 @@ fn sample_ledger() -> Ledger {
 
 /// Executes a payment file and returns the account totals, or the reason why the file or one of its items
 /// would be rejected.
-fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec<(u128, u128)>, String> {
+fn execute_file(
+    ledger: &Ledger,
+    file: &[u8],
+    rules: &LoadedPaymentFileRules,
+) -> Result<Vec<(u128, u128)>, String> {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("file");
     fs::write(&path, file).unwrap();
@@ -205,7 +209,7 @@ fn execute_file(ledger: &Ledger, file: &[u8], rules: &LoadedRules) -> Result<Vec
 
 #[test]
 fn resaved_payment_files_pay_the_same() {
-    let rules = |name: &str| LoadedRules::parse_rules(&sample(name)).unwrap();
+    let rules = |name: &str| LoadedPaymentFileRules::parse_rules(&sample(name)).unwrap();
     for (name, with) in [
         ("payments/salaries.csv", "payments/salaries.toml"),
         ("payments/loans.csv", "payments/loans.toml"),
@@ -240,7 +244,7 @@ fn resaved_payment_files_pay_the_same() {
             "",
         ));
         compare(name, &clean, variants, |bytes| {
-            execute_file(&sample_ledger(), bytes, &LoadedRules::default())
+            execute_file(&sample_ledger(), bytes, &LoadedPaymentFileRules::default())
         });
     }
 }

@@ -22,7 +22,7 @@ use calls::{pending_file, send_dedicated_rpc};
 use fen_access::access::Scope;
 use fen_access::{Operation, Role};
 use fen_api::{ClientError, CodedError, ErrorCause, with_error_code};
-use fen_book::payment_files::{BatchOrder, BatchStatus};
+use fen_book::payment_files::{BatchOperation, BatchStatus};
 use requests::{OperationRequest, RequestTargets, request_for};
 
 const PERMISSIONS_TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");
@@ -172,12 +172,12 @@ impl Bank {
     async fn register_files(&self) {
         for ledger in [CNY, USD] {
             let subject = RequestTargets { ledger, first_unused_id: 0, amount: 0 };
-            let BatchOrder::Enter(mut file) = pending_file(subject) else { panic!("a file") };
+            let BatchOperation::Enter(mut file) = pending_file(subject) else { panic!("a file") };
             // Until grants are enforced, the caller's name is not filled in automatically.
             "payroll".clone_into(&mut file.submitted_by);
             let reply = self
                 .client_for_user("root")
-                .submit_payment_file_command(&BatchOrder::Enter(file))
+                .submit_payment_file_command(&BatchOperation::Enter(file))
                 .await
                 .unwrap();
             assert_eq!(reply.outcome.status, BatchStatus::Created);

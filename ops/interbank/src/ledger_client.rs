@@ -3,7 +3,7 @@
 use fen_api::{Client, ClientError};
 use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, Outcome, Transfer, TransferId,
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, TimestampedStatus, Transfer, TransferId,
 };
 use std::pin::Pin;
 
@@ -15,11 +15,11 @@ pub(crate) trait LedgerClient: Send + Sync {
     fn create_accounts<'a>(
         &'a self,
         accounts: &'a [Account],
-    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateAccountStatus>>>;
+    ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateAccountStatus>>>;
     fn create_transfers<'a>(
         &'a self,
         transfers: &'a [Transfer],
-    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateTransferStatus>>>;
+    ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateTransferStatus>>>;
     fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>>;
     fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>>;
     fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>>;
@@ -30,14 +30,14 @@ impl LedgerClient for Client {
     fn create_accounts<'a>(
         &'a self,
         accounts: &'a [Account],
-    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateAccountStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateAccountStatus>>> {
         Box::pin(Self::create_accounts(self, accounts))
     }
 
     fn create_transfers<'a>(
         &'a self,
         transfers: &'a [Transfer],
-    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateTransferStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateTransferStatus>>> {
         Box::pin(Self::create_transfers(self, transfers))
     }
 

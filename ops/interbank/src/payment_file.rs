@@ -8,7 +8,7 @@ use crate::engine::OrderRequest;
 use crate::error::InterbankError;
 use crate::ids;
 use crate::payment::PaymentParty;
-use fen_book::batches::Acceptance;
+use fen_book::batches::BatchAcceptanceMode;
 use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_payments::item::PaymentFileFormat;
 use fen_payments::reason::FileError;
@@ -34,7 +34,7 @@ pub(crate) fn read(bytes: &[u8], today: Date) -> Result<PaymentOrderFile, Interb
     let file =
         fen_payments::check::validate_file(&mut *source, &mut |_| ()).map_err(|error| file_error(&error))?;
     if !matches!(file.format, PaymentFileFormat::CreditTransfer(_))
-        || file.header.acceptance_mode != Acceptance::Items
+        || file.header.acceptance_mode != BatchAcceptanceMode::Items
     {
         return Err(InterbankError::invalid("file", "expected a pain.001 file whose items are independent"));
     }

@@ -55,7 +55,7 @@ impl RecordLogLedger for ClusterConnection {
         &self,
         ids: Vec<TransferId>,
     ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
-        Ok(self.block_on(self.client().lookup_internal_transfers(&ids))?)
+        Ok(self.block_on(self.client().lookup_transfers_between_bank_accounts(&ids))?)
     }
 }
 

@@ -26,7 +26,7 @@ pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), Re
         security.transpose().map_err(|error| RelayError::usage(format!("certificates: {error}")))?;
     let options = ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, security);
     let client = Client::with_token(token, &config.cluster_addresses, options)?
-        .with_unreachable_timeout(CONNECT_TIMEOUT);
+        .with_first_contact_timeout(CONNECT_TIMEOUT);
     let cluster_id = client.status().await?.cluster_id;
     let source = config.event_source.clone().unwrap_or_else(|| format!("urn:fen:cluster:{cluster_id}"));
     Ok((client, source))

@@ -58,7 +58,9 @@ impl ThresholdTracker {
         shard: u32,
         record: &Transfer,
     ) -> Result<Vec<CrossedThreshold>, ClientError> {
-        let delta = saturating_to_i128(Movement::of(record.flags, record.amount, Amount::default()).posted);
+        let delta = saturating_to_i128(
+            Movement::from_flags_and_amounts(record.flags, record.amount, Amount::default()).posted,
+        );
         let sides = [(record.debit_account_id.get(), -delta), (record.credit_account_id.get(), delta)];
         let is_marked = |account: u128| self.thresholds.iter().any(|(_, level)| level.account == account);
         let sides: Vec<_> =

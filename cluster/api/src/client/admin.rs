@@ -89,7 +89,7 @@ impl Client {
     }
 
     /// Changes a node's addresses.
-    pub fn move_node(&self, node: wire::Node) -> ClientFuture<'_, ()> {
+    pub fn change_node_addresses(&self, node: wire::Node) -> ClientFuture<'_, ()> {
         call!(move self.send_admin_command, new_cluster_client.move_node(node))
     }
 

@@ -1,7 +1,9 @@
 //! Client calls for accounts and transfers, including the requests that merge concurrent transfer calls.
 
 use super::{Client, call};
-use crate::batching::{self, BatchSender, Batcher, DispatchOutcome, MergedRequestOutcome, SubmissionResults};
+use crate::batching::{
+    self, BatchSender, Batcher, DispatchOutcome, MergedBatchSendOutcome, SubmissionResults,
+};
 use crate::error::ClientError;
 use crate::records::{self, PackedResult};
 use crate::services::new_ledger_client;
@@ -10,8 +12,8 @@ use crate::{
 };
 use bytes::Bytes;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, CreateAccountStatus, CreateTransferStatus, OpenPending,
-    Outcome, Transfer, TransferId,
+    Account, AccountFilter, AccountId, BalancesAfterEntry, CreateAccountStatus, CreateTransferStatus,
+    OpenPending, TimestampedStatus, Transfer, TransferId,
 };
 use std::time::Duration;
 use tokio::time::Instant;
@@ -27,7 +29,7 @@ impl Client {
     pub async fn create_accounts(
         &self,
         accounts: &[Account],
-    ) -> Result<Vec<Outcome<CreateAccountStatus>>, ClientError> {
+    ) -> Result<Vec<TimestampedStatus<CreateAccountStatus>>, ClientError> {
         let packed = records::pack_accounts(accounts);
         let submitted = Box::pin(self.submit_with_remaining_timeout(
             Instant::now(),
@@ -53,7 +55,7 @@ impl Client {
     pub async fn create_transfers(
         &self,
         transfers: &[Transfer],
-    ) -> Result<Vec<Outcome<CreateTransferStatus>>, ClientError> {
+    ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ClientError> {
         let submitted = self.submit_with_merging(transfers).await?;
         let mut outcomes =
             unpack_outcomes(submitted.results, transfers.len(), CreateTransferStatus::from_number)?;
@@ -143,7 +145,7 @@ impl Client {
     /// Returns the transfers with these ids, each of which must be between two bank-owned accounts (accounts that have
     /// a part on every shard). The id determines the shard of such a transfer, so the other shards need not be
     /// available.
-    pub async fn lookup_internal_transfers(
+    pub async fn lookup_transfers_between_bank_accounts(
         &self,
         ids: &[TransferId],
     ) -> Result<Vec<Option<Transfer>>, ClientError> {
@@ -173,7 +175,7 @@ impl Client {
     pub async fn account_balance_history(
         &self,
         filter: &AccountFilter,
-    ) -> Result<Vec<BalanceLine>, ClientError> {
+    ) -> Result<Vec<BalancesAfterEntry>, ClientError> {
         let message = records::encode_account_filter(filter);
         Ok(call!(self.call_with_retry, new_ledger_client.get_account_balances(message))
             .await?
@@ -203,7 +205,7 @@ impl BatchSender for Client {
         &self.shared.batcher
     }
 
-    async fn send_merged(&self, transfers: &[Transfer]) -> MergedRequestOutcome {
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedBatchSendOutcome {
         let (index, connection) = self.preferred_node();
         // A client without a token or certificate causes no approval requests, so it can send merged batches to a node
         // of any release.
@@ -213,7 +215,7 @@ impl BatchSender for Client {
         let (shards, is_responsive) =
             self.with_node_pool(|nodes| (nodes.announced_shard_count(index), nodes.is_responsive(index)));
         if shards.is_none() && !(is_anonymous && is_responsive) {
-            return MergedRequestOutcome::NotSent;
+            return MergedBatchSendOutcome::NotSent;
         }
         let (kind, records) = (wire::PackedRecordKind::Transfers.into(), records::pack_transfers(transfers));
         let timeout = if shards == Some(1) { shared.options.attempt } else { MERGED_REQUEST_TIMEOUT };
@@ -223,14 +225,14 @@ impl BatchSender for Client {
         request.set_timeout(timeout);
         let mut service = new_ledger_client(connection);
         let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
-            return MergedRequestOutcome::MaybeApplied;
+            return MergedBatchSendOutcome::MaybeApplied;
         };
         shared.first_contact_timeout.record_if_node_responded(Some(&Ok(())));
         self.record_response(index, response.metadata());
         let was_retried = response.metadata().contains_key(RETRIED_METADATA_KEY);
         records::unpack_results(&response.get_ref().results)
-            .map_or(MergedRequestOutcome::MaybeApplied, |results| {
-                MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
+            .map_or(MergedBatchSendOutcome::MaybeApplied, |results| {
+                MergedBatchSendOutcome::Succeeded(SubmissionResults { results, was_retried })
             })
     }
 }
@@ -252,13 +254,13 @@ fn unpack_outcomes<S>(
     results: Vec<PackedResult>,
     count: usize,
     status: impl Fn(u16) -> Option<S>,
-) -> Result<Vec<Outcome<S>>, ClientError> {
+) -> Result<Vec<TimestampedStatus<S>>, ClientError> {
     if results.len() != count {
         return Err(ClientError::Garbled("expected one result per event"));
     }
     let outcome = |result: PackedResult| {
         let status = status(result.status)?;
-        Some(Outcome { timestamp: result.timestamp, status })
+        Some(TimestampedStatus { timestamp: result.timestamp, status })
     };
     let outcomes: Option<_> = results.into_iter().map(outcome).collect();
     outcomes.ok_or(ClientError::Garbled("status not supported by this release"))

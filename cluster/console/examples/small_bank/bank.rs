@@ -1,7 +1,7 @@
 //! A small in-memory bank with half a year of history: customers who receive and make payments, and loans of
 //! which some are repaid and some are in arrears.
 
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
@@ -80,7 +80,7 @@ fn open_accounts(connection: &dyn Connection) {
 }
 
 fn disburse_loans(connection: &dyn Connection) {
-    let disbursement = |number: u128| LoanOrder {
+    let disbursement = |number: u128| LoanOperation {
         id: 1 << 100 | number,
         loan_id: FIRST_LOAN + number,
         effective_on: second_day_of_month(3),
@@ -91,7 +91,7 @@ fn disburse_loans(connection: &dyn Connection) {
             ..Opening::default()
         })),
     };
-    let disbursements: Vec<LoanOrder> = (0..CUSTOMERS).map(disbursement).collect();
+    let disbursements: Vec<LoanOperation> = (0..CUSTOMERS).map(disbursement).collect();
     for outcome in connection.apply_loan_events(&disbursements).expect(IN_MEMORY_EXPECT_MESSAGE) {
         assert_eq!(outcome.status, LoanStatus::Created);
     }

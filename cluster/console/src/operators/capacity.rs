@@ -5,7 +5,7 @@ use super::hour;
 use crate::i18n::{Operators, fill};
 use crate::layout::{self, TableColumn};
 use fen_access::audit::format_timestamp;
-use fen_api::node_reports::{NodeReport, Sample};
+use fen_api::node_reports::{MetricsSample, NodeReport};
 use fen_terms::shown::count;
 use maud::{Markup, html};
 
@@ -50,7 +50,7 @@ fn scale_to_daily_rate(amount: u64, elapsed_ms: u64) -> u64 {
 }
 
 /// Extrapolates the sum of a node's samples to one day.
-fn extrapolate_to_day(report: &NodeReport, metric: impl Fn(&Sample) -> u64) -> u64 {
+fn extrapolate_to_day(report: &NodeReport, metric: impl Fn(&MetricsSample) -> u64) -> u64 {
     scale_to_daily_rate(
         report.samples.iter().map(metric).sum(),
         report.samples.iter().map(|sample| sample.lasts_ms).sum(),
@@ -95,12 +95,12 @@ mod tests {
     use super::*;
 
     fn sample_node_report(minutes: u64, free: [u64; 2]) -> NodeReport {
-        let sample = |at_ms, disk_free_bytes| Sample {
+        let sample = |at_ms, disk_free_bytes| MetricsSample {
             at_ms,
             lasts_ms: 10_000,
             transfers: 500,
             disk_free_bytes,
-            ..Sample::default()
+            ..MetricsSample::default()
         };
         NodeReport {
             samples: vec![sample(0, free[0]), sample(minutes * 60_000, free[1])],

@@ -7,7 +7,7 @@ use crate::session::Session;
 use axum::extract::Query;
 use fen_access::audit::format_timestamp;
 use fen_access::role::Permission;
-use fen_api::node_reports::{ClusterReport, Event, EventKind};
+use fen_api::node_reports::{ClusterReport, EventKind, NodeEvent};
 use maud::{Markup, html};
 use serde::Deserialize;
 use std::collections::BTreeSet;
@@ -25,7 +25,7 @@ pub(super) struct EventFilter {
 
 /// An event and the nodes that observed it.
 struct MergedEvent {
-    event: Event,
+    event: NodeEvent,
     observer_node_ids: BTreeSet<u64>,
 }
 
@@ -92,7 +92,7 @@ fn merge_events_latest_first(
         .reports
         .iter()
         .flat_map(|(node, report)| report.events.iter().map(move |event| (*node, event)));
-    let mut all: Vec<(u64, &Event)> =
+    let mut all: Vec<(u64, &NodeEvent)> =
         all.filter(|(_, event)| selected_kind.is_none_or(|kind| event.kind() == kind)).collect();
     all.sort_by_key(|(node, event)| (event.at_ms, *node));
     let mut merged: Vec<MergedEvent> = Vec::new();
@@ -126,7 +126,7 @@ mod tests {
     #[test]
     fn event_seen_by_several_nodes_is_listed_once() {
         let event =
-            |at_ms, text: &str| Event { at_ms, kind: EventKind::Leader.into(), text: text.to_owned() };
+            |at_ms, text: &str| NodeEvent { at_ms, kind: EventKind::Leader.into(), text: text.to_owned() };
         let report = |events| NodeReport { events, ..NodeReport::default() };
         let reports = vec![
             (1, report(vec![event(1_000, "shard 1: node 2 leads"), event(90_000, "shard 1: nobody leads")])),

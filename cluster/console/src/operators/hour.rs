@@ -1,7 +1,7 @@
 //! Per-minute charts of the last hour, built from the samples of all nodes.
 
 use crate::charts::{Chart, Series, render_line_chart};
-use fen_api::node_reports::{NodeReport, Sample};
+use fen_api::node_reports::{MetricsSample, NodeReport};
 use fen_terms::shown::count;
 use maud::Markup;
 
@@ -14,7 +14,7 @@ type MetricFormatter = fn(u64) -> String;
 /// Returns the minutes to display, numbered since 1970: the hour up to the latest sample, starting no earlier
 /// than the first sample.
 fn displayed_minutes(reports: &[(u64, NodeReport)]) -> Vec<u64> {
-    let minute = |sample: &Sample| sample.at_ms / MINUTE_MS;
+    let minute = |sample: &MetricsSample| sample.at_ms / MINUTE_MS;
     let latest = reports.iter().filter_map(|(_, report)| report.samples.last()).map(minute).max();
     let first = reports.iter().filter_map(|(_, report)| report.samples.first()).map(minute).min();
     let (latest, first) = (latest.unwrap_or(0), first.unwrap_or(0));
@@ -27,14 +27,17 @@ fn format_minute(minute: u64) -> String {
 }
 
 /// Aggregates a node's samples for one minute into a metric.
-fn metric_for_minute(report: &NodeReport, minute: u64, extract: &impl Fn(&[Sample]) -> u64) -> u64 {
+fn metric_for_minute(report: &NodeReport, minute: u64, extract: &impl Fn(&[MetricsSample]) -> u64) -> u64 {
     let first = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS < minute);
     let end = report.samples.partition_point(|sample| sample.at_ms / MINUTE_MS <= minute);
     extract(&report.samples[first..end])
 }
 
 /// Returns a rate per second, in tenths.
-pub(super) fn rate_per_second_tenths(samples: &[Sample], count: impl Fn(&Sample) -> u64) -> u64 {
+pub(super) fn rate_per_second_tenths(
+    samples: &[MetricsSample],
+    count: impl Fn(&MetricsSample) -> u64,
+) -> u64 {
     let all: u64 = samples.iter().map(count).sum();
     let duration_ms: u64 = samples.iter().map(|sample| sample.lasts_ms).sum();
     all.saturating_mul(10_000) / duration_ms.max(1)
@@ -51,7 +54,7 @@ pub(super) fn format_tenths(value: u64) -> String {
 }
 
 /// Returns the maximum over the samples.
-pub(super) fn max_over_samples(samples: &[Sample], extract: impl Fn(&Sample) -> u64) -> u64 {
+pub(super) fn max_over_samples(samples: &[MetricsSample], extract: impl Fn(&MetricsSample) -> u64) -> u64 {
     samples.iter().map(extract).max().unwrap_or(0)
 }
 
@@ -63,7 +66,7 @@ fn widen_to_i128(value: u64) -> i128 {
 pub(super) fn render_all_nodes_chart(
     (title, format_value): (&str, MetricFormatter),
     reports: &[(u64, NodeReport)],
-    extract: impl Fn(&[Sample]) -> u64,
+    extract: impl Fn(&[MetricsSample]) -> u64,
     join: impl Fn(u64, u64) -> u64,
 ) -> Markup {
     let minutes = displayed_minutes(reports);
@@ -81,7 +84,7 @@ pub(super) fn per_node_chart(
     (title, format_value): (&str, MetricFormatter),
     node: &str,
     reports: &[(u64, NodeReport)],
-    extract: impl Fn(&[Sample]) -> u64,
+    extract: impl Fn(&[MetricsSample]) -> u64,
 ) -> Markup {
     let minutes = displayed_minutes(reports);
     let node_series = |(id, report): &(u64, NodeReport)| Series {
@@ -116,11 +119,11 @@ mod tests {
 
     #[test]
     fn rates_and_minutes_are_derived_from_samples() {
-        let sample = |minute| Sample {
+        let sample = |minute| MetricsSample {
             at_ms: minute * MINUTE_MS,
             lasts_ms: 10_000,
             transfers: 500,
-            ..Sample::default()
+            ..MetricsSample::default()
         };
         let report = NodeReport { samples: vec![sample(0), sample(60)], ..NodeReport::default() };
         assert_eq!(rate_per_second_tenths(&report.samples, |sample| sample.transfers), 500);

@@ -47,11 +47,11 @@ fn cluster_overview(session: &Session, messages: &Operators, cluster_report: &Cl
     }
 }
 
-fn transfers_per_second_tenths(samples: &[fen_api::node_reports::Sample]) -> u64 {
+fn transfers_per_second_tenths(samples: &[fen_api::node_reports::MetricsSample]) -> u64 {
     hour::rate_per_second_tenths(samples, |sample| sample.transfers)
 }
 
-fn worst_p99_latency_us(samples: &[fen_api::node_reports::Sample]) -> u64 {
+fn worst_p99_latency_us(samples: &[fen_api::node_reports::MetricsSample]) -> u64 {
     hour::max_over_samples(samples, |sample| sample.latency_p99_us)
 }
 
@@ -111,7 +111,9 @@ fn render_alerts(
 }
 
 /// Returns the latest sample of each node.
-fn latest_samples(reports: &[(u64, NodeReport)]) -> impl Iterator<Item = &fen_api::node_reports::Sample> {
+fn latest_samples(
+    reports: &[(u64, NodeReport)],
+) -> impl Iterator<Item = &fen_api::node_reports::MetricsSample> {
     reports.iter().filter_map(|(_, report)| report.samples.last())
 }
 

@@ -17,7 +17,9 @@ use crate::session::Session;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::role::Permission;
-use fen_book::{AccountFlags, AccountId, Balances, Position, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    AccountFlags, AccountId, AccountWithReservations, Balances, Transfer, TransferFlags, TransferId,
+};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{BusinessDate, Direction, Period, Statement, StatementLine, StatementQuery};
 use fen_terms::Day;
@@ -46,7 +48,7 @@ const CHART_DAYS_MAX: usize = 120;
 
 /// The data shown on the page.
 struct AccountView {
-    account_position: Position,
+    account_position: AccountWithReservations,
     statement: Statement,
     next_page_cursor: Option<String>,
     /// The most recent entries, newest first.
@@ -69,7 +71,10 @@ struct StatementPageRequest {
 
 /// Fetches an account's pending transfers. They are `None` if that takes too long, so that a counterparty's
 /// unavailable shard does not block the page.
-async fn load_reservations(session: &Session, position: &Position) -> Result<Vec<Option<Transfer>>, Error> {
+async fn load_reservations(
+    session: &Session,
+    position: &AccountWithReservations,
+) -> Result<Vec<Option<Transfer>>, Error> {
     let ids: Vec<TransferId> = position.pendings.iter().map(|pending| pending.id).collect();
     if ids.is_empty() {
         return Ok(Vec::new());
@@ -224,7 +229,11 @@ pub(super) async fn account_page(
         .into_response())
 }
 
-fn render_account_summary(strings: &Staff, position: &Position, agreed: &AccountAgreements) -> Markup {
+fn render_account_summary(
+    strings: &Staff,
+    position: &AccountWithReservations,
+    agreed: &AccountAgreements,
+) -> Markup {
     let account = &position.account;
     let ledger = account.ledger.get();
     let money = |minor: u128| html! { (unsigned_money(ledger, minor)) };
@@ -304,7 +313,11 @@ fn daily_closing_balances(
     (labels, values)
 }
 
-fn render_payment_forms(session: &Session, position: &Position, cash: &[(String, String)]) -> Markup {
+fn render_payment_forms(
+    session: &Session,
+    position: &AccountWithReservations,
+    cash: &[(String, String)],
+) -> Markup {
     let strings = &session.messages().staff_pages;
     let (account, ledger) = (format_id(position.account.id.get()), position.account.ledger.get());
     let is_internal = !position.account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);

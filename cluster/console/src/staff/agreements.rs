@@ -394,7 +394,7 @@ impl AgreementRequest {
                         .err()
                         .unwrap_or_else(|| FormError::for_field("limit", strings.zero_amount))
                 };
-                return Ok(order::set_limit(connection, self.account, limit.ok_or_else(error)?)?);
+                return Ok(order::set_overdraft_limit(connection, self.account, limit.ok_or_else(error)?)?);
             }
             AgreementForm::SetSpendingRule => {
                 AgreementAction::SetRule(Box::new(self.parse_spending_rule(ledger)?))
@@ -476,7 +476,7 @@ fn today_if_no_business_date(connection: &dyn Connection) -> Result<Option<Day>,
         .day_end_status()?
         .business_date
         .is_none()
-        .then(|| files::now(&PaymentFileRules::default()).0))
+        .then(|| files::current_local_day_and_minute(&PaymentFileRules::default()).0))
 }
 
 /// Opens a deposit, so that the account earns interest from now on.

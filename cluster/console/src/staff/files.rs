@@ -27,7 +27,7 @@ use axum::response::{IntoResponse, Response};
 use fen_access::role::Permission;
 use fen_access::{AccessDenial, Operation};
 use fen_book::AccountId;
-use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchOperation, BatchState};
 use fen_connection::ConnectionError;
 use fen_customers::payment_purpose_key;
 use fen_ledger::StatementLine;
@@ -39,7 +39,7 @@ use fen_payments::uploads::UploadDirectory;
 use fen_payments::values::currency_code;
 use fen_terms::shown::{count, decimal};
 use fen_workflows::files::{
-    DuplicatePolicy, LoadedRules, PaymentFiles, PaymentFilesError, ReportFormat, named_payees,
+    DuplicatePolicy, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError, ReportFormat, named_payees,
     payment_narrative,
 };
 use fen_workflows::formatting::{format_id, format_percentage};
@@ -146,7 +146,7 @@ fn rule_set_choices(directory: &std::path::Path) -> Vec<(String, String)> {
 pub(super) fn load_payment_file_rules(
     directory: &std::path::Path,
     name: &str,
-) -> Result<LoadedRules, FormError> {
+) -> Result<LoadedPaymentFileRules, FormError> {
     let path = match name {
         "" => directory.join("rules.toml"),
         name if rule_set_choices(directory).iter().any(|(rule_name, _)| rule_name == name) => {
@@ -155,9 +155,9 @@ pub(super) fn load_payment_file_rules(
         _ => return Err(FormError::for_field("rules", MessageCatalog::current().staff_pages.no_such_rules)),
     };
     match std::fs::read(&path) {
-        Ok(bytes) => LoadedRules::parse_rules(&bytes)
+        Ok(bytes) => LoadedPaymentFileRules::parse_rules(&bytes)
             .map_err(|message| FormError::for_field("rules", format!("{}: {message}", path.display()))),
-        Err(_) if name.is_empty() => Ok(LoadedRules::default()),
+        Err(_) if name.is_empty() => Ok(LoadedPaymentFileRules::default()),
         Err(error) => Err(FormError::for_field("rules", format!("{}: {error}", path.display()))),
     }
 }
@@ -547,8 +547,8 @@ pub(super) async fn handle_file_decision(
     let (key, by, directory) =
         (parse_file_key(&file_param)?, acting_user(&posted), files_directory(session)?);
     let (order, notice) = match operation.as_str() {
-        "release" => (Some(BatchOrder::Release { key, by }), strings.file_approved),
-        "cancel" => (Some(BatchOrder::Cancel { key, by }), strings.file_cancelled),
+        "release" => (Some(BatchOperation::Release { key, by }), strings.file_approved),
+        "cancel" => (Some(BatchOperation::Cancel { key, by }), strings.file_cancelled),
         "go-on" => (None, strings.file_resumed),
         _ => return Err(Error::page_not_found()),
     };

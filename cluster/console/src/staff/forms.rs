@@ -85,7 +85,7 @@ pub(super) async fn run_action<T: Send + 'static>(
 /// Accepts an outcome that succeeded now or earlier. Otherwise returns the field that the ledger rejected and
 /// the reason.
 pub(super) fn check_outcome(outcome: CommandOutcome) -> Result<CommandOutcome, FormError> {
-    if outcome.is_done() {
+    if outcome.is_success() {
         return Ok(outcome);
     }
     let (field, message) = rejection_field_and_message(&outcome.status);

@@ -122,7 +122,7 @@ impl DisbursementRequest {
             // The date of the first loan permanently sets the initial business date.
             if let Some(warning) = first_day::implausible_first_date_reason(
                 first_date,
-                files::now(&PaymentFileRules::default()).0,
+                files::current_local_day_and_minute(&PaymentFileRules::default()).0,
             ) {
                 return Err(FormError::for_field("on", String::from(warning)).into());
             }

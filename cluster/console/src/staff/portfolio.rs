@@ -16,7 +16,7 @@ use fen_book::Transfer;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
-use fen_ledger::reports::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice, Vintage};
+use fen_ledger::reports::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio, Vintage};
 use fen_terms::shown::{count, currency, money};
 use fen_workflows::customer;
 use fen_workflows::formatting::format_percentage;
@@ -35,17 +35,17 @@ const CHART_MONTHS_MAX: usize = 24;
 struct LoanTotalsInCurrency {
     ledger: u32,
     borrower_count: u64,
-    open_loans: Slice,
-    written_off: Slice,
+    open_loans: LoanGroupTotals,
+    written_off: LoanGroupTotals,
     recovered: Money,
     disbursed_amount: Money,
     non_performing: Money,
-    by_risk_class: [Slice; 5],
-    by_days_past_due: [Slice; 8],
+    by_risk_class: [LoanGroupTotals; 5],
+    by_days_past_due: [LoanGroupTotals; 8],
     vintages: BTreeMap<(i32, u32), Vintage>,
 }
 
-fn add_portfolio_slice(sum: &mut Slice, other: &Slice) {
+fn add_portfolio_slice(sum: &mut LoanGroupTotals, other: &LoanGroupTotals) {
     sum.loans += other.loans;
     sum.principal += other.principal;
     sum.provision += other.provision;
@@ -140,7 +140,7 @@ pub(super) async fn render_overdue_counts(session: &Session) -> Result<Markup, E
                 .skip(1)
                 .filter(|(_, slice)| slice.loans > 0);
             let ledger = totals.ledger;
-            let row = |((name, days), slice): (&(&str, u32), &Slice)| {
+            let row = |((name, days), slice): (&(&str, u32), &LoanGroupTotals)| {
                 let principal = money(ledger, slice.principal.get());
                 vec![
                     html! { (currency(ledger)) },
@@ -237,7 +237,7 @@ fn render_portfolio_breakdown(
     ledger: u32,
     (title, head): (&str, &str),
     groups: &[(&str, StatusColour)],
-    slices: &[Slice],
+    slices: &[LoanGroupTotals],
 ) -> Markup {
     let columns = [
         TableColumn::Text(head),

@@ -12,7 +12,7 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::Operation;
-use fen_book::Outcome;
+use fen_book::TimestampedStatus;
 use fen_book::loan::pricing::{FloatingRate, Repricing};
 use fen_connection::Connection;
 use fen_terms::Rate;
@@ -81,8 +81,9 @@ fn reprice_product(
         ("day", None) => pricing.repricing = Some(Repricing { rate: Rate::daily(percent), from: day }),
         _ => return Err(FormError::for_field("", messages.loan_servicing.rate_kind_changed).into()),
     }
-    let Outcome { timestamp, status } = books.put_product(product)?;
-    let outcome = check_outcome(CommandOutcome::from(&Outcome { timestamp, status: status.name() }))?;
+    let TimestampedStatus { timestamp, status } = books.put_product(product)?;
+    let outcome =
+        check_outcome(CommandOutcome::from(&TimestampedStatus { timestamp, status: status.name() }))?;
     Ok(confirmation_message(&outcome, &fill!(messages.loan_servicing.repriced, day)))
 }
 

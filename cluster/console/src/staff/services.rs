@@ -12,7 +12,7 @@ use super::files::load_payment_file_rules;
 use crate::host::User;
 use fen_access::role::Permission;
 use fen_api::ClusterConnection;
-use fen_book::payment_files::{BatchEntry, BatchOrder, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchOperation, BatchState};
 use fen_book::{AccountId, TransferId};
 use fen_connection::{Connection, ConnectionError, ErrorCause, ErrorCode};
 use fen_paper::{DocumentError, DocumentSettings, DocumentSource, Fonts, StatementDateRange};
@@ -270,8 +270,8 @@ impl UserWorkflows {
         let (files, by) = (self.payment_files()?, self.user.principal.clone());
         let known = files.find_by_key(key)?;
         let entry = match action {
-            PaymentFileAction::Approve => files.send_command(&BatchOrder::Release { key, by })?,
-            PaymentFileAction::Cancel => files.send_command(&BatchOrder::Cancel { key, by })?,
+            PaymentFileAction::Approve => files.send_command(&BatchOperation::Release { key, by })?,
+            PaymentFileAction::Cancel => files.send_command(&BatchOperation::Cancel { key, by })?,
             PaymentFileAction::Resume => return self.execute(&known),
         };
         if files.is_stored_locally(&entry) && self.user.permissions.has(Permission::ReportFileProgress) {

@@ -156,7 +156,7 @@ impl Gateway {
             AccessRequest::SetProposalReason { id, reason } => {
                 self.authorize_current_caller(Operation::ReadProposals)?;
                 self.directory_supporting_behaviour(
-                    Behaviour::since(Behaviour::records_proposal_reasons),
+                    Behaviour::first_with_rule(Behaviour::records_proposal_reasons),
                     call,
                 )
                 .await?;
@@ -246,8 +246,11 @@ impl Gateway {
             && (scope.daily_limit.is_some() || *role == Role::ChangeFeedRelay)
         {
             // A node of an earlier release would ignore the daily limit or not know the role.
-            self.directory_supporting_behaviour(Behaviour::since(Behaviour::supports_extended_grants), call)
-                .await?;
+            self.directory_supporting_behaviour(
+                Behaviour::first_with_rule(Behaviour::supports_extended_grants),
+                call,
+            )
+            .await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
         let is_enforced = self

@@ -4,9 +4,9 @@
 use super::{VisibleAccountsAndLoans, account_label, format_amount};
 use crate::gateway::microfinance::describe_microfinance_change;
 use fen_access::request::ProposalEffect;
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::deposit::sweep::Sweep;
-use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOrder};
+use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOperation};
 use fen_book::{AccountId, Amount};
 use fen_json::agreement_reply::RuleResponse;
 use fen_json::responses::MinorUnits;
@@ -56,7 +56,7 @@ impl VisibleAccountsAndLoans {
 
     /// Returns the effects of one agreement operation.
     #[allow(clippy::wildcard_enum_match_arm, reason = "the table of operations describes the others")]
-    pub(super) fn agreement_effects(&self, order: &AgreementOrder) -> Vec<ProposalEffect> {
+    pub(super) fn agreement_effects(&self, order: &AgreementOperation) -> Vec<ProposalEffect> {
         let account = order.account_id.get();
         let (name, ledger) = (account_label(account), self.ledger_of_account(account));
         match &order.act {
@@ -125,7 +125,7 @@ impl VisibleAccountsAndLoans {
     }
 
     #[allow(clippy::match_wildcard_for_single_variants, reason = "the other actions show no effects")]
-    fn receivable_effects(&self, debtor: AccountId, order: &ReceivableOrder) -> Vec<ProposalEffect> {
+    fn receivable_effects(&self, debtor: AccountId, order: &ReceivableOperation) -> Vec<ProposalEffect> {
         let id = order.receivable_id;
         match &order.act {
             ReceivableAction::Confirm { supplier, amount, due_on, .. } => {

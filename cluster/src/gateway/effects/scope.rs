@@ -13,7 +13,7 @@ use crate::shard::kind;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
 use fen_access::{AccessDenial, EnforcementMode};
 use fen_api::wire;
-use fen_book::agreement::command::AgreementOrder;
+use fen_book::agreement::command::AgreementOperation;
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::report_query;
 use fen_terms::shown::currency;
@@ -93,7 +93,7 @@ impl Gateway {
     /// Returns the product of each existing loan that these operations concern, whatever the caller may read.
     pub(in crate::gateway) async fn look_up_products_of_loans(
         &self,
-        orders: &[AgreementOrder],
+        orders: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<BTreeMap<u128, u128>, ServeError> {
         let mut ids: BTreeSet<u128> =
@@ -111,7 +111,7 @@ impl Gateway {
     /// rejection by the gateway itself, whose status would reveal the state of that account.
     pub(in crate::gateway) async fn require_accounts_in_scope(
         &self,
-        orders: &[AgreementOrder],
+        orders: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let Some(principal) = Caller::current().and_then(|caller| caller.principal.clone()) else {

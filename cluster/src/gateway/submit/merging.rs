@@ -17,7 +17,7 @@ use crate::shard::cross_shard_transfer::steps::copy_unaligned_records;
 use crate::shard::kind;
 use bytes::BytesMut;
 use fen_api::batching::{
-    self, BatchSender, Batcher, DispatchOutcome, MergedRequestOutcome, SubmissionResults,
+    self, BatchSender, Batcher, DispatchOutcome, MergedBatchSendOutcome, SubmissionResults,
 };
 use fen_api::records::{self, RECORD_BYTES, RESULT_BYTES};
 use fen_book::Transfer;
@@ -166,7 +166,7 @@ impl BatchSender for MergeQueue {
         &self.0.batcher
     }
 
-    async fn send_merged(&self, transfers: &[Transfer]) -> MergedRequestOutcome {
+    async fn send_merged(&self, transfers: &[Transfer]) -> MergedBatchSendOutcome {
         let MergeQueueState { router, shard_and_caller: (group, identity), last_leader_id, .. } = &*self.0;
         let caller = Arc::new(identity.clone().map_or_else(Caller::cluster_internal, Caller::from_peer));
         let command =
@@ -179,12 +179,12 @@ impl BatchSender for MergeQueue {
             Ok(response) => {
                 last_leader_id.store(response.leader.0, Ordering::Relaxed);
                 records::unpack_results(&response.bytes)
-                    .map_or(MergedRequestOutcome::MaybeApplied, |results| {
-                        MergedRequestOutcome::Succeeded(SubmissionResults { results, was_retried })
+                    .map_or(MergedBatchSendOutcome::MaybeApplied, |results| {
+                        MergedBatchSendOutcome::Succeeded(SubmissionResults { results, was_retried })
                     })
             }
-            Err(error) if was_retried || error.is_outcome_unknown() => MergedRequestOutcome::MaybeApplied,
-            Err(_not_executed) => MergedRequestOutcome::NotSent,
+            Err(error) if was_retried || error.is_outcome_unknown() => MergedBatchSendOutcome::MaybeApplied,
+            Err(_not_executed) => MergedBatchSendOutcome::NotSent,
         }
     }
 }

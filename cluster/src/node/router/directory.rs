@@ -11,10 +11,12 @@ use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use crate::shard::snapshot::CHUNK_BYTES_MAX;
 use bytes::Bytes;
-use fen_api::payment_files::{ENTRIES_MAX, encode_payment_file_entry, encode_standing_instruction};
+use fen_api::payment_files::{
+    REGISTRY_ENTRIES_PER_PAGE_MAX, encode_payment_file_entry, encode_standing_instruction,
+};
 use fen_api::{ErrorCause, records, wire};
 use fen_book::BusinessDate;
-use fen_book::payment_files::{BatchEntry, BatchOrder, Batches, InstructionFilter};
+use fen_book::payment_files::{BatchEntry, BatchOperation, Batches, InstructionFilter};
 use fen_net::NodeId;
 use fen_raft::{EntryBatch, GroupError};
 use futures_util::FutureExt;
@@ -61,7 +63,7 @@ impl ShardRouter {
     }
 
     fn node_release(&self) -> wire::NodeVersionInfo {
-        let versions = self.peer_connections.peer_versions().release();
+        let versions = self.peer_connections.handshake_context().supported_versions();
         wire::NodeVersionInfo {
             node: self.node.0,
             release: env!("CARGO_PKG_VERSION").to_owned(),
@@ -69,8 +71,8 @@ impl ShardRouter {
             protocol: u32::from(versions.protocol_version_max),
             fault: String::new(),
             clock: self.peer_clock_monitor.system_time(),
-            folder: self.peer_connections.peer_versions().identity().data_dir_id,
-            start: self.peer_connections.peer_versions().identity().start_id,
+            folder: self.peer_connections.handshake_context().identity().data_dir_id,
+            start: self.peer_connections.handshake_context().identity().start_id,
         }
     }
 
@@ -90,7 +92,7 @@ impl ShardRouter {
                 if let Some(reason) = self.read_only_reason() {
                     return Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason).into());
                 }
-                BatchOrder::decode(&command).map_err(ServeError::invalid_input)?;
+                BatchOperation::decode(&command).map_err(ServeError::invalid_input)?;
                 let (now, log_time) =
                     (self.peer_clock_monitor.now(), self.peer_clock_monitor.next_log_time());
                 let caller = Caller::current().filter(|_| self.directory().behaviour_version >= GRANTS_SINCE);
@@ -190,7 +192,7 @@ impl ShardRouter {
 fn query_batch_files(batches: &Batches, query: &wire::PaymentFileQuery) -> wire::PaymentFileList {
     let is_match =
         |entry: &&BatchEntry| query.message_id.is_empty() || query.message_id == entry.file.message_id;
-    let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
+    let limit = usize::try_from(query.limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX)).unwrap_or(0);
     let found = batches.after(records::u128_from_wire(query.after)).filter(is_match).take(limit);
     wire::PaymentFileList { entries: found.map(encode_payment_file_entry).collect(), business_date: None }
 }
@@ -202,8 +204,8 @@ fn query_standing_instructions(
 ) -> wire::StandingInstructionList {
     let instructions = batches.standing_instructions();
     let selection = if query.of_day { InstructionFilter::OfDay } else { InstructionFilter::All };
-    let limit = usize::try_from(query.limit.min(ENTRIES_MAX)).unwrap_or(0);
-    let next_on = if query.after.is_empty() { instructions.next_on() } else { None };
+    let limit = usize::try_from(query.limit.min(REGISTRY_ENTRIES_PER_PAGE_MAX)).unwrap_or(0);
+    let next_on = if query.after.is_empty() { instructions.next_due_date() } else { None };
     wire::StandingInstructionList {
         instructions: instructions
             .after(&query.after, selection)

@@ -109,7 +109,7 @@ impl ShardRouter {
         };
         let release: wire::NodeVersionInfo = peer_request::decode_message(response)?;
         self.peer_connections
-            .peer_versions()
+            .handshake_context()
             .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
         Ok(release)
     }

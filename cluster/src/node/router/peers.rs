@@ -33,17 +33,17 @@ impl ShardRouter {
 
     /// Returns the last connection error for a peer.
     pub(crate) fn last_connection_error(&self, node: NodeId) -> Option<String> {
-        self.peer_connections.peer_versions().last_error(node)
+        self.peer_connections.handshake_context().last_error(node)
     }
 
     /// Returns the callers that failed this node's identity check, each with the cause and its message.
     pub fn rejected_peers(&self) -> Vec<(u64, PeerRejection, String)> {
-        self.peer_connections.peer_versions().rejected_callers()
+        self.peer_connections.handshake_context().rejected_callers()
     }
 
     /// Returns the peers that reject this node, with the reasons.
     pub(crate) fn rejections_by_peers(&self) -> Vec<(u64, String)> {
-        self.peer_connections.peer_versions().rejections_by_peers()
+        self.peer_connections.handshake_context().rejections_by_peers()
     }
 
     /// Returns an error if so many of a group's replicas reject this node that the rest cannot form a quorum,
@@ -176,7 +176,8 @@ impl ForwardHandler for ShardRouter {
         Box::pin(async move {
             let (log_time, request) = peer_request::split_log_time(request);
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
-            let local_protocol = router.peer_connections.peer_versions().release().protocol_version_max;
+            let local_protocol =
+                router.peer_connections.handshake_context().supported_versions().protocol_version_max;
             let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {
                 PeerRequest::decode(request)
             } else {

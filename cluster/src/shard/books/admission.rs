@@ -6,12 +6,12 @@ use super::{ShardLedger, invalid_entry_error};
 use crate::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
 use crate::shard::error::CommandRecordsError;
 use crate::shard::slot_ownership::SlotOwnership;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::clearing::{Step, step_id};
 use fen_book::command::kind as book;
-use fen_book::home::{Home, Path, home, path};
+use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transfer, TransferId};
 use std::io;
 
@@ -100,7 +100,7 @@ impl SlotAdmissionCheck<'_> {
         })
     }
 
-    fn admits_agreement(&self, order: &AgreementOrder) -> bool {
+    fn admits_agreement(&self, order: &AgreementOperation) -> bool {
         let AgreementAction::Receivable(claim) = &order.act else {
             // The new shard's copy must not miss a change to a guarantor's account or to a cover policy.
             let is_splitting =
@@ -113,7 +113,7 @@ impl SlotAdmissionCheck<'_> {
             self.slot_ownership
                 .departing_customers
                 .as_ref()
-                .is_some_and(|leaving| leaving.slots.holds(*account))
+                .is_some_and(|leaving| leaving.slots.contains_account(*account))
         };
         // A sale pays within this ledger where possible, so it must not touch accounts whose authoritative
         // copy is on another shard.
@@ -129,14 +129,14 @@ impl SlotAdmissionCheck<'_> {
     }
 
     fn admits_transfer(&self, event: &Transfer) -> bool {
-        match path(event) {
-            Path::Within(slot) => self.slot_ownership.accepts_writes_in_slot(slot),
-            Path::Between(payer, payee) => {
+        match slot_route(event) {
+            SlotRoute::Within(slot) => self.slot_ownership.accepts_writes_in_slot(slot),
+            SlotRoute::Between(payer, payee) => {
                 self.slot_ownership.accepts_writes_in_slot(payer)
                     && (steps::unmark_cross_shard(event).is_some()
                         || self.slot_ownership.accepts_writes_in_slot(payee))
             }
-            Path::WithPending => self.owns_pending_transfer(event.pending_id),
+            SlotRoute::WithPending => self.owns_pending_transfer(event.pending_id),
         }
     }
 
@@ -159,11 +159,12 @@ impl SlotAdmissionCheck<'_> {
         pendings.in_linked_chain(pending.chain).all(|linked| pendings.owns(linked))
     }
 
-    fn admits_loan(&self, order: &LoanOrder) -> bool {
+    fn admits_loan(&self, order: &LoanOperation) -> bool {
         let book = self.ledger.storage.book();
         let (loans, accounts) = (book.loans(), book.accounts());
         let loan = if order.loan_id == 0 {
-            let event = order.act.event().and_then(|event| loans.applied_operation(event, accounts));
+            let event =
+                order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
             event.map_or(0, |(event, _)| event.loan_id)
         } else {
             order.loan_id
@@ -173,7 +174,7 @@ impl SlotAdmissionCheck<'_> {
             .slot_ownership
             .departing_customers
             .as_ref()
-            .is_some_and(|leaving| leaving.slots.holds(account_id));
+            .is_some_and(|leaving| leaving.slots.contains_account(account_id));
         // An account that has permanently moved to another shard is not found here, and the command gets that
         // status.
         !is_leaving

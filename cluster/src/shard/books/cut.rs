@@ -113,7 +113,7 @@ impl ShardLedger {
         let id = TransferId::new(u128_from_wire(transfer.id));
         // The id may belong to an unrelated transfer, in which case this one was rejected.
         let is_leg = |record: &Transfer| {
-            record.is_transfer()
+            record.is_money_transfer()
                 && record.timestamp.get() <= clock
                 && is_clearing(record.debit_account_id)
                 && record.credit_account_id.get() == u128_from_wire(transfer.payee)
@@ -142,7 +142,7 @@ impl ShardLedger {
         loop {
             id = step_id(id, Step::LegEnd);
             let record = self.find_transfer_record(id)?;
-            if record.is_none_or(|record| record.is_transfer() && record.pending_id == leg) {
+            if record.is_none_or(|record| record.is_money_transfer() && record.pending_id == leg) {
                 return Ok(record);
             }
         }

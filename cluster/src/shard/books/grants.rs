@@ -28,14 +28,14 @@ use fen_access::shard_grants::{GrantsUpdate, RequesterAndApprover};
 use fen_access::{AccessDenial, Operation, Principal, ShardGrants};
 use fen_api::records::unpack_results;
 use fen_api::wire;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::clearing::{Step, step_id};
 use fen_book::command::kind as book;
 use fen_book::customer::CustomerRecord;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
 use fen_book::loan::product::ProductId;
 use fen_book::pendings::Pending;
 use fen_book::purpose::rule::SpendingRule;
@@ -164,8 +164,8 @@ impl ShardLedger {
     }
 
     /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
-    pub(crate) fn loan_event_details(&self, orders: &[LoanOrder]) -> Vec<LoanEventDetails> {
-        let details = |order: &LoanOrder| {
+    pub(crate) fn loan_event_details(&self, orders: &[LoanOperation]) -> Vec<LoanEventDetails> {
+        let details = |order: &LoanOperation| {
             let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
             let amount = amount_of_loan_event(order, self).get();
             LoanEventDetails { ledger, product: product.to_string(), amount: amount.to_string() }
@@ -261,9 +261,10 @@ impl ShardLedger {
                     self.authorize_with_check(callers, |authoriser| authoriser.authorise_agreements(&orders)),
                 ),
                 Ok(AgreementCommand::Lend(loans)) => Some(self.authorize_with_check(callers, |authoriser| {
-                    let decisions: Vec<AgreementOrder> = loans.iter().map(DecidedLoan::recorded).collect();
+                    let decisions: Vec<AgreementOperation> =
+                        loans.iter().map(DecidedLoan::to_decision_operation).collect();
                     authoriser.authorise_agreements(&decisions)?;
-                    let orders: Vec<LoanOrder> = loans.iter().map(|loan| loan.order.clone()).collect();
+                    let orders: Vec<LoanOperation> = loans.iter().map(|loan| loan.order.clone()).collect();
                     authoriser.check_loan_events(&orders)
                 })),
                 // Products come from the cluster directory.
@@ -333,7 +334,7 @@ impl ShardLedger {
                         orders.iter().filter_map(|order| self.customer_limits_set_by(order)).collect();
                 }
                 Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
-                    let orders: Vec<LoanOrder> = loans.into_iter().map(|loan| loan.order).collect();
+                    let orders: Vec<LoanOperation> = loans.into_iter().map(|loan| loan.order).collect();
                     usage_of.moved_amounts_by_event =
                         index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
                 }
@@ -359,7 +360,7 @@ impl ShardLedger {
     /// Returns the customer whose limits a command sets, and whether the limits then count as set by a teller. They
     /// do if the caller lacks the `Lend` permission, and the customer had either no limits or limits set by a
     /// teller.
-    fn customer_limits_set_by(&self, order: &AgreementOrder) -> Option<(u128, bool)> {
+    fn customer_limits_set_by(&self, order: &AgreementOperation) -> Option<(u128, bool)> {
         let AgreementAction::SetCustomer(_) = &order.act else { return None };
         let (principal, customer) =
             (self.cached_parsed_caller.1.requester.as_ref()?, owning_customer_id(order.account_id));
@@ -485,12 +486,17 @@ fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
 }
 
 impl AuthorisationFacts for ShardLedger {
-    fn loan_ledger_and_product(&self, order: &LoanOrder, specified_product: ProductId) -> LedgerAndProduct {
+    fn loan_ledger_and_product(
+        &self,
+        order: &LoanOperation,
+        specified_product: ProductId,
+    ) -> LedgerAndProduct {
         if specified_product != 0 {
             return (self.ledger_of_product(specified_product), specified_product);
         }
         let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
-        let event = || order.act.event().and_then(|event| loans.applied_operation(event, accounts));
+        let event =
+            || order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
         let loan_id =
             if order.loan_id == 0 { event().map_or(0, |(event, _)| event.loan_id) } else { order.loan_id };
         let product_id = self.product_of_loan(loan_id);
@@ -510,29 +516,30 @@ impl AuthorisationFacts for ShardLedger {
         product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
     }
 
-    fn amount_moved_by(&self, order: &LoanOrder) -> Amount {
+    fn amount_moved_by(&self, order: &LoanOperation) -> Amount {
         let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
         let counts_changes = self.storage.book().behaviour().counts_loan_changes_towards_limits();
         let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
         if matches!(order.act, LoanAction::Reschedule(_)) {
-            let owed = view_of(order.loan_id).map(|view| view.owed_today.total().or_zero().to_amount());
+            let owed = view_of(order.loan_id)
+                .map(|view| view.owed_today.total().clamp_to_non_negative().to_amount());
             return owed.unwrap_or_default();
         }
-        let id = order.act.event().unwrap_or(order.id);
+        let id = order.act.referenced_event_id().unwrap_or(order.id);
         if let Some((event, _)) = loans.applied_operation(id, accounts) {
             // The amount of a waiver or write-off is the amount that it forgave. For any other event without an
             // amount, it is the amount owed.
             let by_effect = || {
                 let view = view_of(event.loan_id)?;
                 let forgiven = view.event_amount(id).filter(|amount| !amount.is_zero());
-                Some(forgiven.unwrap_or_else(|| view.owed_today.total().or_zero().to_amount()))
+                Some(forgiven.unwrap_or_else(|| view.owed_today.total().clamp_to_non_negative().to_amount()))
             };
             return event.act.amount().or_else(by_effect).unwrap_or_default();
         }
         let Some(view) = loans.view(order.loan_id, accounts) else { return Amount::ZERO };
         let through = view.as_of.number().max(order.effective_on.get());
         let due = view.rows.iter().filter(|row| row.due_on.number() <= through);
-        due.map(|row| row.outstanding().total().or_zero().to_amount())
+        due.map(|row| row.outstanding().total().clamp_to_non_negative().to_amount())
             .fold(Amount::ZERO, |sum, row| sum.checked_add(row).unwrap_or(Amount::MAX))
     }
 
@@ -591,7 +598,7 @@ impl AuthorisationFacts for ShardLedger {
         Some(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
     }
 
-    fn debit_of_payout_reversal(&self, order: &LoanOrder) -> Option<(AccountId, Amount)> {
+    fn debit_of_payout_reversal(&self, order: &LoanOperation) -> Option<(AccountId, Amount)> {
         let LoanAction::Reverse { event_id } = order.act else { return None };
         let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
         let (event, _) = loans.applied_operation(event_id, accounts)?;
@@ -632,7 +639,7 @@ fn customer_limit_amounts(record: &CustomerRecord) -> [Option<Amount>; 4] {
 }
 
 /// Returns whether a command reports the outcome of a receivable payment.
-fn is_receivable_settlement(order: &AgreementOrder) -> bool {
+fn is_receivable_settlement(order: &AgreementOperation) -> bool {
     matches!(&order.act, AgreementAction::Receivable(order) if matches!(order.act, ReceivableAction::Settle { .. }))
         || order.act.as_microfinance().is_some_and(|action| action.message().is_some())
 }

@@ -8,7 +8,7 @@ use crate::shard::lending_quotas::{
 use bytes::Bytes;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::product::ProductId;
 use std::collections::BTreeMap;
 use std::io;
@@ -16,7 +16,7 @@ use std::io;
 /// A draw can add more exposure than its amount, such as a financed fee, so its demand is this multiple.
 const QUOTA_DEMAND_FACTOR: u128 = 2;
 
-fn decode_loan_events(number: u16, body: &[u8]) -> Vec<LoanOrder> {
+fn decode_loan_events(number: u16, body: &[u8]) -> Vec<LoanOperation> {
     if number == kind::LOANS
         && let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body)
     {

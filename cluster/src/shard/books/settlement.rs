@@ -26,7 +26,7 @@ impl ShardLedger {
                     decisions.add(
                         decisions.transfers.len(),
                         row.initiator_name_index,
-                        clearing::acceptance_in_full(row.id),
+                        clearing::build_full_reservation_post(row.id),
                     );
                 }
                 is_served
@@ -68,7 +68,7 @@ impl ShardLedger {
                 decisions.add(
                     results.len(),
                     open.initiator_index(),
-                    clearing::reservation_outcome(&open.transfer, amount),
+                    clearing::build_reservation_resolution(&open.transfer, amount),
                 );
                 self.cross_shard_transfers.remove_payments(
                     AcceptedRange { first_timestamp: open.transfer.timestamp, payment_count: 1 },

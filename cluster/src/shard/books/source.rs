@@ -11,7 +11,8 @@ use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
 use fen_book::purpose::RemotePayee;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::{
-    AccountId, Amount, Command, CreateTransferStatus as Status, Outcome, Transfer, TransferFlags, TransferId,
+    AccountId, Amount, Command, CreateTransferStatus as Status, TimestampedStatus, Transfer, TransferFlags,
+    TransferId,
 };
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -136,13 +137,15 @@ impl ShardLedger {
         &mut self,
         events: &[Transfer],
         steps: &[SourceShardAction],
-        mut outcomes: impl Iterator<Item = (&'a Transfer, Outcome<Status>)>,
+        mut outcomes: impl Iterator<Item = (&'a Transfer, TimestampedStatus<Status>)>,
     ) -> io::Result<Bytes> {
         let mut response = BytesMut::with_capacity(events.len() * records::RESULT_BYTES);
         let caller = self.cross_shard_transfers.initiators_mut().intern(&self.current_caller.name);
         for (step, event) in steps.iter().zip(events) {
-            let waiting_outcome =
-                Outcome { timestamp: self.storage.book().clock(), status: Status::PendingTransferNotFound };
+            let waiting_outcome = TimestampedStatus {
+                timestamp: self.storage.book().clock(),
+                status: Status::PendingTransferNotFound,
+            };
             let mut next =
                 || outcomes.next().ok_or_else(|| invalid_entry_error("every event must have an outcome"));
             let (outcome, state) = match step {
@@ -156,11 +159,11 @@ impl ShardLedger {
                     (waiting_outcome, EventDisposition::RetryNow)
                 }
                 SourceShardAction::NeedsPayeeAccountCode => (
-                    Outcome { status: Status::PayeeNotAllowed, ..waiting_outcome },
+                    TimestampedStatus { status: Status::PayeeNotAllowed, ..waiting_outcome },
                     EventDisposition::NeedsPayeeAccountCode,
                 ),
                 SourceShardAction::Reject(status) => {
-                    (Outcome { status: *status, ..waiting_outcome }, EventDisposition::Final)
+                    (TimestampedStatus { status: *status, ..waiting_outcome }, EventDisposition::Final)
                 }
                 SourceShardAction::SameShardTransfer => (next()?.1, EventDisposition::Final),
                 SourceShardAction::PayToOtherShard(target) => {
@@ -303,10 +306,10 @@ impl ShardLedger {
     /// Returns the spending rule of a paying account, if it has one.
     fn spending_rule_of(&self, payer: AccountId) -> Option<&SpendingRule> {
         let book = self.storage.book();
-        if !book.purposes().has_any() {
+        if !book.account_restrictions().has_any() {
             return None;
         }
-        book.purposes().get(book.accounts().slot_of(payer)?)?.rule.as_ref()
+        book.account_restrictions().get(book.accounts().slot_of(payer)?)?.rule.as_ref()
     }
 
     fn has_spending_rule(&self, payer: AccountId) -> bool {
@@ -369,8 +372,8 @@ impl ShardLedger {
         &mut self,
         event: &Transfer,
         (target, caller): (u32, u32),
-        outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
+        outcome: TimestampedStatus<Status>,
+    ) -> io::Result<(TimestampedStatus<Status>, EventDisposition)> {
         let (requested, _) = steps::unmark_cross_shard(event)
             .ok_or_else(|| invalid_entry_error("a cross-shard payment must have a target"))?;
         if outcome.status == Status::Created {
@@ -396,8 +399,8 @@ impl ShardLedger {
     fn handle_duplicate_payment_id(
         &self,
         requested: &Transfer,
-        outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
+        outcome: TimestampedStatus<Status>,
+    ) -> io::Result<(TimestampedStatus<Status>, EventDisposition)> {
         if let Some(open) = self.cross_shard_transfers().get(requested.id) {
             let existing = steps::without_ledger_initiated_flag(&open.transfer);
             let existing =
@@ -409,7 +412,7 @@ impl ShardLedger {
             } else {
                 EventDisposition::Final
             };
-            return Ok((Outcome { status: status.unwrap_or(Status::Exists), ..outcome }, state));
+            return Ok((TimestampedStatus { status: status.unwrap_or(Status::Exists), ..outcome }, state));
         }
         let record = self.find_transfer_record(requested.id)?.filter(|record| {
             record.flags.contains(TransferFlags::PENDING) && is_clearing(record.credit_account_id)
@@ -420,10 +423,10 @@ impl ShardLedger {
                 &record,
             ) {
                 None => (
-                    Outcome { timestamp: record.timestamp, status: Status::Exists },
+                    TimestampedStatus { timestamp: record.timestamp, status: Status::Exists },
                     EventDisposition::AlreadyDecided,
                 ),
-                Some(status) => (Outcome { status, ..outcome }, EventDisposition::Final),
+                Some(status) => (TimestampedStatus { status, ..outcome }, EventDisposition::Final),
             }
         }))
     }
@@ -433,8 +436,8 @@ impl ShardLedger {
         &mut self,
         event: &Transfer,
         target: u32,
-        outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
+        outcome: TimestampedStatus<Status>,
+    ) -> io::Result<(TimestampedStatus<Status>, EventDisposition)> {
         let (requested, _) = steps::unmark_cross_shard(event)
             .ok_or_else(|| invalid_entry_error("a cross-shard reservation must have a target"))?;
         let requested = &requested;
@@ -456,7 +459,7 @@ impl ShardLedger {
         Ok(match self.cross_shard_transfers().get(requested.id) {
             None => (outcome, EventDisposition::AlreadyDecided),
             Some(open) => match fen_book::first_difference(requested, &open.transfer) {
-                Some(status) => (Outcome { status, ..outcome }, EventDisposition::Final),
+                Some(status) => (TimestampedStatus { status, ..outcome }, EventDisposition::Final),
                 None if open.stage() == CrossShardStage::AwaitingTargetDecision => {
                     (outcome, EventDisposition::AlreadyInFlight)
                 }
@@ -470,8 +473,8 @@ impl ShardLedger {
     fn match_retry_after_payee_moved(
         &self,
         requested: &Transfer,
-        outcome: Outcome<Status>,
-    ) -> io::Result<Outcome<Status>> {
+        outcome: TimestampedStatus<Status>,
+    ) -> io::Result<TimestampedStatus<Status>> {
         if outcome.status != Status::ExistsWithDifferentCreditAccountId {
             return Ok(outcome);
         }
@@ -482,8 +485,8 @@ impl ShardLedger {
                 &build_source_reservation(requested, record.credit_account_id),
                 &record,
             ) {
-                None => Outcome { timestamp: record.timestamp, status: Status::Exists },
-                Some(status) => Outcome { status, ..outcome },
+                None => TimestampedStatus { timestamp: record.timestamp, status: Status::Exists },
+                Some(status) => TimestampedStatus { status, ..outcome },
             }
         }))
     }
@@ -492,8 +495,8 @@ impl ShardLedger {
     fn handle_post_or_void_outcome(
         &mut self,
         end: &Transfer,
-        outcome: Outcome<Status>,
-    ) -> io::Result<(Outcome<Status>, EventDisposition)> {
+        outcome: TimestampedStatus<Status>,
+    ) -> io::Result<(TimestampedStatus<Status>, EventDisposition)> {
         if outcome.status == Status::Created {
             let posts = end.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
             let record = self

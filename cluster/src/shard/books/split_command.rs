@@ -21,8 +21,8 @@ use fen_book::home::{Home, Slots, home};
 use fen_book::purpose::PaymentStep;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, EVENTS_MAX, Side,
-    TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, EVENTS_MAX,
+    ShardSplitSide, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 use std::io;
@@ -149,8 +149,8 @@ impl ShardLedger {
             let sides = [transfer.debit_account_id, transfer.credit_account_id];
             let is_customer = |id: &AccountId| matches!(home(*id), Home::Slot(_)) && accounts.serves(*id);
             sides.iter().all(is_customer)
-                && command.slots_moved_to_new_shard.holds(sides[0])
-                    != command.slots_moved_to_new_shard.holds(sides[1])
+                && command.slots_moved_to_new_shard.contains_account(sides[0])
+                    != command.slots_moved_to_new_shard.contains_account(sides[1])
         };
         let open = pendings.by_age().into_iter().filter(|pending| pendings.owns(pending));
         let between: Vec<(Transfer, Option<Timestamp>)> = open
@@ -159,7 +159,7 @@ impl ShardLedger {
             .collect();
         let counted_times = |(transfer, _): &(Transfer, Option<Timestamp>)| {
             let pending = pendings.get(transfer.id)?;
-            Some((step_id(transfer.id, Step::Hold), self.storage.book().counted_at(pending)))
+            Some((step_id(transfer.id, Step::Hold), self.storage.book().counted_as_spent_at(pending)))
         };
         let counted_times: BTreeMap<TransferId, Timestamp> =
             between.iter().filter_map(counted_times).collect();
@@ -183,7 +183,7 @@ impl ShardLedger {
             if released != Status::Created || self.exceeds_clearing_limit(transfer.amount) {
                 continue;
             }
-            let moves = command.slots_moved_to_new_shard.holds(transfer.debit_account_id);
+            let moves = command.slots_moved_to_new_shard.contains_account(transfer.debit_account_id);
             let (source, target) = if moves {
                 (command.other_shard, self.shard_number)
             } else {
@@ -285,12 +285,12 @@ impl ShardLedger {
         let served_slots =
             incoming.ok_or_else(|| invalid_entry_error("the copy was not made for this shard"))?.slots;
         self.drain_copied_bank_balances(proposal, slot_ownership.shard)?;
-        self.storage.split_loans(&served_slots, Side::Child);
+        self.storage.split_loans(&served_slots, ShardSplitSide::Child);
         let source = slot_ownership.shard;
         let contested = self.cross_shard_transfers().contested_ids();
         let dropped = self.cross_shard_transfers.update_or_remove(self.storage.book(), |cross_shard| {
             served_slots
-                .holds(cross_shard.transfer.debit_account_id)
+                .contains_account(cross_shard.transfer.debit_account_id)
                 .then(|| cross_shard.with_source_shard(cross_shard.source_shard(source)))
         });
         self.storage.discard_moved_payments(&dropped);
@@ -298,9 +298,9 @@ impl ShardLedger {
         let start_timestamp = self.allocate_split_timestamp(proposal)?;
         let book = self.storage.book();
         let own_history_start = ShardHistoryStart {
-            first_own_record_number: book.tail().next_number().get(),
+            first_own_record_number: book.journal_tail().next_number().get(),
             accounts_before_split: book.accounts().len() as u64,
-            last_inherited_timestamp: book.tail().last_transfer_timestamp().get(),
+            last_inherited_timestamp: book.journal_tail().last_transfer_timestamp().get(),
             start_timestamp,
         };
         let balances_reported_by_other_shards = self
@@ -398,9 +398,10 @@ impl ShardLedger {
         let Some(leaving) = leaving else { return Ok(()) };
         let start_timestamp = self.allocate_split_timestamp(proposal)?;
         let served_slots = slot_ownership.served_slots.without(&leaving.slots);
-        self.storage.split_loans(&leaving.slots, Side::Parent);
-        let has_moved =
-            |cross_shard: &CrossShardTransfer| leaving.slots.holds(cross_shard.transfer.debit_account_id);
+        self.storage.split_loans(&leaving.slots, ShardSplitSide::Parent);
+        let has_moved = |cross_shard: &CrossShardTransfer| {
+            leaving.slots.contains_account(cross_shard.transfer.debit_account_id)
+        };
         let contested = self.cross_shard_transfers().contested_ids();
         let moved = self.cross_shard_transfers.update_or_remove(self.storage.book(), |cross_shard| {
             (!has_moved(cross_shard)).then_some(*cross_shard)
@@ -442,7 +443,7 @@ impl ShardLedger {
         let mut local_pending: BTreeMap<AccountId, [u128; 2]> = BTreeMap::new();
         for pending in book.pendings().by_age() {
             let transfer = &pending.transfer;
-            if !served.decide(transfer) {
+            if !served.owns_pending_transfer(transfer) {
                 continue;
             }
             for (side, id) in [transfer.debit_account_id, transfer.credit_account_id].into_iter().enumerate()
@@ -476,6 +477,6 @@ fn bank_accounts(
     accounts: &fen_book::accounts::Accounts,
 ) -> impl Iterator<Item = (fen_book::AccountSlot, &Account)> {
     let slots = (0..u32::try_from(accounts.len()).unwrap_or(u32::MAX)).map(fen_book::AccountSlot::new);
-    let own = slots.filter(move |slot| home(accounts.read(*slot).id) == Home::Everywhere);
+    let own = slots.filter(move |slot| home(accounts.get_copy(*slot).id) == Home::Everywhere);
     own.map(move |slot| (slot, accounts.get(slot)))
 }

@@ -169,7 +169,7 @@ impl ShardLedger {
     /// Returns an error if the history cannot be read.
     pub fn leg_decision(&self, transfer: TransferId, leg: TransferId) -> io::Result<Option<LegDecision>> {
         let Some(record) = self.find_transfer_record(leg)? else { return Ok(None) };
-        if record.is_transfer() {
+        if record.is_money_transfer() {
             return Ok(Some(LegDecision::new(transfer, Status::Created, record.amount)));
         }
         Ok(Some(LegDecision::new(transfer, stored_rejection(&record), Amount::ZERO)))

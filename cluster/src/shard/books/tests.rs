@@ -146,7 +146,7 @@ impl TestBank {
 
     /// Returns the index of the shard that serves a customer.
     fn home_shard_index(&self, account: AccountId) -> usize {
-        usize::from(self.shards.len() > 1 && moving_slots().holds(account))
+        usize::from(self.shards.len() > 1 && moving_slots().contains_account(account))
     }
 
     /// Submits a transfer, post or void, and returns the final status that its client would receive.
@@ -387,7 +387,7 @@ fn assert_same_state(unsplit: &TestBank, split: &TestBank) {
 fn split_shards_match_an_unsplit_ledger() {
     let (mut unsplit, mut split) = (TestBank::new(), TestBank::new());
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMER_COUNT).partition(|number| moving_slots().holds(customer_account_id(*number)));
+        (0..CUSTOMER_COUNT).partition(|number| moving_slots().contains_account(customer_account_id(*number)));
     assert!(moves.len() > 2 && stays.len() > 2, "{moves:?} {stays:?}");
     let [f, g] = [moves[0], moves[1]].map(customer_account_id);
     let [s, t] = [stays[0], stays[1]].map(customer_account_id);
@@ -493,7 +493,7 @@ fn aborted_split_leaves_customers_on_the_parent() {
     unsplit.lend_to_all_customers();
     split.lend_to_all_customers();
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMER_COUNT).partition(|number| moving_slots().holds(customer_account_id(*number)));
+        (0..CUSTOMER_COUNT).partition(|number| moving_slots().contains_account(customer_account_id(*number)));
     let (f, s) = (customer_account_id(moves[0]), customer_account_id(stays[0]));
     let reserved = [
         into_pending_transfer(0, sample_transfer(1, f, s, 10)),
@@ -522,7 +522,7 @@ fn aborted_split_leaves_customers_on_the_parent() {
 #[test]
 fn reservation_expiring_during_split_is_released_on_both_shards() {
     let (moves, stays): (Vec<u128>, Vec<u128>) =
-        (0..CUSTOMER_COUNT).partition(|number| moving_slots().holds(customer_account_id(*number)));
+        (0..CUSTOMER_COUNT).partition(|number| moving_slots().contains_account(customer_account_id(*number)));
     let (f, s) = (customer_account_id(moves[0]), customer_account_id(stays[0]));
     for (payer, payee) in [(f, s), (s, f)] {
         let mut bank = TestBank::new();

@@ -188,7 +188,7 @@ impl CrossShardFixture {
     }
 
     fn find_transfer_record(&self, shard: u32, id: TransferId) -> Option<Transfer> {
-        self.shard_books(shard).shard().find_record(id).unwrap().filter(Transfer::is_transfer)
+        self.shard_books(shard).shard().find_record(id).unwrap().filter(Transfer::is_money_transfer)
     }
 
     /// Asserts that debits equal credits on every shard, the clearing accounts net to zero, and payees
@@ -241,7 +241,7 @@ impl CrossShardFixture {
             match leg {
                 None => {
                     let released =
-                        self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
+                        self.shard_books(*source).shard().book().journal_tail().resolution(hold.id).copied();
                     assert!(
                         released.is_some() && posts(released).is_none(),
                         "rejected: the payer's funds are released"
@@ -249,7 +249,7 @@ impl CrossShardFixture {
                 }
                 Some(leg) if leg.flags.contains(TransferFlags::PENDING) => {
                     let resolution =
-                        self.shard_books(*source).shard().book().tail().resolution(hold.id).copied();
+                        self.shard_books(*source).shard().book().journal_tail().resolution(hold.id).copied();
                     assert_eq!(posts(resolution), posts(ended), "both ends of a reservation agree");
                 }
                 Some(leg) => assert_eq!(

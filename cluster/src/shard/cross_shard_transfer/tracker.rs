@@ -118,9 +118,9 @@ impl WaitingListeners {
     /// Loads the index entries of these ids into the CPU cache. These reads overlap, whereas the lookups that follow
     /// would wait for each miss in turn.
     fn preload_index(&self, ids: impl Iterator<Item = TransferId>) {
-        std::hint::black_box(
-            ids.fold(0, |entries, id| entries ^ self.row_index_by_transfer_id.peek(hash_of(id.get()))),
-        );
+        std::hint::black_box(ids.fold(0, |entries, id| {
+            entries ^ self.row_index_by_transfer_id.touch_home_bucket(hash_of(id.get()))
+        }));
     }
 
     /// Returns the first row that waits for this event.

@@ -151,7 +151,8 @@ fn build_replica_audit_report(books: &ShardLedger, audit: &Audit) -> wire::Repli
 pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansReply {
     let shard = books.shard();
     let loans = u32::try_from(shard.book().loans().len()).unwrap_or(u32::MAX);
-    let findings = shard.book().loans().review_loans(shard.book().accounts(), first, AUDIT_BATCH_LOANS);
+    let findings =
+        shard.book().loans().find_loans_needing_review(shard.book().accounts(), first, AUDIT_BATCH_LOANS);
     wire::VerifyLoansReply {
         next: first.saturating_add(AUDIT_BATCH_LOANS).min(loans),
         faults: shard.audit_loan_states(first),

@@ -3,7 +3,7 @@
 use super::ShardReader;
 use crate::error::ServeError;
 use bytes::Bytes;
-use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
 
 impl ShardReader<'_> {
     /// Returns the book's replies to a list of operations, as another list.
@@ -17,7 +17,7 @@ impl ShardReader<'_> {
             operations
                 .iter()
                 .map(|operation| book.security_replies(operation))
-                .collect::<Option<Vec<Vec<AgreementOrder>>>>()
+                .collect::<Option<Vec<Vec<AgreementOperation>>>>()
         });
         let mut replies = replies.await?.ok_or(ServeError::Busy)?.concat();
         // Only the contents of an outbox can exceed the limit, and the outbox keeps the messages that are not

@@ -21,7 +21,7 @@ impl ClearingAccountIndex {
         let accounts = books.shard().book().accounts();
         let count = u32::try_from(accounts.len()).unwrap_or(u32::MAX);
         let opened = (self.scanned_account_count..count).map(AccountSlot::new);
-        self.account_table_positions.extend(opened.filter(|slot| is_clearing(accounts.read(*slot).id)));
+        self.account_table_positions.extend(opened.filter(|slot| is_clearing(accounts.get_copy(*slot).id)));
         self.scanned_account_count = count;
     }
 

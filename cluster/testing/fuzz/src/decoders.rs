@@ -4,7 +4,7 @@ use crate::{FuzzTarget, seeds};
 use bytes::Bytes;
 use fen_api::{feed, records, search, wire};
 use fen_book::loan::command::LoanCommand;
-use fen_book::payment_files::BatchOrder;
+use fen_book::payment_files::BatchOperation;
 use fen_book::{Command, Transfer};
 use fen_cluster::peer_request::{PeerRequest, decode_response};
 use fen_cluster::shard::cross_shard_transfer::steps;
@@ -80,7 +80,7 @@ fn decode_toml_settings(bytes: &[u8]) {
 /// Decodes a command in its log and wire format: the kind followed by the records.
 fn decode_log_command(bytes: &[u8]) {
     drop(LoanCommand::decode(bytes));
-    drop(BatchOrder::decode(bytes));
+    drop(BatchOperation::decode(bytes));
     if let Some((kind, body)) = bytes.split_first_chunk::<2>() {
         drop(Command::decode(u16::from_le_bytes(*kind), body));
     }

@@ -184,7 +184,7 @@ pub(crate) fn segment_seeds() -> Vec<Vec<u8>> {
     for batch in 0..9 {
         apply(&Command::CreateTransfers(&sample_transfers(1 + batch * 10_000, EVENTS_MAX)));
     }
-    let chunk = book.tail().full_chunks().next().expect("nine full batches fill more than one chunk");
+    let chunk = book.journal_tail().full_chunks().next().expect("nine full batches fill more than one chunk");
     let ids = chunk.touches.iter().map(|touch| book.accounts().get(touch.slot).id);
     vec![segment::encode(chunk, &ids.collect::<Vec<_>>())]
 }

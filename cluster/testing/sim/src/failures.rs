@@ -12,7 +12,7 @@ use fen_api::wire::ledger_server::Ledger;
 use fen_api::{ERROR_CODE_METADATA_KEY, ErrorCode, records, wire};
 use fen_book::fault_injection::{inject_assertion_failure, inject_failure_on_arrival};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::{
     Account, AccountId, Amount, BusinessDate, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId,
@@ -239,7 +239,7 @@ async fn check_loan_panic_is_isolated(cluster: &TestCluster) -> Result<(), Strin
     let disbursement = |(id, loan_id)| {
         let (account_id, amount) = (sample_account(2).id, Amount::new(10_000));
         let opening = Opening { product_id: 7, account_id, amount, ..Opening::default() };
-        LoanOrder {
+        LoanOperation {
             id,
             loan_id,
             effective_on: parse_business_date("2026-03-02"),

@@ -13,8 +13,8 @@ use fen_api::{records, replies, wire};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::view::LoanView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Command, CreateAccountStatus, Outcome, Position,
-    QueryFilter, Reply, Timestamp, Transfer, TransferId,
+    Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Command,
+    CreateAccountStatus, QueryFilter, Reply, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::gateway::Gateway;
@@ -272,14 +272,14 @@ impl Subject for ClusterUnderTest {
                 let outcome = |result: records::PackedResult| {
                     let status =
                         CreateAccountStatus::from_number(result.status).expect(VALID_RESPONSE_EXPECT_MESSAGE);
-                    Outcome { timestamp: result.timestamp, status }
+                    TimestampedStatus { timestamp: result.timestamp, status }
                 };
                 Reply::Accounts(results.into_iter().map(outcome).collect())
             }
             Command::CreateTransfers(events) => {
                 let results =
                     self.submit_records(wire::PackedRecordKind::Transfers, records::pack_transfers(events));
-                let outcome = |result: records::PackedResult| Outcome {
+                let outcome = |result: records::PackedResult| TimestampedStatus {
                     timestamp: result.timestamp,
                     status: decode_transfer_status(result).expect(VALID_RESPONSE_EXPECT_MESSAGE),
                 };
@@ -328,7 +328,7 @@ impl Subject for ClusterUnderTest {
         decode_found_transfers(&reply)
     }
 
-    fn position(&mut self, id: AccountId) -> Option<Position> {
+    fn position(&mut self, id: AccountId) -> Option<AccountWithReservations> {
         let reply = self.call_with_retry(|gateway| async move {
             let message =
                 wire::AccountWithPendingTransfersRequest { account_id: records::u128_to_wire(id.get()) };
@@ -344,7 +344,7 @@ impl Subject for ClusterUnderTest {
         decode_found_transfers(&reply).into_iter().flatten().collect()
     }
 
-    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
+    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
         let reply = self.call_with_retry(|gateway| async move {
             gateway.get_account_balances(Request::new(records::encode_account_filter(filter))).await
         });

@@ -9,13 +9,13 @@ use fen_book::agreement::status::AgreementStatus;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
     Account, AccountOpening, BusinessDate, CreateAccountStatus, CreateTransferStatus, LimitChange,
-    OpeningStatus, Outcome, Reply, SetLimitStatus, Timestamp, Transfer,
+    OpeningStatus, Reply, SetLimitStatus, Timestamp, TimestampedStatus, Transfer,
 };
 use fen_ledger::Body;
 
@@ -27,7 +27,7 @@ impl dyn Connection + '_ {
     pub fn create_accounts(
         &self,
         events: &[Account],
-    ) -> Result<Vec<Outcome<CreateAccountStatus>>, ConnectionError> {
+    ) -> Result<Vec<TimestampedStatus<CreateAccountStatus>>, ConnectionError> {
         let Reply::Accounts(outcomes) = self.execute(Body::Accounts(events.to_vec()))? else {
             return Err(response_mismatch());
         };
@@ -41,7 +41,7 @@ impl dyn Connection + '_ {
     pub fn create_transfers(
         &self,
         events: &[Transfer],
-    ) -> Result<Vec<Outcome<CreateTransferStatus>>, ConnectionError> {
+    ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ConnectionError> {
         let Reply::Transfers(outcomes) = self.execute(Body::Transfers(events.to_vec()))? else {
             return Err(response_mismatch());
         };
@@ -54,7 +54,7 @@ impl dyn Connection + '_ {
     /// See [`Connection::execute`].
     pub fn execute_loan_command(&self, command: &LoanCommand) -> Result<LoanReply, ConnectionError> {
         if let Some(status) = command.unencodable_product_status() {
-            return Ok(LoanReply::Product(Outcome { timestamp: Timestamp::ZERO, status }));
+            return Ok(LoanReply::Product(TimestampedStatus { timestamp: Timestamp::ZERO, status }));
         }
         let Reply::Loans(reply) = self.execute(Body::Loans(command.encode()))? else {
             return Err(response_mismatch());
@@ -69,7 +69,7 @@ impl dyn Connection + '_ {
     pub fn open_accounts(
         &self,
         events: &[AccountOpening],
-    ) -> Result<Vec<Outcome<OpeningStatus>>, ConnectionError> {
+    ) -> Result<Vec<TimestampedStatus<OpeningStatus>>, ConnectionError> {
         let Reply::Openings(outcomes) = self.execute(Body::Openings(events.to_vec()))? else {
             return Err(response_mismatch());
         };
@@ -83,7 +83,7 @@ impl dyn Connection + '_ {
     pub fn set_limits(
         &self,
         events: &[LimitChange],
-    ) -> Result<Vec<Outcome<SetLimitStatus>>, ConnectionError> {
+    ) -> Result<Vec<TimestampedStatus<SetLimitStatus>>, ConnectionError> {
         let Reply::Limits(outcomes) = self.execute(Body::Limits(events.to_vec()))? else {
             return Err(response_mismatch());
         };
@@ -94,7 +94,7 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// See [`Connection::execute`].
-    pub fn put_product(&self, product: Product) -> Result<Outcome<ProductStatus>, ConnectionError> {
+    pub fn put_product(&self, product: Product) -> Result<TimestampedStatus<ProductStatus>, ConnectionError> {
         let command = LoanCommand::PutProduct(Box::new(product));
         let LoanReply::Product(outcome) = self.execute_loan_command(&command)? else {
             return Err(response_mismatch());
@@ -108,8 +108,8 @@ impl dyn Connection + '_ {
     /// See [`Connection::execute`].
     pub fn apply_loan_events(
         &self,
-        events: &[LoanOrder],
-    ) -> Result<Vec<Outcome<LoanStatus>>, ConnectionError> {
+        events: &[LoanOperation],
+    ) -> Result<Vec<TimestampedStatus<LoanStatus>>, ConnectionError> {
         let mut outcomes = Vec::with_capacity(events.len());
         for chunk in events.chunks(LOAN_OPERATIONS_MAX) {
             let command = LoanCommand::Orders(chunk.to_vec());
@@ -137,7 +137,11 @@ impl dyn Connection + '_ {
             let status = *first_status.get_or_insert(step.outcome.status);
             loans = loans.saturating_add(step.loans);
             if step.is_done {
-                return Ok(DayEndReply { outcome: Outcome { status, ..step.outcome }, loans, ..step });
+                return Ok(DayEndReply {
+                    outcome: TimestampedStatus { status, ..step.outcome },
+                    loans,
+                    ..step
+                });
             }
         }
     }
@@ -150,9 +154,9 @@ impl dyn Connection + '_ {
     pub fn execute_agreement_command(
         &self,
         command: &AgreementCommand,
-    ) -> Result<Vec<Outcome<AgreementStatus>>, ConnectionError> {
+    ) -> Result<Vec<TimestampedStatus<AgreementStatus>>, ConnectionError> {
         if let Some(status) = command.encoding_rejection() {
-            return Ok(vec![Outcome { timestamp: Timestamp::ZERO, status }]);
+            return Ok(vec![TimestampedStatus { timestamp: Timestamp::ZERO, status }]);
         }
         let Reply::Agreements(outcomes) = self.execute(Body::Agreements(command.encode()))? else {
             return Err(response_mismatch());
@@ -167,7 +171,7 @@ impl dyn Connection + '_ {
     pub fn put_deposit_product(
         &self,
         product: DepositProduct,
-    ) -> Result<Outcome<AgreementStatus>, ConnectionError> {
+    ) -> Result<TimestampedStatus<AgreementStatus>, ConnectionError> {
         let command = AgreementCommand::PutProduct(Box::new(product));
         self.execute_agreement_command(&command)?.pop().ok_or_else(response_mismatch)
     }

@@ -5,7 +5,7 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 use fen_book::loan::product::Product;
-use fen_book::{BusinessDate, Outcome, Reply, TIMESTAMP_MAX, Timestamp};
+use fen_book::{BusinessDate, Reply, TIMESTAMP_MAX, Timestamp, TimestampedStatus};
 use fen_json::command::ExecCommand;
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::format_response;
@@ -92,7 +92,7 @@ fn put_deposit_products(
     for product in products {
         let command = AgreementCommand::PutProduct(Box::new(product));
         if let Some(status) = command.encoding_rejection() {
-            outcomes.push(Outcome { timestamp: ledger.clock(), status });
+            outcomes.push(TimestampedStatus { timestamp: ledger.clock(), status });
         } else if let Reply::Agreements(results) =
             ledger.submit(Body::Agreements(command.encode()))?.wait()?
         {

@@ -3,8 +3,10 @@
 use crate::products::StoredProduct;
 use crate::{Connection, ConnectionError, response_mismatch};
 use fen_book::loan::product::ProductId;
-use fen_book::payment_files::{BatchEntry, InstructionFilter, Instructions};
-use fen_book::{AccountFilter, AccountId, BusinessDate, Position, Timestamp, Transfer, TransferId};
+use fen_book::payment_files::{BatchEntry, InstructionFilter, StandingInstructionListing};
+use fen_book::{
+    AccountFilter, AccountId, AccountWithReservations, BusinessDate, Timestamp, Transfer, TransferId,
+};
 use fen_json::loan_reply::LoanResponse;
 use fen_json::report::{Report, ReportResults, TypedReportQuery, report_query};
 use fen_ledger::export::{ExportLine, ExportRequest};
@@ -52,7 +54,7 @@ queries! {
     /// Accounts, in the order of the ids. An unknown id yields `None`.
     Accounts accounts(ids: Vec<AccountId>) -> Vec<Option<Account>>;
     /// Accounts with their limits and open reservations, in the order of the ids.
-    Positions positions(ids: Vec<AccountId>) -> Vec<Option<Position>>;
+    Positions positions(ids: Vec<AccountId>) -> Vec<Option<AccountWithReservations>>;
     /// Transfers of any age, in the order of the ids.
     Transfers transfers(ids: Vec<TransferId>) -> Vec<Option<Transfer>>;
     /// The results of a [`Report`]. [`run_report`](#method.run_report) returns them typed.
@@ -91,7 +93,7 @@ queries! {
     /// Submitted payment files, optionally filtered by message id.
     Batches batches(message_id: Option<String>) -> Vec<BatchEntry>;
     /// Standing instructions.
-    Standing standing(which: InstructionFilter) -> Instructions;
+    Standing standing(which: InstructionFilter) -> StandingInstructionListing;
     /// One page of all records in a range. `after` is the cursor returned with the previous page.
     Export export(request: ExportRequest, after: Option<String>) -> ExportResponse;
 }
@@ -132,7 +134,10 @@ impl dyn Connection + '_ {
     ///
     /// # Errors
     /// See [`Connection::read`].
-    pub fn account_position(&self, id: AccountId) -> Result<Option<Position>, ConnectionError> {
+    pub fn account_position(
+        &self,
+        id: AccountId,
+    ) -> Result<Option<AccountWithReservations>, ConnectionError> {
         Ok(self.positions(vec![id])?.pop().flatten())
     }
 

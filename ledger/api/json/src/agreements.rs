@@ -16,7 +16,9 @@ use crate::{
     parse_string,
 };
 use data_encoding::HEXLOWER;
-use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementOrder, Correction};
+use fen_book::agreement::command::{
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementOperation, Correction,
+};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::deposit::product::{Charges, DepositProduct};
 use fen_book::deposit::sweep::Sweep;
@@ -56,7 +58,7 @@ pub fn parse_agreement_events(
     op: WriteOperation,
     json: &Json,
     fields: &[JsonField],
-) -> Result<Vec<AgreementOrder>, FieldError> {
+) -> Result<Vec<AgreementOperation>, FieldError> {
     let spec = op.spec();
     let known = [&["op"], spec.area.common_fields(), spec.fields].concat();
     let parse_event =
@@ -197,7 +199,7 @@ fn amount_in_major_units<'a>(json: &Json<'a>, currency: Currency) -> Option<Json
 }
 
 #[allow(clippy::wildcard_enum_match_arm, reason = "a test parses the example of every operation")]
-fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<AgreementOrder, FieldError> {
+fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<AgreementOperation, FieldError> {
     let on = fields.parse_optional("effective_on", parse_booking_date)?;
     let action = match op {
         WriteOperation::OpenDeposit => AgreementAction::OpenDeposit {
@@ -260,7 +262,7 @@ fn parse_operation(op: WriteOperation, fields: &ObjectFields) -> Result<Agreemen
     } else {
         fields.parse_required("account_id", id)?
     };
-    Ok(AgreementOrder {
+    Ok(AgreementOperation {
         account_id: AccountId::new(account_id),
         effective_on: on.map_or(BusinessDate::default(), |on| BusinessDate::new(on.number())),
         act: action,
@@ -368,7 +370,7 @@ fn parse_signed_amount(json: &Json, path: &FieldPath) -> Result<i128, FieldError
 }
 
 /// Appends the fields of an applied operation for the change feed.
-pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementOrder, day: BusinessDate) {
+pub(crate) fn write_agreement_fields(out: &mut CommandFields, order: &AgreementOperation, day: BusinessDate) {
     if let AgreementAction::Receivable(receivable) = &order.act {
         write_receivable_command(out, order.act.operation(), order.account_id, receivable);
         out.date("effective_on", day);

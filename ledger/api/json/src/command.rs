@@ -15,7 +15,7 @@ use crate::terms::parse_booking_date;
 use crate::{
     FieldError, FieldPath, Json, expect_object, parse_boolean, parse_integer, parse_string, require_field,
 };
-use fen_book::agreement::command::AgreementOrder;
+use fen_book::agreement::command::AgreementOperation;
 use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::operations::{OperationArea, WriteOperation};
@@ -48,7 +48,7 @@ pub enum ExecCommand {
     /// `put_deposit_product`
     PutDepositProducts(Vec<DepositProduct>),
     /// Agreements on accounts, with their op
-    Agreements(&'static str, Vec<AgreementOrder>),
+    Agreements(&'static str, Vec<AgreementOperation>),
     /// A report, identified by its own op
     Report(Report),
     /// `day_end`

@@ -6,8 +6,8 @@ use crate::{FieldError, FieldPath, Json, expect_list, id, parse_integer, parse_m
 use data_encoding::HEXLOWER;
 use fen_book::decision::register::DecisionView;
 use fen_book::decision::{
-    CreditDecision, DecisionCause, DecisionOutcome, Hash, SHARED_RECORDS_MAX, Sandbox, Score, ScoreScale,
-    SharedRecord,
+    CreditDecision, DecisionCause, DecisionOutcome, Hash, ModelTrialLimits, SIGNED_FEATURE_SOURCES_MAX,
+    Score, ScoreScale, SignedFeatureSource,
 };
 use fen_book::{Amount, LedgerCode};
 use fen_terms::Day;
@@ -80,18 +80,18 @@ fn parse_score(json: &Json, path: &FieldPath) -> Result<Score, FieldError> {
         .map_err(|()| path.field_error(format!("'{digits}' is not a decimal with at most 10 places")))
 }
 
-fn parse_consented_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRecord>, FieldError> {
+fn parse_consented_records(json: &Json, path: &FieldPath) -> Result<Vec<SignedFeatureSource>, FieldError> {
     let records = expect_list(json, path)?;
-    if records.len() > SHARED_RECORDS_MAX {
+    if records.len() > SIGNED_FEATURE_SOURCES_MAX {
         return Err(path.field_error(format!(
-            "{} elements; a decision allows at most {SHARED_RECORDS_MAX}",
+            "{} elements; a decision allows at most {SIGNED_FEATURE_SOURCES_MAX}",
             records.len()
         )));
     }
     let record = |(index, json): (usize, &Json)| {
         let path = path.element(index);
         let fields = ObjectFields::from_json(json, &path, &["consent", "record"])?;
-        Ok(SharedRecord {
+        Ok(SignedFeatureSource {
             consent: fields.parse_required("consent", id)?,
             record: fields.parse_required("record", parse_hash)?,
         })
@@ -99,9 +99,9 @@ fn parse_consented_records(json: &Json, path: &FieldPath) -> Result<Vec<SharedRe
     records.iter().enumerate().map(record).collect()
 }
 
-fn parse_model_trial_limits(json: &Json, path: &FieldPath) -> Result<Sandbox, FieldError> {
+fn parse_model_trial_limits(json: &Json, path: &FieldPath) -> Result<ModelTrialLimits, FieldError> {
     let fields = ObjectFields::from_json(json, path, &["approvals", "amount", "last_day"])?;
-    Ok(Sandbox {
+    Ok(ModelTrialLimits {
         approvals: fields.parse_required("approvals", parse_integer)?,
         amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
         last_day: fields.parse_optional("last_day", parse_date)?,

@@ -11,9 +11,10 @@ use crate::terms::{
 use crate::{FieldError, FieldPath, Json, parse_integer, parse_string};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
-    Deposit, DepositDayCount, DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, InterestRounding,
-    IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy, Movement, Overdraft, Posting, PostingEvery,
-    RateChange, RoundedEach, RoundingUnit, Term, Tier, TierRule, Withholding,
+    Deposit, DepositDayCount, DepositTerms, EarlyWay, EarlyWithdrawalTerms, HoldingPeriodRate,
+    InterestPostingSchedule, InterestRounding, IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy,
+    Movement, Overdraft, PostingEvery, RateChange, RoundedEach, RoundingUnit, Term, Tier, TierRule,
+    Withholding,
 };
 use fen_terms::{Currency, DayCount, Money, RoundingMode};
 
@@ -127,7 +128,11 @@ pub(crate) fn parse_deposit_terms(
             .parse_optional("minimum", |json, path| parse_minimum_balance(json, path, currency))?,
         day_count: fields.parse_optional("day_count", parse_day_count)?.unwrap_or(default_day_count(balance)),
         compounding: fields.parse_optional("compounding", compounding)?.unwrap_or(Compounding::WhenPosted),
-        posting: posting.unwrap_or(Posting { every: PostingEvery::End, last_day: None, booked: None }),
+        posting: posting.unwrap_or(InterestPostingSchedule {
+            every: PostingEvery::End,
+            last_day: None,
+            booked: None,
+        }),
         rounding,
         whole_units: fields
             .parse_optional("whole_units", |json, path| parse_interest_bearing_unit(json, path, currency))?
@@ -259,7 +264,10 @@ fn parse_day_count(json: &Json, path: &FieldPath) -> Result<DepositDayCount, Fie
 }
 
 /// Parses the interest posting schedule and the month in which the posting year ends.
-fn parse_posting_schedule(json: &Json, path: &FieldPath) -> Result<(Posting, Option<u8>), FieldError> {
+fn parse_posting_schedule(
+    json: &Json,
+    path: &FieldPath,
+) -> Result<(InterestPostingSchedule, Option<u8>), FieldError> {
     let fields = ObjectFields::from_json(json, path, &["every", "last_day", "booked", "year_ends_in"])?;
     let parse_u8 = |name: &str, message: &str| {
         fields.parse_optional(name, |json, path| {
@@ -267,7 +275,7 @@ fn parse_posting_schedule(json: &Json, path: &FieldPath) -> Result<(Posting, Opt
             u8::try_from(number).map_err(|_| path.field_error(message))
         })
     };
-    let posting = Posting {
+    let posting = InterestPostingSchedule {
         every: fields.parse_required("every", posting_every)?,
         last_day: parse_u8("last_day", "must be a day of the month, from 1 to 31")?,
         booked: fields.parse_optional("booked", booked)?,
@@ -404,10 +412,10 @@ fn parse_deposit_duration(json: &Json, path: &FieldPath) -> Result<Term, FieldEr
 }
 
 /// Parses rates that depend on how long the deposit was held.
-fn parse_holding_period_rates(json: &Json, path: &FieldPath) -> Result<Vec<HeldRate>, FieldError> {
+fn parse_holding_period_rates(json: &Json, path: &FieldPath) -> Result<Vec<HoldingPeriodRate>, FieldError> {
     parse_each(json, path, |json, path| {
         let fields = ObjectFields::from_json(json, path, &["months", "annual_rate"])?;
-        Ok(HeldRate {
+        Ok(HoldingPeriodRate {
             months: fields.parse_required("months", parse_integer)?,
             annual_rate: fields.parse_required("annual_rate", parse_annual_rate)?,
         })
@@ -419,7 +427,7 @@ fn parse_early_withdrawal(
     json: &Json,
     path: &FieldPath,
     currency: Currency,
-) -> Result<(EarlyWithdrawalTerms, Vec<HeldRate>), FieldError> {
+) -> Result<(EarlyWithdrawalTerms, Vec<HoldingPeriodRate>), FieldError> {
     let fields =
         ObjectFields::from_json(json, path, &["way", "annual_rate", "less", "days", "part", "held_rates"])?;
     let mut held_rates = fields.parse_optional("held_rates", parse_holding_period_rates)?.unwrap_or_default();

@@ -4,7 +4,7 @@
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::customer::CustomerState;
 use fen_book::decision::{DecisionCause, DecisionOutcome, ScoreScale};
-use fen_book::loan::allocation::{Direction, InAdvance, Target};
+use fen_book::loan::allocation::{AllocationTarget, Direction, InAdvance};
 use fen_book::loan::classes::Class;
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment};
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
@@ -124,7 +124,7 @@ pub fn non_status_enumerations() -> Vec<EnumNameAndValues> {
     ];
     choices.extend([
         ("AccountFlag", AccountFlags::NAMES.iter().map(|(name, _)| *name).collect()),
-        ("AllocationTarget", Target::all().map(Target::name).collect()),
+        ("AllocationTarget", AllocationTarget::all().map(AllocationTarget::name).collect()),
         ("DepositDayCount", DayCount::ALL.iter().map(|count| count.name()).chain(["months"]).collect()),
         ("InstalmentKind", row_kinds.map(RowKind::name).to_vec()),
         ("LoanState", loan_states.map(LoanState::name).to_vec()),

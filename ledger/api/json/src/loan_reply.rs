@@ -8,9 +8,9 @@ use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::money::{Money, Parts};
 use fen_book::loan::order::LoanId;
 use fen_book::loan::product_status::ProductStatus;
-use fen_book::loan::row::Row;
+use fen_book::loan::row::ScheduleRow;
 use fen_book::loan::view::LoanView;
-use fen_book::{Book, Outcome};
+use fen_book::{Book, TimestampedStatus};
 use fen_terms::Day;
 use std::fmt::Write as _;
 
@@ -19,7 +19,7 @@ macro_rules! put {
     ($out:expr, $($format:tt)*) => { write!($out, $($format)*).expect("writing to a string cannot fail") };
 }
 
-impl JsonResponse for Outcome<ProductStatus> {
+impl JsonResponse for TimestampedStatus<ProductStatus> {
     fn append_json(&self, out: &mut String) {
         put!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status.name());
     }
@@ -27,7 +27,7 @@ impl JsonResponse for Outcome<ProductStatus> {
 
 impl JsonResponse for DayEndReply {
     fn append_json(&self, out: &mut String) {
-        let Outcome { timestamp, status } = self.outcome;
+        let TimestampedStatus { timestamp, status } = self.outcome;
         put!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"business_date\":");
         match Day::from_number(self.business_date.get()) {
             Some(day) => write_json_string(out, &day.to_string()),
@@ -47,7 +47,7 @@ responses! {
     }
 
     /// An instalment, a down payment or a later charge.
-    struct InstalmentView of |row: &Row| {
+    struct InstalmentView of |row: &ScheduleRow| {
         n: u32 = 0,
         kind: String as InstalmentKind = row.kind.name().to_owned(),
         due_on: String as date,
@@ -152,11 +152,11 @@ responses! {
 }
 
 /// Returns the first unpaid instalment due today or later.
-fn next_unpaid_instalment(loan: &LoanView) -> Option<&Row> {
+fn next_unpaid_instalment(loan: &LoanView) -> Option<&ScheduleRow> {
     loan.rows.iter().find(|row| row.due_on >= loan.as_of && row.outstanding().total() > Money::ZERO)
 }
 
-fn instalment_views(rows: &[Row]) -> Vec<InstalmentView> {
+fn instalment_views(rows: &[ScheduleRow]) -> Vec<InstalmentView> {
     rows.iter().zip(1..).map(|(row, n)| InstalmentView { n, ..row.to_response() }).collect()
 }
 

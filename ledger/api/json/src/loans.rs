@@ -10,7 +10,9 @@ use crate::terms::{
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_minor_units, parse_string};
 use fen_book::loan::allocation::InAdvance;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder, Opening, OriginationData, Reschedule};
+use fen_book::loan::order::{
+    ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Opening, OriginationData, Reschedule,
+};
 use fen_book::operations::WriteOperation;
 use fen_book::{AccountId, Amount, BusinessDate, EVENTS_MAX};
 use fen_terms::Day;
@@ -195,13 +197,13 @@ impl LoanEventRequest {
     /// Converts the event to a ledger command. The ledger fills in omitted values: the loan of the event
     /// being waived or reversed, and the business date. A waiver or reversal without an id gets the bitwise
     /// complement of its target event's id, which makes retries idempotent.
-    pub fn into_command(self) -> LoanOrder {
+    pub fn into_command(self) -> LoanOperation {
         let targets_event_only = !matches!(self.action, LoanAction::Waive { forgive: Some(_), .. });
-        let id = match self.action.event() {
+        let id = match self.action.referenced_event_id() {
             Some(event_id) if self.id == 0 && targets_event_only => !event_id,
             Some(_) | None => self.id,
         };
-        LoanOrder {
+        LoanOperation {
             id,
             loan_id: self.loan_id.unwrap_or_default(),
             effective_on: self.effective_on.map(business_date).unwrap_or_default(),
@@ -211,7 +213,7 @@ impl LoanEventRequest {
 }
 
 /// Appends the fields of an applied loan event for the change feed.
-pub(crate) fn write_loan_command(out: &mut CommandFields, order: &LoanOrder) {
+pub(crate) fn write_loan_command(out: &mut CommandFields, order: &LoanOperation) {
     let op = order.act.operation().name();
     out.text("op", op).text("id", order.id).text("loan_id", order.loan_id);
     out.date("effective_on", order.effective_on);
@@ -221,7 +223,7 @@ pub(crate) fn write_loan_command(out: &mut CommandFields, order: &LoanOrder) {
     if let Some(amount) = order.act.amount() {
         out.text("amount", amount);
     }
-    if let Some(event_id) = order.act.event() {
+    if let Some(event_id) = order.act.referenced_event_id() {
         out.text("event_id", event_id);
     }
     match &order.act {

@@ -8,12 +8,12 @@ use crate::product_values::read_product;
 use crate::products::rate_period_name;
 use crate::reply::JsonResponse;
 use fen_book::loan::allocation::Allocation;
-use fen_book::loan::classes::{Class, Classes, Watch};
+use fen_book::loan::classes::{Class, Classes, ProbationPolicy};
 use fen_book::loan::contract::SettlementDay;
 use fen_book::loan::fees::{FeeRule, Fees};
 use fen_book::loan::holidays::{Holidays, WEEKDAYS};
 use fen_book::loan::money::Money;
-use fen_book::loan::product::{Limits, Product, SpecifiedTerms};
+use fen_book::loan::product::{LendingLimits, Product, SpecifiedTerms};
 use fen_terms::{
     Accrual, Amortisation, DayCount, FlatBase, InterestMethod, LaterDraws, Percent, RateBasis, Rounding,
 };
@@ -239,11 +239,11 @@ fn funder_and_subsidy_fields(product: &Product) -> [(&'static str, Option<Value>
     ]
 }
 
-fn observation_period_json(watch: Watch) -> Value {
+fn observation_period_json(watch: ProbationPolicy) -> Value {
     json!({"months": watch.months, "class": watch.class.name(), "stage": watch.stage})
 }
 
-fn limits_json(limits: &Limits) -> Option<Value> {
+fn limits_json(limits: &LendingLimits) -> Option<Value> {
     let regions = (!limits.regions.is_empty()).then(|| json!(limits.regions));
     let fields = object_without_absent_fields([
         ("borrowers", limits.borrowers.map(Value::from)),
@@ -252,7 +252,7 @@ fn limits_json(limits: &Limits) -> Option<Value> {
         ("regions", regions),
         ("ends_on", limits.ends_on.map(|day| json!(day.to_string()))),
     ]);
-    (*limits != Limits::default()).then_some(fields)
+    (*limits != LendingLimits::default()).then_some(fields)
 }
 
 fn fees_json(fees: &Fees) -> Option<Value> {

@@ -9,13 +9,13 @@ use crate::terms::{
 };
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_integer, parse_string};
 use fen_book::LedgerCode;
-use fen_book::loan::allocation::{Allocation, Direction, TARGETS, Target};
-use fen_book::loan::classes::{Class, Classes, Watch};
+use fen_book::loan::allocation::{ALLOCATION_TARGET_COUNT, Allocation, AllocationTarget, Direction};
+use fen_book::loan::classes::{Class, Classes, ProbationPolicy};
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 use fen_book::loan::holidays::{Holidays, Roll, WEEKDAYS};
 use fen_book::loan::money::{MONEY_MAX, Money};
-use fen_book::loan::product::{Band, Funder, Limits, LineKind, Product};
+use fen_book::loan::product::{Band, Funder, LendingLimits, LineKind, Product};
 use fen_book::loan::subsidy::{Compensation, Subsidy};
 use fen_terms::{Currency, Percent, RateBasis};
 use std::sync::Arc;
@@ -125,15 +125,15 @@ fn parse_loan_product(json: &Json, path: &FieldPath) -> Result<Product, FieldErr
         // same product.
         watch: fields
             .parse_optional("watch", parse_observation_period)?
-            .filter(|watch| *watch != Watch::default()),
+            .filter(|watch| *watch != ProbationPolicy::default()),
         pricing: crate::pricing::parse_pricing(&fields)?,
     })
 }
 
 /// Parses the classification that applies to a re-amortised loan.
-fn parse_observation_period(json: &Json, path: &FieldPath) -> Result<Watch, FieldError> {
+fn parse_observation_period(json: &Json, path: &FieldPath) -> Result<ProbationPolicy, FieldError> {
     let fields = ObjectFields::from_json(json, path, &["months", "class", "stage"])?;
-    let defaults = Watch::default();
+    let defaults = ProbationPolicy::default();
     let class = |json: &Json, path: &FieldPath| {
         let name = parse_string(json, path)?;
         let class = Class::ALL.into_iter().find(|class| class.name() == name);
@@ -146,7 +146,7 @@ fn parse_observation_period(json: &Json, path: &FieldPath) -> Result<Watch, Fiel
         let stage = u8::try_from(stage).ok().filter(|stage| (1..=3).contains(stage));
         stage.ok_or_else(|| path.field_error("must be 1, 2 or 3"))
     };
-    Ok(Watch {
+    Ok(ProbationPolicy {
         months: fields.parse_optional("months", parse_integer)?.unwrap_or(defaults.months),
         class: fields.parse_optional("class", class)?.unwrap_or(defaults.class),
         stage: fields.parse_optional("stage", stage)?.unwrap_or(defaults.stage),
@@ -288,13 +288,14 @@ fn parse_allocation(json: &Json, path: &FieldPath) -> Result<Allocation, FieldEr
         return Ok(allocation);
     };
     Allocation::new(&order, direction).ok_or_else(|| {
-        path.field("order").field_error(format!("must list each of the {TARGETS} entries exactly once"))
+        path.field("order")
+            .field_error(format!("must list each of the {ALLOCATION_TARGET_COUNT} entries exactly once"))
     })
 }
 
-fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<Target>, FieldError> {
+fn parse_allocation_targets(json: &Json, path: &FieldPath) -> Result<Vec<AllocationTarget>, FieldError> {
     parse_each(json, path, |json, path| {
-        Target::from_name(parse_string(json, path)?).ok_or_else(|| {
+        AllocationTarget::from_name(parse_string(json, path)?).ok_or_else(|| {
             path.field_error(
                 "must be past_due, due or in_advance, followed by a dot and penalty, fee, interest or \
                  principal",
@@ -354,13 +355,17 @@ fn parse_classification_rules(fields: &ObjectFields) -> Result<Classes, FieldErr
     Ok(classes)
 }
 
-fn parse_limits(json: &Json, path: &FieldPath, currency: Option<Currency>) -> Result<Limits, FieldError> {
+fn parse_limits(
+    json: &Json,
+    path: &FieldPath,
+    currency: Option<Currency>,
+) -> Result<LendingLimits, FieldError> {
     let fields = ObjectFields::from_json(
         json,
         path,
         &["borrowers", "exposure", "exposure_per_borrower", "regions", "ends_on"],
     )?;
-    Ok(Limits {
+    Ok(LendingLimits {
         borrowers: fields.parse_optional("borrowers", parse_integer)?,
         exposure: parse_amount(&fields, "exposure", currency)?,
         exposure_per_borrower: parse_amount(&fields, "exposure_per_borrower", currency)?,
@@ -404,7 +409,7 @@ mod tests {
         .unwrap();
         assert_eq!(read.classes.more_days_than, [0, 60, 270, 360]);
         assert_eq!(read.classes.stage_days, [31, 61]);
-        assert_eq!(Some(read.classes.provision_of(Class::Normal)), Percent::new(3, 2));
+        assert_eq!(Some(read.classes.provision_rate(Class::Normal)), Percent::new(3, 2));
         assert_eq!(read.allocation.direction, Direction::Vertical);
         assert_eq!(read.amount.max, Some(Money::new(30_000_000)));
         assert!(read.first_validation_error().is_none(), "{:?}", read.first_validation_error());

@@ -4,12 +4,12 @@ use crate::command_fields::CommandFields;
 use crate::responses::{MinorUnits, responses};
 use crate::terms::{ObjectFields, parse_date, parse_percent};
 use crate::{FieldError, FieldPath, Json, id, parse_boolean, parse_minor_units};
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::operations::WriteOperation;
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
-use fen_book::receivables::view::{AssignmentView, Holding, ReceivableView};
+use fen_book::receivables::view::{AssignmentView, ReceivableHolding, ReceivableView};
 use fen_book::{AccountId, Amount, BusinessDate};
 use fen_terms::Percent;
 
@@ -17,7 +17,7 @@ use fen_terms::Percent;
 pub(crate) fn parse_receivable_command(
     op: WriteOperation,
     fields: &ObjectFields,
-) -> Result<AgreementOrder, FieldError> {
+) -> Result<AgreementOperation, FieldError> {
     let account = |name: &str| fields.parse_required(name, id).map(AccountId::new);
     let amount = |name: &str| fields.parse_required(name, parse_minor_units).map(Amount::new);
     let command_id = fields.parse_required("id", id)?;
@@ -52,10 +52,10 @@ pub(crate) fn parse_receivable_command(
         let debtor = fields.parse_optional("debtor_account_id", id)?.map_or(AccountId::ZERO, AccountId::new);
         (debtor, fields.parse_required("receivable_id", id)?, action)
     };
-    Ok(AgreementOrder {
+    Ok(AgreementOperation {
         account_id: debtor,
         effective_on: BusinessDate::default(),
-        act: AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action }),
+        act: AgreementAction::Receivable(ReceivableOperation { receivable_id, act: action }),
     })
 }
 
@@ -91,7 +91,7 @@ pub(crate) fn write_receivable_command(
     out: &mut CommandFields,
     op: WriteOperation,
     debtor: AccountId,
-    order: &ReceivableOrder,
+    order: &ReceivableOperation,
 ) {
     let (op, id) = (op.name(), order.receivable_id);
     match &order.act {
@@ -130,7 +130,7 @@ fn write_assignment_fields(
 
 responses! {
     /// One holder's share of a receivable.
-    struct HoldingResponse of |holding: &Holding| {
+    struct HoldingResponse of |holding: &ReceivableHolding| {
         account_id: String as id,
         amount: MinorUnits<u128>,
         /// The accounts that are liable if the debtor does not pay, in order of recourse.

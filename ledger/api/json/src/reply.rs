@@ -6,9 +6,9 @@ use crate::{FieldError, write_json_string};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{
-    Account, AccountFlags, BalanceLine, Balances, ChainOutcome, CreateAccountStatus, CreateTransferStatus,
-    OpenPending, OpeningStatus, Outcome, Position, Receipt, SetLimitStatus, Timestamp, Transfer,
-    TransferFlags,
+    Account, AccountFlags, AccountWithReservations, Balances, BalancesAfterEntry, ChainOutcome,
+    CreateAccountStatus, CreateTransferStatus, OpenPending, OpeningStatus, SetLimitStatus, Timestamp,
+    TimestampedStatus, Transfer, TransferFlags, TransferOutcomeWithBalances,
 };
 use serde::Serialize;
 use std::fmt::Write as _;
@@ -79,7 +79,7 @@ impl JsonResponse for Timestamp {
 /// Implements JSON output for outcomes that carry only a status.
 macro_rules! outcomes {
     ($($status:ty),*) => {$(
-        impl JsonResponse for Outcome<$status> {
+        impl JsonResponse for TimestampedStatus<$status> {
             fn append_json(&self, out: &mut String) {
                 append!(out, "{{\"timestamp\":{},\"status\":\"{}\"}}", self.timestamp, self.status);
             }
@@ -89,9 +89,9 @@ macro_rules! outcomes {
 
 outcomes!(CreateAccountStatus, CreateTransferStatus, SetLimitStatus, LoanStatus, AgreementStatus);
 
-impl JsonResponse for Outcome<OpeningStatus> {
+impl JsonResponse for TimestampedStatus<OpeningStatus> {
     fn append_json(&self, out: &mut String) {
-        let Outcome { timestamp, status } = self;
+        let TimestampedStatus { timestamp, status } = self;
         append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{}\"", status.account);
         if let Some(transfer) = status.transfer {
             append!(out, ",\"opening_balance\":\"{transfer}\"");
@@ -100,7 +100,7 @@ impl JsonResponse for Outcome<OpeningStatus> {
     }
 }
 
-impl JsonResponse for Receipt {
+impl JsonResponse for TransferOutcomeWithBalances {
     fn append_json(&self, out: &mut String) {
         append!(out, "{{\"timestamp\":{},\"status\":\"{}\"", self.outcome.timestamp, self.outcome.status);
         for (name, balances) in [("debit_balances", self.debit), ("credit_balances", self.credit)] {
@@ -116,7 +116,7 @@ impl JsonResponse for Receipt {
 
 impl JsonResponse for ChainOutcome {
     fn append_json(&self, out: &mut String) {
-        let Outcome { timestamp, status } = self.outcome;
+        let TimestampedStatus { timestamp, status } = self.outcome;
         append!(out, "{{\"timestamp\":{timestamp},\"status\":\"{status}\",\"members\":{}}}", self.members);
     }
 }
@@ -172,14 +172,14 @@ responses! {
     }
 
     /// An account with its limit and its open pending transfers.
-    struct PositionResponse of |position: &Position| {
+    struct PositionResponse of |position: &AccountWithReservations| {
         account: AccountResponse,
         limit: MinorUnits<u128>,
         pendings: Vec<PendingResponse>,
     }
 
     /// The balances after an entry.
-    struct BalanceLineResponse of |line: &BalanceLine| {
+    struct BalanceLineResponse of |line: &BalancesAfterEntry| {
         /// Nanoseconds since the Unix epoch
         timestamp: u64,
         balances: BalancesResponse [flatten],
@@ -204,8 +204,8 @@ macro_rules! impl_json_response {
 impl_json_response! {
     Account => AccountResponse,
     Transfer => TransferResponse,
-    Position => PositionResponse,
-    BalanceLine => BalanceLineResponse,
+    AccountWithReservations => PositionResponse,
+    BalancesAfterEntry => BalanceLineResponse,
 }
 
 /// Serializes plain data as JSON.

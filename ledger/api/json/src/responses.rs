@@ -352,7 +352,7 @@ mod tests {
         }
 
         /// A struct converted from a type with the same fields.
-        struct Converted of |found: &fen_book::Outcome<bool>| {
+        struct Converted of |found: &fen_book::TimestampedStatus<bool>| {
             timestamp: u64,
             status: String = format!("{}!", found.status),
         }
@@ -369,7 +369,7 @@ mod tests {
 
     #[test]
     fn response_converts_from_book_type() {
-        let outcome = fen_book::Outcome { timestamp: Timestamp::new(7), status: true };
+        let outcome = fen_book::TimestampedStatus { timestamp: Timestamp::new(7), status: true };
         assert_eq!(Converted::from(&outcome), Converted { timestamp: 7, status: "true!".to_owned() });
         let inner: Vec<Inner> = vec![Money::new(-3)].to_response();
         assert_eq!(inner, [Inner { amount: MinorUnits(-3) }]);

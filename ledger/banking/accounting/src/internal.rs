@@ -17,7 +17,7 @@
 //! accounts by role, and deposit control accounts from 9,050.
 
 use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::purpose::LATE_ENTRY_CODE;
+use fen_book::purpose::BACKDATED_ENTRY_CODE;
 use fen_book::{Account, AccountId, Code, LedgerCode, TransferId};
 use fen_terms::Currency;
 use sha2::{Digest, Sha256};
@@ -185,7 +185,7 @@ pub const fn transfer_name(code: u16) -> Option<&'static str> {
         YEAR_END_CLOSING_CODE => Some("year-end close"),
         REVALUATION_TRANSFER_CODE => Some("revaluation"),
         EXCHANGE_TRANSFER_CODE => Some("exchange"),
-        LATE_ENTRY_CODE => Some("late entry"),
+        BACKDATED_ENTRY_CODE => Some("late entry"),
         fen_book::voucher::VOUCHER_CODE => Some("journal voucher"),
         _ => None,
     }
@@ -224,7 +224,7 @@ pub fn colocated_transfer_id(customer: AccountId, parts: &[&[u8]]) -> TransferId
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::home::path;
+    use fen_book::home::slot_route;
     use fen_book::loan::control::{Role, control_account};
     use fen_book::{Transfer, clearing};
     use std::collections::BTreeSet;
@@ -287,7 +287,7 @@ mod tests {
             );
             let customer_transfer =
                 transfer(customer, fx_margin_account(base_currency).id, TransferId::new(1));
-            assert_eq!(path(&internal), path(&customer_transfer));
+            assert_eq!(slot_route(&internal), slot_route(&customer_transfer));
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Backdated entries: postings that are booked today but take effect on a closed day, such as audit adjustments. The
 //! command line calls them late entries.
 //!
-//! A backdated entry is a transfer with the code [`LATE_ENTRY_CODE`] and the reference [`REFERENCE`], whose
+//! A backdated entry is a transfer with the code [`BACKDATED_ENTRY_CODE`] and the reference [`REFERENCE`], whose
 //! effective date is in `user_data_32`. The ledger accepts one only while that date's month is open to value
 //! dates; reopening a month requires maker-checker approval. Financial statements and the year-end close
 //! include it in the period of its effective date and in no later period. The daily journal is by booking
@@ -11,7 +11,7 @@ use crate::balances::changes_posted_balances;
 use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
 use crate::sum::DebitsAndCredits;
-use fen_book::purpose::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
+use fen_book::purpose::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferId};
 use fen_connection::Connection;
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
@@ -20,7 +20,7 @@ use fen_terms::Day;
 use std::collections::BTreeMap;
 
 /// The reference shared by all backdated entries.
-pub const REFERENCE: u128 = LATE_ENTRY_REFERENCE;
+pub const REFERENCE: u128 = BACKDATED_ENTRY_USER_DATA_MARKER;
 
 /// The totals of backdated entries, by account.
 pub type BackdatedEntryTotals = BTreeMap<AccountId, DebitsAndCredits>;
@@ -40,14 +40,14 @@ pub fn build_backdated_entry(
         user_data_128: REFERENCE,
         user_data_32: effective_date.number().cast_unsigned(),
         ledger: LedgerCode::new(ledger),
-        code: Code::new(LATE_ENTRY_CODE),
+        code: Code::new(BACKDATED_ENTRY_CODE),
         ..Transfer::default()
     }
 }
 
 /// Returns the effective date of a backdated entry, or `None` for any other transfer.
 pub fn effective_date(entry: &Transfer) -> Option<Day> {
-    let is_late = entry.code.get() == LATE_ENTRY_CODE && entry.user_data_128 == REFERENCE;
+    let is_late = entry.code.get() == BACKDATED_ENTRY_CODE && entry.user_data_128 == REFERENCE;
     Day::from_number(entry.user_data_32.cast_signed()).filter(|_| is_late)
 }
 
@@ -67,7 +67,7 @@ pub fn backdated_entry_totals(
         return Ok(sums);
     }
     let search = TransferSearch {
-        code: Bounds::only(Code::new(LATE_ENTRY_CODE)),
+        code: Bounds::only(Code::new(BACKDATED_ENTRY_CODE)),
         user_data_128: Bounds::only(REFERENCE),
         limit: SEARCH_LIMIT_MAX,
         ..TransferSearch::default()

@@ -162,7 +162,7 @@ impl DocumentSource<'_> {
 /// Returns the rates in force on `from`, followed by each later change: the end of introductory rates, dated
 /// changes and maturity.
 fn rate_periods(terms: &DepositTerms, opened_on: Day, from: Day) -> Vec<RateChange> {
-    let terms = terms.since_opening(opened_on).into_owned();
+    let terms = terms.with_dated_introductory_rates(opened_on).into_owned();
     let mut periods = vec![RateChange { on: opened_on, tiers: terms.tiers.clone() }];
     periods.extend(terms.changes.iter().cloned());
     let annual_rate = terms.after_maturity.map_or(AnnualRate::ZERO, |after| after.annual_rate);

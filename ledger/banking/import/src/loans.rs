@@ -16,9 +16,9 @@ mod mapping;
 use crate::date::{DateError, read_date};
 use crate::error::ImportError;
 use crate::target::ImportTarget;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
-use fen_book::{Account, AccountId, Amount, Code, LedgerCode, Outcome, Transfer, TransferId};
+use fen_book::{Account, AccountId, Amount, Code, LedgerCode, TimestampedStatus, Transfer, TransferId};
 use fen_connection::report_query;
 use fen_json::loan_reply::{ComponentAmounts, InstalmentView};
 use fen_json::loans::business_date;
@@ -290,7 +290,7 @@ impl LoanMigration<'_> {
         accounts.push(account(contra, mapping.contra.code));
         self.target.create_accounts(&accounts)?;
 
-        let disbursements = loans.iter().map(|loan| LoanOrder {
+        let disbursements = loans.iter().map(|loan| LoanOperation {
             id: self.event_id(loan, "paid out"),
             loan_id: loan.id,
             effective_on: business_date(loan.disbursed_on),
@@ -359,7 +359,7 @@ impl LoanMigration<'_> {
             let payments = repayments_to_post(instalments, loan.total_repaid, already_paid, self.as_of);
             for (number, (on, minor)) in payments.into_iter().enumerate() {
                 let amount = Amount::new(minor.unsigned_abs());
-                events.push(LoanOrder {
+                events.push(LoanOperation {
                     id: self.event_id(loan, &format!("paid {already_paid} {number}")),
                     loan_id: loan.id,
                     effective_on: business_date(on),
@@ -414,7 +414,7 @@ fn repayments_to_post(
     payments
 }
 
-fn status_names<S: Display>(outcomes: &[Outcome<S>]) -> Vec<String> {
+fn status_names<S: Display>(outcomes: &[TimestampedStatus<S>]) -> Vec<String> {
     outcomes.iter().map(|outcome| outcome.status.to_string()).collect()
 }
 

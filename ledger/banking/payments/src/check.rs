@@ -12,7 +12,7 @@ use crate::item::{
 use crate::item_hash::{hash_all_item_ids, hash_id};
 use crate::reason::{FileError, ItemError, Reason};
 use crate::values::{currency_code, format_money};
-use fen_book::payment_files::Acceptance;
+use fen_book::payment_files::BatchAcceptanceMode;
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::{BTreeMap, HashSet};
@@ -71,7 +71,7 @@ impl CheckedFile {
     /// Returns whether instant transfers are executed without waiting for a business day. In an all-or-nothing
     /// file they wait for any other items.
     pub(crate) fn executes_instantly(&self) -> bool {
-        self.header.acceptance_mode == Acceptance::Items
+        self.header.acceptance_mode == BatchAcceptanceMode::Items
             || self.instant_counts_by_date.values().sum::<u64>() == self.item_count
     }
 

@@ -5,7 +5,7 @@ use crate::item::{
 };
 use crate::reason::{ItemError, Reason};
 use fen_book::loan::product::SpecifiedTerms;
-use fen_book::payment_files::Acceptance;
+use fen_book::payment_files::BatchAcceptanceMode;
 use fen_terms::{Day, Percent, Rate, RateBasis};
 
 const TAG_HEADER: u8 = 1;
@@ -53,7 +53,7 @@ impl FrameWriter<'_> {
                 }
                 self.write_optional(head.declared_item_count.map(u128::from));
                 self.write_optional(head.declared_control_sum.map(|sum| sum.0));
-                self.0.push(u8::from(head.acceptance_mode != Acceptance::Items));
+                self.0.push(u8::from(head.acceptance_mode != BatchAcceptanceMode::Items));
             }
             Some(FileElement::Block(block)) => {
                 self.0.push(TAG_BLOCK);
@@ -151,7 +151,11 @@ impl<'a> FrameReader<'a> {
                     created_at: self.read_text()?,
                     declared_item_count: self.read_optional()?,
                     declared_control_sum: self.read_optional()?.map(ControlSum),
-                    acceptance_mode: if self.read_flag()? { Acceptance::Whole } else { Acceptance::Items },
+                    acceptance_mode: if self.read_flag()? {
+                        BatchAcceptanceMode::Whole
+                    } else {
+                        BatchAcceptanceMode::Items
+                    },
                 }))
             }
             TAG_BLOCK => FileElement::Block(Box::new(PaymentBlock {

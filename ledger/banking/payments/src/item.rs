@@ -4,7 +4,7 @@ pub use crate::values::ControlSum;
 
 use crate::reason::{FileError, ItemError};
 use fen_book::loan::product::SpecifiedTerms;
-use fen_book::payment_files::Acceptance;
+use fen_book::payment_files::BatchAcceptanceMode;
 use fen_terms::{Currency, Day};
 use std::fmt;
 
@@ -57,7 +57,7 @@ pub struct FileHeader {
     /// Declared control sum.
     pub declared_control_sum: Option<ControlSum>,
     /// Whether items are accepted individually or all or nothing.
-    pub acceptance_mode: Acceptance,
+    pub acceptance_mode: BatchAcceptanceMode,
 }
 
 /// A group of items with a common account or date. A file without blocks has a single unnamed one.

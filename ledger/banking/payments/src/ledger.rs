@@ -5,12 +5,14 @@
 
 use crate::outcome::ItemStatus;
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::Product;
-use fen_book::payment_files::{BatchEntry, BatchOrder, BatchReply, InstructionFilter, Instructions};
+use fen_book::payment_files::{
+    BatchEntry, BatchOperation, BatchReply, InstructionFilter, StandingInstructionListing,
+};
 use fen_book::{
-    Account, AccountFlags, AccountId, BusinessDate, EVENTS_MAX, Outcome, Position, Reply, Timestamp,
-    Transfer, TransferId,
+    Account, AccountFlags, AccountId, AccountWithReservations, BusinessDate, EVENTS_MAX, Reply, Timestamp,
+    TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::report_query;
 use fen_json::loan_reply::LoanResponse;
@@ -52,11 +54,11 @@ pub enum ItemEventBatch {
     /// Plain transfers.
     Transfers(Vec<Transfer>),
     /// Loan events.
-    LoanEvents(Vec<LoanOrder>),
+    LoanEvents(Vec<LoanOperation>),
 }
 
 /// The results of [`ItemEventBatch`], in the same order.
-pub type ItemOutcomes = Vec<Outcome<ItemStatus>>;
+pub type ItemOutcomes = Vec<TimestampedStatus<ItemStatus>>;
 
 /// Limits on how many of a file's items are sent at a time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -104,7 +106,7 @@ pub trait PaymentLedger {
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError>;
+    fn registry(&self, order: &BatchOperation) -> Result<BatchReply, LedgerError>;
 
     /// Returns the files in the registry, optionally only those with the given message id.
     ///
@@ -116,7 +118,10 @@ pub trait PaymentLedger {
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn standing_instructions(&self, filter: InstructionFilter) -> Result<Instructions, LedgerError>;
+    fn standing_instructions(
+        &self,
+        filter: InstructionFilter,
+    ) -> Result<StandingInstructionListing, LedgerError>;
 
     /// Returns the limits on how many items are sent at a time.
     fn batch_limits(&self) -> BatchLimits;
@@ -153,7 +158,7 @@ pub trait PaymentLedger {
     ///
     /// # Errors
     /// Returns an error if the request to the ledger fails.
-    fn positions(&self, _ids: &[u128]) -> Result<Option<Vec<Option<Position>>>, LedgerError> {
+    fn positions(&self, _ids: &[u128]) -> Result<Option<Vec<Option<AccountWithReservations>>>, LedgerError> {
         Ok(None)
     }
 
@@ -213,7 +218,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         Ok(self.0.day_end_status()?.business_date)
     }
 
-    fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError> {
+    fn registry(&self, order: &BatchOperation) -> Result<BatchReply, LedgerError> {
         let Reply::Batch(reply) = self.0.execute(Body::Batch(order.encode()))? else {
             return Err(LedgerError::UnexpectedResponse);
         };
@@ -224,7 +229,10 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         Ok(self.0.batches(message_id.map(str::to_owned))?)
     }
 
-    fn standing_instructions(&self, filter: InstructionFilter) -> Result<Instructions, LedgerError> {
+    fn standing_instructions(
+        &self,
+        filter: InstructionFilter,
+    ) -> Result<StandingInstructionListing, LedgerError> {
         Ok(self.0.standing(filter)?)
     }
 
@@ -289,7 +297,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
         Ok(self.0.transfers(ids.iter().copied().map(TransferId::new).collect())?)
     }
 
-    fn positions(&self, ids: &[u128]) -> Result<Option<Vec<Option<Position>>>, LedgerError> {
+    fn positions(&self, ids: &[u128]) -> Result<Option<Vec<Option<AccountWithReservations>>>, LedgerError> {
         Ok(Some(self.0.positions(ids.iter().copied().map(AccountId::new).collect())?))
     }
 
@@ -333,14 +341,19 @@ fn transfer_timestamps(found: &[Option<Transfer>]) -> Vec<Option<Timestamp>> {
 }
 
 /// Converts outcomes to the form stored for a file's items.
-fn to_item_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
-    let to_item_outcome =
-        |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
+fn to_item_outcomes<S>(
+    outcomes: Vec<TimestampedStatus<S>>,
+    status: impl Fn(S) -> ItemStatus,
+) -> ItemOutcomes {
+    let to_item_outcome = |outcome: TimestampedStatus<S>| TimestampedStatus {
+        timestamp: outcome.timestamp,
+        status: status(outcome.status),
+    };
     outcomes.into_iter().map(to_item_outcome).collect()
 }
 
 /// Returns the account's available funds, or `None` if it has no limit.
-fn available_funds(position: &Position) -> Option<u128> {
+fn available_funds(position: &AccountWithReservations) -> Option<u128> {
     let account = &position.account;
     if !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
         return None;

@@ -12,7 +12,7 @@ use crate::reason::FileError;
 use crate::rows::{self, FieldRow, ITEM_FIELDS};
 use crate::rules::PaymentFileRules;
 use crate::values::AmountSeparators;
-use fen_book::payment_files::Acceptance;
+use fen_book::payment_files::BatchAcceptanceMode;
 use fen_messages::{LocalizableMessage, message};
 use fen_tabular::EncodingError;
 use serde::de::{MapAccess, Visitor};
@@ -240,7 +240,11 @@ impl<'a, R: Read> NdjsonFile<'a, R> {
             created_at: header.created,
             declared_item_count: items.transpose()?,
             declared_control_sum,
-            acceptance_mode: if header.all_or_nothing { Acceptance::Whole } else { Acceptance::Items },
+            acceptance_mode: if header.all_or_nothing {
+                BatchAcceptanceMode::Whole
+            } else {
+                BatchAcceptanceMode::Items
+            },
         })
     }
 }

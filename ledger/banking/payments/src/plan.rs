@@ -3,7 +3,7 @@
 use crate::ids::FileIds;
 use crate::item::{ItemOperation, PaymentItem};
 use crate::rules::{PastDatePolicy, PaymentFileRules};
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferFlags,
     TransferId,
@@ -74,8 +74,8 @@ impl ItemCommandBuilder<'_> {
     }
 
     /// Builds a disbursement or a repayment of `amount`.
-    pub(crate) fn loan_command(&self, item: &PaymentItem, id: u128, amount: u128) -> LoanOrder {
-        LoanOrder {
+    pub(crate) fn loan_command(&self, item: &PaymentItem, id: u128, amount: u128) -> LoanOperation {
+        LoanOperation {
             id,
             loan_id: if item.opens_loan_without_id() {
                 FileIds::derive_id(id, LOAN_ID_LABEL)

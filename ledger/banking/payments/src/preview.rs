@@ -18,7 +18,7 @@ use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountFlags, Amount, Position};
+use fen_book::{AccountFlags, AccountWithReservations, Amount};
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::Day;
 use std::collections::hash_map::Entry;
@@ -97,7 +97,7 @@ struct PreviewAccount {
 }
 
 impl PreviewAccount {
-    fn from_position(position: &Position) -> Self {
+    fn from_position(position: &AccountWithReservations) -> Self {
         let account = &position.account;
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
         let credits = account.credits_posted.get().saturating_add(account.credits_pending.get());
@@ -247,9 +247,9 @@ impl PreviewSimulator {
             LoanStatus::ProductStopped
         } else if product.ledger.get() != item.ledger {
             LoanStatus::AccountHasDifferentLedger
-        } else if product.amount.is_below(amount) {
+        } else if product.amount.is_value_below(amount) {
             LoanStatus::AmountBelowProductMinimum
-        } else if product.amount.is_above(amount) {
+        } else if product.amount.is_value_above(amount) {
             LoanStatus::AmountAboveProductMaximum
         } else if let Err(rejection) = product.contract(&terms) {
             rejection

@@ -31,7 +31,8 @@ use collect::is_insufficient_funds;
 use fen_book::loan::holidays::Holidays;
 use fen_book::loan::status::LoanStatus;
 use fen_book::payment_files::{
-    Acceptance, BatchEntry, BatchNextStep, BatchOrder, BatchProgress, BatchState, Decision,
+    BatchAcceptanceMode, BatchEntry, BatchNextStep, BatchOperation, BatchProgress, BatchReservationDecision,
+    BatchState,
 };
 use fen_book::{
     Account, Amount, BusinessDate, CreateTransferStatus, EVENTS_MAX, Timestamp, Transfer, TransferFlags,
@@ -131,20 +132,17 @@ enum ItemAction {
 impl ItemAction {
     fn for_entry(entry: &BatchEntry) -> Self {
         match (entry.file.acceptance, entry.state) {
-            (Acceptance::Held, BatchState::Posts) => Self::Post,
-            (Acceptance::Held, BatchState::Voids) => Self::Void,
+            (BatchAcceptanceMode::Held, BatchState::Posts) => Self::Post,
+            (BatchAcceptanceMode::Held, BatchState::Voids) => Self::Void,
             // The file has already finished, so this run only rebuilds its outcomes.
-            (Acceptance::Held, BatchState::Done | BatchState::Cancelled) => {
-                if entry.progress.taken > 0 {
-                    Self::Post
-                } else {
-                    Self::Void
-                }
+            (BatchAcceptanceMode::Held, BatchState::Done | BatchState::Cancelled) => {
+                if entry.progress.taken > 0 { Self::Post } else { Self::Void }
             }
-            (Acceptance::Held, BatchState::AwaitsRelease | BatchState::GoesOn | BatchState::Waits) => {
-                Self::Reserve
-            }
-            (Acceptance::Items | Acceptance::Whole, _) => Self::Execute,
+            (
+                BatchAcceptanceMode::Held,
+                BatchState::AwaitsRelease | BatchState::GoesOn | BatchState::Waits,
+            ) => Self::Reserve,
+            (BatchAcceptanceMode::Items | BatchAcceptanceMode::Whole, _) => Self::Execute,
         }
     }
 }
@@ -178,14 +176,17 @@ struct CommandBuilder {
     /// Transfers sent ahead of the command, without waiting for their results.
     reservations_before_void: Vec<Transfer>,
     transfers: Vec<Transfer>,
-    loan_operations: Vec<fen_book::loan::order::LoanOrder>,
+    loan_operations: Vec<fen_book::loan::order::LoanOperation>,
 }
 
 impl CommandBuilder {
     /// Returns whether the chunk should be sent. An atomic file is sent in one command.
-    fn is_full(&self, acceptance: Acceptance, limits: BatchLimits) -> bool {
-        let transfers_max =
-            if acceptance == Acceptance::Whole { limits.linked_transfers_max } else { limits.transfers_max };
+    fn is_full(&self, acceptance: BatchAcceptanceMode, limits: BatchLimits) -> bool {
+        let transfers_max = if acceptance == BatchAcceptanceMode::Whole {
+            limits.linked_transfers_max
+        } else {
+            limits.transfers_max
+        };
         self.transfers.len() >= transfers_max
             || self.loan_operations.len() >= limits.loan_events_max
             || self.entries.len() >= EVENTS_MAX
@@ -403,7 +404,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// Sends the chunk. If too many commands are in flight, waits for the oldest.
     fn send(&mut self) -> Result<(), RunError> {
         let mut chunk = std::mem::take(&mut self.next_command);
-        if self.file_run.registry_entry.file.acceptance == Acceptance::Whole
+        if self.file_run.registry_entry.file.acceptance == BatchAcceptanceMode::Whole
             && !self.recover_applied_chain(&mut chunk)?
         {
             let count = chunk.transfers.len();
@@ -549,7 +550,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     fn resolve_item_outcome(
         &mut self,
         sent_item: &InFlightItem,
-        result: fen_book::Outcome<ItemStatus>,
+        result: fen_book::TimestampedStatus<ItemStatus>,
         hold: Option<ItemStatus>,
     ) -> Result<ItemOutcome, RunError> {
         let (status, timestamp) = (result.status, result.timestamp);
@@ -646,14 +647,17 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// state.
     fn report_progress(&mut self, next: BatchNextStep) -> Result<(), RunError> {
         self.outcome_file.sync()?;
-        let command =
-            BatchOrder::Report { key: self.file_run.registry_entry.file.key, progress: self.progress, next };
+        let command = BatchOperation::Report {
+            key: self.file_run.registry_entry.file.key,
+            progress: self.progress,
+            next,
+        };
         self.send_to_registry(&command)?;
         self.last_progress_report_at = Instant::now();
         Ok(())
     }
 
-    fn send_to_registry(&mut self, command: &BatchOrder) -> Result<(), RunError> {
+    fn send_to_registry(&mut self, command: &BatchOperation) -> Result<(), RunError> {
         let reply = self.ledger.registry(command)?;
         self.state = reply.entry.map_or(BatchState::Cancelled, |entry| entry.state);
         Ok(())
@@ -688,7 +692,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         }
         let file = &self.file_run.registry_entry.file;
         let all_reserved = self.progress.refused == 0 && self.progress.position == file.items;
-        let decision = if all_reserved { Decision::Post } else { Decision::Void };
-        self.send_to_registry(&BatchOrder::Decide { key: file.key, decision })
+        let decision =
+            if all_reserved { BatchReservationDecision::Post } else { BatchReservationDecision::Void };
+        self.send_to_registry(&BatchOperation::Decide { key: file.key, decision })
     }
 }

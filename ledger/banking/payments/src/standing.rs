@@ -23,7 +23,7 @@ use crate::run::RunError;
 pub use crate::texts::RegistrationSummary;
 use crate::texts::{INITIATING_PARTY, InstructionTextWriter, RemittanceStore};
 use crate::values::{currency_code, format_id, format_money};
-use fen_book::payment_files::{BatchFile, BatchOrder, BatchStatus, Instruction, InstructionFilter};
+use fen_book::payment_files::{BatchFile, BatchOperation, BatchStatus, Instruction, InstructionFilter};
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period};
 use serde_json::json;
@@ -104,7 +104,7 @@ pub fn register_standing_instructions(
         }
         let name = &*requested.name.clone();
         same_name.push(requested.clone());
-        let status = books.registry(&BatchOrder::Instruct(Box::new(requested)))?.outcome.status;
+        let status = books.registry(&BatchOperation::Instruct(Box::new(requested)))?.outcome.status;
         summary.created += u64::from(status == BatchStatus::Created);
         summary.existing += u64::from(status == BatchStatus::Exists);
         if !matches!(status, BatchStatus::Created | BatchStatus::Exists) {
@@ -193,7 +193,7 @@ pub fn register_due_instruction_files(
         }
         let next = current.next_on.and_then(|next| Day::from_number(next.get()));
         let Some(due) = next.filter(|next| *next <= today) else { return Ok(next) };
-        books.registry(&BatchOrder::Begin { day: BusinessDate::new(due.number()) })?;
+        books.registry(&BatchOperation::Begin { day: BusinessDate::new(due.number()) })?;
     }
 }
 
@@ -230,7 +230,7 @@ fn register_file_for_day(
         Some(remittance_store.remittance_for_instruction(item.id_in_file()?)?.payer_texts)
     };
     file_store.open_stored(&file)?.rewrite_remittance_texts(&mut texts)?;
-    let reply = books.registry(&BatchOrder::Enter(Box::new(file)))?;
+    let reply = books.registry(&BatchOperation::Enter(Box::new(file)))?;
     let status = reply.outcome.status;
     if matches!(status, BatchStatus::Created | BatchStatus::Exists) {
         return Ok(());

@@ -1,6 +1,6 @@
 //! Tests that a file is paid only if it matches what was declared to the registry when it was entered.
 
-use fen_book::payment_files::{BatchEntry, BatchFile, BatchOrder, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchFile, BatchOperation, BatchState};
 use fen_book::{AccountId, Amount, EVENTS_MAX, LedgerCode, Timestamp};
 use fen_connection::Connection;
 use fen_ledger::Ledger;
@@ -59,7 +59,7 @@ impl Bank {
         let mut file = inspection.unwrap().registry_record;
         declare(&mut file);
         let entry =
-            self.connected_ledger().registry(&BatchOrder::Enter(Box::new(file))).unwrap().entry.unwrap();
+            self.connected_ledger().registry(&BatchOperation::Enter(Box::new(file))).unwrap().entry.unwrap();
         (file_store.open_entry(&entry).unwrap(), *entry)
     }
 

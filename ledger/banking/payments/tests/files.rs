@@ -1,7 +1,7 @@
 //! Tests of all file formats: what is accepted, what is rejected and why, and that no input makes a parser
 //! panic.
 
-use fen_book::payment_files::Acceptance;
+use fen_book::payment_files::BatchAcceptanceMode;
 use fen_payments::check::{CheckedFile, validate_file};
 use fen_payments::item::{FileElement, ItemOperation, PaymentItem};
 use fen_payments::open::open;
@@ -79,7 +79,7 @@ fn credit_transfer_is_parsed_with_loan_details() {
     );
     assert_eq!(
         (summary.header.acceptance_mode, summary.first_execution_date),
-        (Acceptance::Whole, Day::parse("2026-03-03"))
+        (BatchAcceptanceMode::Whole, Day::parse("2026-03-03"))
     );
     let item = &items(&plain(), &PaymentFileRules::default())[0];
     assert_eq!(

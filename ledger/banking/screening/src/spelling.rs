@@ -154,7 +154,7 @@ impl PhoneticSummary {
             | letter_bit(b'h');
         match (self.lacks_vowels, other.lacks_vowels) {
             (true, true) => self == other,
-            // Each written letter is spoken, except for a first "a" and a final "h".
+            // A word without vowels can be two letters longer than its match: a first "a" and a final "h" may be silent.
             (true, false) => self.length <= other.length.saturating_add(2),
             (false, true) => other.length <= self.length.saturating_add(2),
             (false, false) => {

@@ -3,7 +3,7 @@
 use crate::input::field_error;
 use crate::order::{CommandError, CommandOutcome, execute_agreement_command};
 use fen_book::agreement::command::{
-    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOrder,
+    AGREEMENT_OPERATIONS_MAX, AgreementAction, AgreementCommand, AgreementOperation,
 };
 use fen_book::collections::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 use fen_book::{AccountId, Amount, BusinessDate};
@@ -113,8 +113,8 @@ pub fn borrower_customer_number(case: &CollectionCase) -> u64 {
     crate::customer::customer_number(case.account_id.0)
 }
 
-fn build_collection_command(case: &CollectionCase, act: CollectionAction) -> AgreementOrder {
-    AgreementOrder {
+fn build_collection_command(case: &CollectionCase, act: CollectionAction) -> AgreementOperation {
+    AgreementOperation {
         account_id: AccountId::new(case.account_id.0),
         effective_on: BusinessDate::default(),
         act: AgreementAction::Collections(CollectionCaseOperation { loan_id: case.loan_id.0, act }),

@@ -3,7 +3,7 @@
 //!
 //! If interrupted at any point, the same call resumes the work and produces the same ledger state.
 
-use crate::files::{DuePaymentWork, LoadedRules, PaymentFiles, PaymentFilesError};
+use crate::files::{DuePaymentWork, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError};
 use fen_book::BusinessDate;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
@@ -32,7 +32,7 @@ pub struct DayEndProgress {
 pub fn close_days_through(
     connection: &dyn Connection,
     payment_files: &PaymentFiles<'_>,
-    taken: &LoadedRules,
+    taken: &LoadedPaymentFileRules,
     through: BusinessDate,
     on_progress: &mut dyn FnMut(&DayEndProgress),
 ) -> Result<DayEndProgress, PaymentFilesError> {
@@ -111,7 +111,7 @@ fn run_day_end_chunk(
 /// skipped, so it blocks nothing else.
 fn execute_due_payment_files(
     payment_files: &PaymentFiles<'_>,
-    taken: &LoadedRules,
+    taken: &LoadedPaymentFileRules,
     progress: &mut DayEndProgress,
 ) -> Result<Option<BusinessDate>, PaymentFilesError> {
     payment_files.for_each_due_file(taken, |due| {

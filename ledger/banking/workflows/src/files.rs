@@ -18,7 +18,7 @@ pub use remaining_work::is_runnable;
 
 use crate::first_day;
 use fen_book::payment_files::{
-    Acceptance, BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchState, BatchStatus,
+    BatchAcceptanceMode, BatchEntry, BatchFile, BatchOperation, BatchProgress, BatchState, BatchStatus,
 };
 use fen_book::{AccountId, BusinessDate, EVENTS_MAX};
 use fen_connection::RemittanceNodes;
@@ -128,12 +128,12 @@ pub struct EraseRemittanceTextsResult {
 
 /// The rules for accepting a file, and their source text, which is stored with the file.
 #[derive(Clone, Debug, Default)]
-pub struct LoadedRules {
+pub struct LoadedPaymentFileRules {
     rules: PaymentFileRules,
     source_text: String,
 }
 
-impl LoadedRules {
+impl LoadedPaymentFileRules {
     /// Parses the rules for accepting payment files, and keeps their source text.
     ///
     /// # Errors
@@ -150,12 +150,12 @@ impl LoadedRules {
 
     /// Returns the wall-clock date and minute of the day in the bank's time zone.
     fn local_day_and_minute(&self) -> (Day, u16) {
-        now(&self.rules)
+        current_local_day_and_minute(&self.rules)
     }
 }
 
 /// Returns the current date and minute in the time zone of `rules`.
-pub fn now(rules: &PaymentFileRules) -> (Day, u16) {
+pub fn current_local_day_and_minute(rules: &PaymentFileRules) -> (Day, u16) {
     let seconds = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
     rules.local_time(i64::try_from(seconds).unwrap_or(0))
 }
@@ -178,7 +178,7 @@ pub enum ReportFormat {
 /// Returns an error if the whole file would be rejected.
 pub fn check_offline(
     path: &Path,
-    loaded_rules: &LoadedRules,
+    loaded_rules: &LoadedPaymentFileRules,
     default_message_id: Option<&str>,
     on_progress: &mut dyn FnMut(u64),
 ) -> Result<FileCheckResult, PaymentFilesError> {
@@ -198,7 +198,7 @@ pub fn check_offline(
 impl FileCheckResult {
     fn from_inspection(
         inspection: FileInspection,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
         submission: &Submission<'_>,
     ) -> Self {
         Self {
@@ -258,7 +258,7 @@ impl<'b> PaymentFiles<'b> {
 
     fn build_submission<'s>(
         &self,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
         submitted_by: &'s str,
         default_message_id: Option<&'s str>,
     ) -> Result<Submission<'s>, PaymentFilesError> {
@@ -281,7 +281,7 @@ impl<'b> PaymentFiles<'b> {
     pub fn dry_run(
         &self,
         path: &Path,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
         message_id: Option<&str>,
     ) -> Result<FileCheckResult, PaymentFilesError> {
         let (rules, submission) = (&loaded_rules.rules, self.build_submission(loaded_rules, "", message_id)?);
@@ -324,7 +324,7 @@ impl<'b> PaymentFiles<'b> {
     pub fn submit(
         &self,
         path: &Path,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
         (submitted_by, message_id): (&str, Option<&str>),
         is_confirmed: bool,
     ) -> Result<BatchEntry, PaymentFilesError> {
@@ -341,7 +341,7 @@ impl<'b> PaymentFiles<'b> {
     pub fn submit_with_check_result(
         &self,
         path: &Path,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
         (submitted_by, message_id): (&str, Option<&str>),
         duplicate_policy: DuplicatePolicy,
     ) -> Result<SubmittedFile, PaymentFilesError> {
@@ -378,7 +378,7 @@ impl<'b> PaymentFiles<'b> {
             }
             DuplicatePolicy::Hold | DuplicatePolicy::PayAgain => DuplicateReport::default(),
         };
-        match self.send_command(&BatchOrder::Enter(Box::new(inspection.registry_record.clone()))) {
+        match self.send_command(&BatchOperation::Enter(Box::new(inspection.registry_record.clone()))) {
             Ok(registry_entry) => {
                 let rescheduled_items = inspection.rescheduled_items(&loaded_rules.rules, &submission);
                 Ok(SubmittedFile {
@@ -429,7 +429,7 @@ impl<'b> PaymentFiles<'b> {
                         .with_help("nothing was executed, and no action is needed"),
                 )
             }
-            Ok(_) if inspection.registry_record.acceptance != Acceptance::Items => {
+            Ok(_) if inspection.registry_record.acceptance != BatchAcceptanceMode::Items => {
                 let message = "the file is all-or-nothing, and earlier files already paid some of its items";
                 Some(
                     FileError::with_reason(Reason::Duplicate, "group header", message)
@@ -500,7 +500,7 @@ impl<'b> PaymentFiles<'b> {
     ///
     /// # Errors
     /// Returns an error if the registry rejects it.
-    pub fn send_command(&self, command: &BatchOrder) -> Result<BatchEntry, PaymentFilesError> {
+    pub fn send_command(&self, command: &BatchOperation) -> Result<BatchEntry, PaymentFilesError> {
         let reply = self.ledger.registry(command)?;
         match (reply.outcome.status, reply.entry) {
             (BatchStatus::Created | BatchStatus::Exists, Some(entry)) => Ok(*entry),
@@ -522,7 +522,7 @@ impl<'b> PaymentFiles<'b> {
         let mut finished = None;
         if is_runnable(entry) || needs_outcome_fetch(&self.store, entry)? {
             let stored = self.store.open_entry(entry)?;
-            let (day, _) = now(&stored.rules);
+            let (day, _) = current_local_day_and_minute(&stored.rules);
             let mut on_progress = |progress: &BatchProgress| {
                 self.report_progress(FileProgressEvent::Progress(&entry.file, progress));
             };
@@ -635,7 +635,7 @@ impl<'b> PaymentFiles<'b> {
     /// After an error, a retry resumes.
     pub fn for_each_due_file(
         &self,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
         mut each: impl FnMut(DuePaymentWork<'_>),
     ) -> Result<Option<BusinessDate>, PaymentFilesError> {
         let next_standing = match self.register_instruction_files(loaded_rules) {

@@ -156,7 +156,7 @@ fn check_list_length(field: &str, count: usize, count_max: usize) -> Result<(), 
 mod tests {
     use super::*;
     use fen_book::Code;
-    use fen_book::loan::order::{LoanOrder, Reschedule};
+    use fen_book::loan::order::{LoanOperation, Reschedule};
     use fen_book::purpose::rule::SpendingRule;
     use fen_book::receivables::order::ReceivableAction;
     use fen_json::command::{ExecCommand, parse_command};
@@ -171,7 +171,7 @@ mod tests {
         Ok(orders.remove(0).act)
     }
 
-    fn parse_exec_loan_event(line: &Value) -> Result<LoanOrder, FieldError> {
+    fn parse_exec_loan_event(line: &Value) -> Result<LoanOperation, FieldError> {
         let ExecCommand::LoanEvents(_, mut events) = parse_exec_line(line)? else { panic!("{line}") };
         Ok(events.remove(0).into_command())
     }

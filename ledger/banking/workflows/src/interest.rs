@@ -138,7 +138,7 @@ fn load_deposit_history(
         load_movements(books, account, &deposit, &value_dates, &mut posted_interest_by_date)?;
     deposit.movements = movements;
     // Drops pairs in which the payment or its reversal is still in the future.
-    reversals.retain(|reversal| today.is_none_or(|today| reversal.since() <= today));
+    reversals.retain(|reversal| today.is_none_or(|today| reversal.disregarded_from() <= today));
     let (is_closed, product_id) = (closed_on.is_some(), view.product_id);
     Ok(DepositHistory { currency, product_id, today, is_closed, deposit, reversals, posted_interest_by_date })
 }
@@ -201,7 +201,7 @@ pub fn value_date_correction(
     let earned = |value_date_override| -> Result<Correction, InterestError> {
         let DepositHistory { deposit, reversals, today, .. } =
             load_deposit_history(books, account, value_date_override)?;
-        let through = first_unposted_day(&deposit, today.unwrap_or(deposit.through));
+        let through = first_day_of_unposted_interest(&deposit, today.unwrap_or(deposit.through));
         if through <= deposit.opened_on {
             return Ok(Correction { interest: 0, tax: 0 });
         }
@@ -216,7 +216,7 @@ pub fn value_date_correction(
 }
 
 /// Returns the first day whose interest has not been posted yet.
-fn first_unposted_day(deposit: &Deposit, today: Day) -> Day {
+fn first_day_of_unposted_interest(deposit: &Deposit, today: Day) -> Day {
     let Deposit { terms, opened_on, .. } = deposit;
     let running = RunningDeposit { terms, opened_on: *opened_on, has_lowest_half_months: false };
     let next = |from: &Day| running.end_after(*from).filter(|end| end.booked_on < today).map(|end| end.to);

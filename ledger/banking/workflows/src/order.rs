@@ -1,10 +1,10 @@
 //! Sends a single command on behalf of a user and returns its outcome.
 
 use crate::input;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::home::{Home, home};
-use fen_book::loan::order::{LoanAction, LoanOrder};
-use fen_book::{Account, AccountId, AccountOpening, Amount, LimitChange, Outcome, Transfer};
+use fen_book::loan::order::{LoanAction, LoanOperation};
+use fen_book::{Account, AccountId, AccountOpening, Amount, LimitChange, TimestampedStatus, Transfer};
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
 use fen_terms::Day;
@@ -22,8 +22,8 @@ pub struct CommandOutcome {
     pub result: Value,
 }
 
-impl<S: Display> From<&Outcome<S>> for CommandOutcome {
-    fn from(outcome: &Outcome<S>) -> Self {
+impl<S: Display> From<&TimestampedStatus<S>> for CommandOutcome {
+    fn from(outcome: &TimestampedStatus<S>) -> Self {
         let status = outcome.status.to_string();
         Self { result: json!({"timestamp": outcome.timestamp.get(), "status": status}), status }
     }
@@ -31,7 +31,7 @@ impl<S: Display> From<&Outcome<S>> for CommandOutcome {
 
 impl CommandOutcome {
     /// Returns whether the command succeeded, now or on an earlier attempt.
-    pub fn is_done(&self) -> bool {
+    pub fn is_success(&self) -> bool {
         self.status == "created" || self.is_duplicate()
     }
 
@@ -89,16 +89,20 @@ pub fn open_account(
 ) -> Result<CommandOutcome, CommandError> {
     let Some(limit) = limit else { return first_outcome(&books.create_accounts(&[account])?) };
     let opening = AccountOpening { account, limit: Amount::new(limit), ..AccountOpening::default() };
-    let Outcome { timestamp, status } =
+    let TimestampedStatus { timestamp, status } =
         books.open_accounts(&[opening])?.pop().ok_or_else(unexpected_response_error)?;
-    Ok(CommandOutcome::from(&Outcome { timestamp, status: status.account }))
+    Ok(CommandOutcome::from(&TimestampedStatus { timestamp, status: status.account }))
 }
 
 /// Sets an account's overdraft limit, in minor units.
 ///
 /// # Errors
 /// Same as [`post_transfers`].
-pub fn set_limit(books: &dyn Connection, account: u128, limit: u128) -> Result<CommandOutcome, CommandError> {
+pub fn set_overdraft_limit(
+    books: &dyn Connection,
+    account: u128,
+    limit: u128,
+) -> Result<CommandOutcome, CommandError> {
     let change = LimitChange { account_id: AccountId::new(account), limit: Amount::new(limit) };
     first_outcome(&books.set_limits(&[change])?)
 }
@@ -109,7 +113,7 @@ pub fn set_limit(books: &dyn Connection, account: u128, limit: u128) -> Result<C
 /// Same as [`post_transfers`].
 pub fn execute_loan_command(
     books: &dyn Connection,
-    order: LoanOrder,
+    order: LoanOperation,
 ) -> Result<CommandOutcome, CommandError> {
     first_outcome(&books.apply_loan_events(&[order])?)
 }
@@ -125,7 +129,10 @@ pub fn submit_loan_event(
     on: Option<Day>,
     act: LoanAction,
 ) -> Result<CommandOutcome, CommandError> {
-    execute_loan_command(books, LoanOrder { id, loan_id, effective_on: input::to_effective_date(on)?, act })
+    execute_loan_command(
+        books,
+        LoanOperation { id, loan_id, effective_on: input::to_effective_date(on)?, act },
+    )
 }
 
 /// Validates and sends an account agreement command.
@@ -134,7 +141,7 @@ pub fn submit_loan_event(
 /// Same as [`post_transfers`].
 pub fn execute_agreement_command(
     books: &dyn Connection,
-    order: AgreementOrder,
+    order: AgreementOperation,
 ) -> Result<CommandOutcome, CommandError> {
     input::validate_agreement_action(&order.act)?;
     first_outcome(&books.execute_agreement_command(&AgreementCommand::Orders(vec![order]))?)
@@ -152,14 +159,14 @@ pub fn change_agreement(
     act: AgreementAction,
 ) -> Result<CommandOutcome, CommandError> {
     let (account_id, effective_on) = (AccountId::new(account), input::to_effective_date(on)?);
-    execute_agreement_command(books, AgreementOrder { account_id, effective_on, act })
+    execute_agreement_command(books, AgreementOperation { account_id, effective_on, act })
 }
 
 fn unexpected_response_error() -> CommandError {
     CommandError::InvalidResponse("its type does not match the command".to_owned())
 }
 
-fn first_outcome<S: Display>(outcomes: &[Outcome<S>]) -> Result<CommandOutcome, CommandError> {
+fn first_outcome<S: Display>(outcomes: &[TimestampedStatus<S>]) -> Result<CommandOutcome, CommandError> {
     outcomes.first().map(CommandOutcome::from).ok_or_else(unexpected_response_error)
 }
 

@@ -5,11 +5,11 @@
 
 use crate::order::{CommandError, CommandOutcome, execute_agreement_command, post_transfers};
 use fen_accounting::{AccountingError, exchange};
-use fen_book::agreement::command::{AgreementAction, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::deposit::{ACCRUED_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
-use fen_book::loan::order::{LoanAction, LoanOrder};
-use fen_book::purpose::LATE_ENTRY_CODE;
-use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOrder};
+use fen_book::loan::order::{LoanAction, LoanOperation};
+use fen_book::purpose::BACKDATED_ENTRY_CODE;
+use fen_book::receivables::order::{ReceivableAction, ReceivableAssignment, ReceivableOperation};
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, DISCOUNT_CODE, RECOURSE_CODE, SALE_CODE};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
 use fen_book::{
@@ -168,14 +168,20 @@ fn try_reverse_payment(
             is_elsewhere: false,
         };
         let act = ReceivableAction::Sell { passing, price: payment.amount };
-        let sale = AgreementAction::Receivable(ReceivableOrder { receivable_id, act });
-        let order =
-            AgreementOrder { account_id: AccountId::ZERO, effective_on: BusinessDate::default(), act: sale };
+        let sale = AgreementAction::Receivable(ReceivableOperation { receivable_id, act });
+        let order = AgreementOperation {
+            account_id: AccountId::ZERO,
+            effective_on: BusinessDate::default(),
+            act: sale,
+        };
         return Ok((id.get(), execute_agreement_command(books, order)?));
     }
     // The reversal of a backdated entry is not itself backdated: it takes effect on its booking date.
-    let code =
-        if payment.code.get() == LATE_ENTRY_CODE { Code::new(DEFAULT_PAYMENT_CODE) } else { payment.code };
+    let code = if payment.code.get() == BACKDATED_ENTRY_CODE {
+        Code::new(DEFAULT_PAYMENT_CODE)
+    } else {
+        payment.code
+    };
     let reversal = Transfer {
         id,
         debit_account_id: payment.credit_account_id,
@@ -248,10 +254,10 @@ fn find_receivable_purchase(
 }
 
 /// Builds the reversal of a loan event, effective on the event's own date. Returns it with its id.
-pub fn build_loan_event_reversal(event: u128) -> (u128, LoanOrder) {
+pub fn build_loan_event_reversal(event: u128) -> (u128, LoanOperation) {
     let id = derive_reversal_id(event);
     let act = LoanAction::Reverse { event_id: event };
-    (id, LoanOrder { id, loan_id: 0, effective_on: BusinessDate::default(), act })
+    (id, LoanOperation { id, loan_id: 0, effective_on: BusinessDate::default(), act })
 }
 
 #[cfg(test)]

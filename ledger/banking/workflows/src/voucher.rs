@@ -9,7 +9,7 @@ use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, build_reversal_chain, leg_ids, lines_from_legs};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::voucher::{VOUCHER_CODE, is_voucher};
-use fen_book::{BusinessDate, Code, CreateTransferStatus, Outcome, Transfer, TransferId};
+use fen_book::{BusinessDate, Code, CreateTransferStatus, TimestampedStatus, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerRequest, DetailField, payment_purpose_key};
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
@@ -44,12 +44,15 @@ impl PostedVoucher {
 }
 
 fn outcome_from_transfer(transfer: &Transfer, status: &str) -> CommandOutcome {
-    CommandOutcome::from(&Outcome { timestamp: transfer.timestamp, status })
+    CommandOutcome::from(&TimestampedStatus { timestamp: transfer.timestamp, status })
 }
 
 /// Submits a chain of linked transfers. Returns the index and the outcome of the transfer that decided the
 /// chain's result.
-fn submit(books: &dyn Connection, chain: &[Transfer]) -> Result<(usize, CommandOutcome), CommandError> {
+fn submit_linked_transfers(
+    books: &dyn Connection,
+    chain: &[Transfer],
+) -> Result<(usize, CommandOutcome), CommandError> {
     let outcomes = books.create_transfers(chain)?;
     let mut outcomes = outcomes.iter().enumerate();
     let decisive = outcomes.find(|(_, outcome)| outcome.status != CreateTransferStatus::LinkedEventFailed);
@@ -88,7 +91,7 @@ pub fn post_voucher(
         payer,
         text: voucher.narrative,
     })?;
-    Ok(submit(books, &legs)?.1)
+    Ok(submit_linked_transfers(books, &legs)?.1)
 }
 
 /// Returns the legs of a voucher, or none if it does not exist.
@@ -126,7 +129,7 @@ pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, Comman
     let mut rejected_attempts = vec![0; legs.len()];
     loop {
         let chain = build_reversal_chain(&legs, &rejected_attempts);
-        let (index, outcome) = submit(books, &chain)?;
+        let (index, outcome) = submit_linked_transfers(books, &chain)?;
         let attempts = rejected_attempts.get_mut(index).filter(|_| outcome.status == "id_already_failed");
         match attempts.filter(|attempts| **attempts + 1 < REVERSAL_ATTEMPTS_MAX) {
             Some(attempts) => *attempts += 1,

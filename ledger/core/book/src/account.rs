@@ -33,7 +33,7 @@ impl AccountFlags {
     pub const HAS_LIMIT: Self = Self(1 << 15);
 
     /// All internal flags.
-    pub(crate) const INTERNAL: Self = Self::RESTRICTED.with(Self::INTEREST_BEARING).with(Self::HAS_LIMIT);
+    pub(crate) const ALL_INTERNAL: Self = Self::RESTRICTED.with(Self::INTEREST_BEARING).with(Self::HAS_LIMIT);
 
     /// All flags with their names in `fen exec`, in bit order.
     pub const NAMES: [(&'static str, Self); 6] = [

@@ -182,7 +182,7 @@ impl Accounts {
     /// Returns a copy of the internal record of the account in a slot. Use it to scan all accounts: unlike
     /// [`Accounts::get`], it allocates nothing for an account that another shard serves.
     #[inline]
-    pub fn read(&self, slot: AccountSlot) -> Account {
+    pub fn get_copy(&self, slot: AccountSlot) -> Account {
         self.table.read(slot_to_index(slot))
     }
 
@@ -276,7 +276,7 @@ pub(crate) fn index_to_slot(index: usize) -> AccountSlot {
 
 /// Returns the client's view of an account, with internal fields cleared.
 pub fn account_without_internal_fields(account: &Account) -> Account {
-    Account { reserved: 0, flags: account.flags.without(AccountFlags::INTERNAL), ..*account }
+    Account { reserved: 0, flags: account.flags.without(AccountFlags::ALL_INTERNAL), ..*account }
 }
 
 #[doc(hidden)]

@@ -81,8 +81,8 @@ impl Behaviour {
     /// The newest version that this release supports.
     pub const NEWEST: Self = Self::V6;
 
-    /// Returns the version that introduced a rule, as in `Behaviour::since(Behaviour::enforces_daily_limits)`.
-    pub fn since(rule: fn(Self) -> bool) -> Self {
+    /// Returns the version that introduced a rule, as in `Behaviour::first_with_rule(Behaviour::enforces_daily_limits)`.
+    pub fn first_with_rule(rule: fn(Self) -> bool) -> Self {
         (Self::V1.0..Self::NEWEST.0).map(Self).find(|version| rule(*version)).unwrap_or(Self::NEWEST)
     }
 
@@ -118,7 +118,7 @@ mod tests {
     fn rule_applies_from_its_version_on() {
         let versions = [Behaviour::V1, Behaviour::V4, Behaviour::V5, Behaviour::V6];
         assert_eq!(versions.map(Behaviour::prorates_moved_periods), [false, false, true, true]);
-        assert_eq!(Behaviour::since(Behaviour::prorates_moved_periods), Behaviour::V5);
-        assert_eq!(Behaviour::since(|version| version >= Behaviour::NEWEST), Behaviour::NEWEST);
+        assert_eq!(Behaviour::first_with_rule(Behaviour::prorates_moved_periods), Behaviour::V5);
+        assert_eq!(Behaviour::first_with_rule(|version| version >= Behaviour::NEWEST), Behaviour::NEWEST);
     }
 }

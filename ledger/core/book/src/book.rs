@@ -21,7 +21,7 @@ use crate::microfinance::MicrofinanceRegister;
 use crate::packed::SpillArea;
 use crate::payment_files::Batches;
 use crate::pendings::Pendings;
-use crate::purpose::register::Purposes;
+use crate::purpose::register::AccountRestrictionRegister;
 use crate::purpose::{PaymentStep, RemotePayee};
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
 use crate::receivables::register::Receivables;
@@ -41,7 +41,7 @@ pub struct Book {
     /// Interest-bearing accounts.
     pub(crate) deposits: Deposits,
     /// Spending restrictions on accounts.
-    pub(crate) account_restrictions: Purposes,
+    pub(crate) account_restrictions: AccountRestrictionRegister,
     /// Credit decisions.
     pub(crate) credit_decisions: Decisions,
     /// Collection cases and the portfolio at each month-end.
@@ -95,7 +95,7 @@ impl Book {
             journal_tail: Tail::new(),
             loans: Loans::default(),
             deposits: Deposits::default(),
-            account_restrictions: Purposes::default(),
+            account_restrictions: AccountRestrictionRegister::default(),
             credit_decisions: Decisions::default(),
             collections: CollectionCaseRegister::default(),
             remote_payees: BTreeMap::new(),
@@ -136,7 +136,7 @@ impl Book {
             self.deposits.sparse_details.penalties_counted_from = self.loans.business_date;
         }
         if activates(Behaviour::counts_free_payments_by_month) && self.deposits.has_deposits() {
-            self.deposits.count_payments_by_month();
+            self.deposits.migrate_pooled_payment_counts();
         }
     }
 
@@ -162,7 +162,7 @@ impl Book {
     }
 
     /// Returns the spending restrictions and holds on accounts.
-    pub fn purposes(&self) -> &Purposes {
+    pub fn account_restrictions(&self) -> &AccountRestrictionRegister {
         &self.account_restrictions
     }
 
@@ -172,7 +172,7 @@ impl Book {
     }
 
     /// Returns the payment files.
-    pub fn batches(&self) -> &Batches {
+    pub fn payment_files(&self) -> &Batches {
         &self.payment_files
     }
 
@@ -182,7 +182,7 @@ impl Book {
     }
 
     /// Returns the in-memory tail of the journal.
-    pub fn tail(&self) -> &Tail {
+    pub fn journal_tail(&self) -> &Tail {
         &self.journal_tail
     }
 
@@ -199,7 +199,7 @@ impl Book {
 
     /// Frees the temporary copies that access to the records of another shard's customers has created. Each
     /// command does this. Call it after a read, because the next command may be a long time away.
-    pub fn free_unpacked_records(&mut self) {
+    pub fn free_temporary_record_copies(&mut self) {
         if self.accounts.hash_slots_at_last_packing.is_none() {
             return;
         }
@@ -218,7 +218,7 @@ impl Book {
 
     /// Marks transfers of the next command as steps of cross-shard payments. Called by a log owner that has
     /// this information.
-    pub fn set_cross_shard_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
+    pub fn mark_cross_shard_payment_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
         self.payment_steps = steps;
     }
 
@@ -236,13 +236,13 @@ impl Book {
 
     /// Returns an account's balances according to the journal. Cross-shard payments in flight have no record
     /// yet and are excluded.
-    pub fn recorded_balances(&self, slot: AccountSlot) -> Balances {
+    pub fn journal_balances(&self, slot: AccountSlot) -> Balances {
         self.pendings.to_journal_balances(slot, self.accounts.get(slot).balances())
     }
 
     /// Returns the payments that the next command reverses, as declared by the log owner. Storage must
     /// prefetch them.
-    pub fn reversed_payments(&self) -> impl Iterator<Item = TransferId> + '_ {
+    pub fn payments_to_reverse(&self) -> impl Iterator<Item = TransferId> + '_ {
         self.payment_steps.values().filter_map(|step| match step {
             PaymentStep::TakesBack(payment) => Some(*payment),
             PaymentStep::CarriesOver(_) | PaymentStep::GivenUp => None,
@@ -251,7 +251,7 @@ impl Book {
 
     /// Marks transfers of the next command as cross-shard payments of amounts due on claims. As within one
     /// shard, no rule or limit blocks them. Called by a log owner that has this information.
-    pub fn set_cross_shard_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
+    pub fn mark_cross_shard_claim_payments(&mut self, transfers: BTreeSet<TransferId>) {
         self.remote_claim_payments = transfers;
     }
 }

@@ -6,7 +6,7 @@
 //! caller record in between. Callers were not recorded before the second [`Behaviour`](crate::Behaviour);
 //! [`RecordedCallers::since`] marks where recording begins. An empty name means that no caller was specified.
 
-use crate::non_money::{CALLER_CODE, NonMoneyReadStep, NonMoneyReader};
+use crate::non_money::{CALLER_RECORD_CODE, NonMoneyReadStep, NonMoneyReader};
 use crate::quantity::{RecordNumber, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 
@@ -79,9 +79,9 @@ pub fn caller_before(records: impl Iterator<Item = Transfer>, timestamp: Timesta
             continue;
         }
         parts.push(record);
-        if record.code.get() == CALLER_CODE && record.user_data_64 < timestamp.get() {
+        if record.code.get() == CALLER_RECORD_CODE && record.user_data_64 < timestamp.get() {
             let mut reader = NonMoneyReader::default();
-            let complete = parts.iter().rev().find_map(|part| match reader.take(part) {
+            let complete = parts.iter().rev().find_map(|part| match reader.consume_record(part) {
                 NonMoneyReadStep::Whole(non_money) => Some(non_money),
                 NonMoneyReadStep::Part | NonMoneyReadStep::Stray => None,
             });

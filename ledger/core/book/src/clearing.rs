@@ -146,7 +146,10 @@ pub fn incoming_leg(request: &Transfer, clearing: AccountId) -> Transfer {
 /// Builds the decision for the payer's shard: the amount that the payee received, or the reason why the
 /// payee's shard rejected the payment.
 #[inline]
-pub fn reservation_outcome(reservation: &Transfer, amount: Result<Amount, CreateTransferStatus>) -> Transfer {
+pub fn build_reservation_resolution(
+    reservation: &Transfer,
+    amount: Result<Amount, CreateTransferStatus>,
+) -> Transfer {
     let decision = match amount {
         Ok(_) => TransferFlags::POST_PENDING_TRANSFER,
         Err(_) => TransferFlags::VOID_PENDING_TRANSFER,
@@ -163,7 +166,7 @@ pub fn reservation_outcome(reservation: &Transfer, amount: Result<Amount, Create
 
 /// Builds the decision for the payer's shard that posts the whole reserved amount of a payment.
 #[inline]
-pub fn acceptance_in_full(id: TransferId) -> Transfer {
+pub fn build_full_reservation_post(id: TransferId) -> Transfer {
     let flags = TransferFlags::TO_OTHER_SHARD.with(TransferFlags::POST_PENDING_TRANSFER);
     Transfer { id, amount: Amount::MAX, flags, ..Transfer::default() }
 }
@@ -186,8 +189,8 @@ pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    incoming_leg as arriving, outgoing_reservation as sent, reservation_outcome as decided,
-    to_submitted_transfer as as_asked,
+    build_reservation_resolution as reservation_outcome, build_reservation_resolution as decided,
+    incoming_leg as arriving, outgoing_reservation as sent, to_submitted_transfer as as_asked,
 };
 
 #[cfg(test)]

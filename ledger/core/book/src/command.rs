@@ -1,6 +1,8 @@
 //! The commands that the log delivers to the book, and the book's replies.
 
-pub use crate::outcome::{CHAIN_ENDS_MAX, ChainOutcome, EVENTS_MAX, OpeningStatus, Outcome, Receipt};
+pub use crate::outcome::{
+    CHAIN_ENDS_MAX, ChainOutcome, EVENTS_MAX, OpeningStatus, TimestampedStatus, TransferOutcomeWithBalances,
+};
 
 use crate::account::{Account, Balances};
 use crate::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand};
@@ -10,7 +12,7 @@ use crate::callers::CALLER_NAME_BYTES_MAX;
 use crate::error::DecodeError;
 use crate::loan::command::{LOAN_OPERATIONS_MAX, LoanCommand, LoanReply};
 use crate::opening::{AccountOpening, ChainEnd, LimitChange};
-use crate::payment_files::{BatchOrder, BatchReply};
+use crate::payment_files::{BatchOperation, BatchReply};
 use crate::quantity::{AccountId, Amount, Timestamp, TransferId};
 use crate::status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 use crate::transfer::Transfer;
@@ -37,7 +39,7 @@ pub enum Command<'a> {
     /// Products, loan events and day-end, encoded by [`LoanCommand`] because their terms vary in size. The
     /// reply is [`Reply::Loans`].
     Loans(&'a [u8]),
-    /// A command for the payment file registry, encoded by [`BatchOrder`]. The reply is [`Reply::Batch`].
+    /// A command for the payment file registry, encoded by [`BatchOperation`]. The reply is [`Reply::Batch`].
     Batch(&'a [u8]),
     /// Account agreements and deposit products, encoded by [`AgreementCommand`]. The reply is
     /// [`Reply::Agreements`].
@@ -79,7 +81,7 @@ pub mod kind {
     /// Products, loans and day-end.
     pub const LOANS: u16 = 7;
     /// Commands for payment and loan files.
-    pub const BATCH: u16 = 8;
+    pub const PAYMENT_FILE_COMMAND: u16 = 8;
     /// Activates a behaviour version.
     pub const SET_BEHAVIOUR_VERSION: u16 = 9;
     /// Deposit products and account agreements.
@@ -89,7 +91,7 @@ pub mod kind {
 
     // Deprecated name from earlier releases.
     #[doc(hidden)]
-    pub use self::SET_BEHAVIOUR_VERSION as BEHAVE;
+    pub use self::{PAYMENT_FILE_COMMAND as BATCH, SET_BEHAVIOUR_VERSION as BEHAVE};
 }
 
 impl<'a> Command<'a> {
@@ -106,7 +108,7 @@ impl<'a> Command<'a> {
             Command::SetLimits(events) => (kind::SET_LIMITS, events.as_bytes()),
             Command::EndChains(events) => (kind::END_CHAINS, events.as_bytes()),
             Command::Loans(body) => (kind::LOANS, body),
-            Command::Batch(body) => (kind::BATCH, body),
+            Command::Batch(body) => (kind::PAYMENT_FILE_COMMAND, body),
             Command::Agreements(body) => (kind::AGREEMENTS, body),
             Command::Behave(version) => (kind::SET_BEHAVIOUR_VERSION, version.as_bytes()),
             Command::Caller(name) => (kind::CALLER, name.as_bytes()),
@@ -123,7 +125,8 @@ impl<'a> Command<'a> {
     pub fn decode_log_entry(number: u16, body: &'a [u8]) -> Result<Self, String> {
         match Self::decode(number, body) {
             Err(_)
-                if (kind::CREATE_ACCOUNTS..=kind::BATCH).contains(&number) || number == kind::AGREEMENTS =>
+                if (kind::CREATE_ACCOUNTS..=kind::PAYMENT_FILE_COMMAND).contains(&number)
+                    || number == kind::AGREEMENTS =>
             {
                 Ok(Command::Unreadable { kind: number, body })
             }
@@ -155,8 +158,8 @@ impl<'a> Command<'a> {
                 LoanCommand::validate(body)?;
                 Command::Loans(body)
             }
-            kind::BATCH => {
-                BatchOrder::parse(body)?;
+            kind::PAYMENT_FILE_COMMAND => {
+                BatchOperation::parse(body)?;
                 Command::Batch(body)
             }
             kind::AGREEMENTS => {
@@ -244,21 +247,21 @@ fn decode_events<T: FromBytes + Immutable + KnownLayout>(body: &[u8]) -> Result<
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reply {
     /// The reply to [`Command::CreateAccounts`].
-    Accounts(Vec<Outcome<CreateAccountStatus>>),
+    Accounts(Vec<TimestampedStatus<CreateAccountStatus>>),
     /// The reply to [`Command::CreateTransfers`].
-    Transfers(Vec<Outcome<CreateTransferStatus>>),
+    Transfers(Vec<TimestampedStatus<CreateTransferStatus>>),
     /// The reply to [`Command::CreateTransfersWithBalances`].
-    Receipts(Vec<Receipt>),
+    Receipts(Vec<TransferOutcomeWithBalances>),
     /// The reply to [`Command::OpenAccounts`].
-    Openings(Vec<Outcome<OpeningStatus>>),
+    Openings(Vec<TimestampedStatus<OpeningStatus>>),
     /// The reply to [`Command::SetLimits`].
-    Limits(Vec<Outcome<SetLimitStatus>>),
+    Limits(Vec<TimestampedStatus<SetLimitStatus>>),
     /// The reply to [`Command::EndChains`].
     ChainEnds(Vec<ChainOutcome>),
     /// The reply to [`Command::Loans`].
     Loans(LoanReply),
     /// The reply to [`Command::Agreements`].
-    Agreements(Vec<Outcome<AgreementStatus>>),
+    Agreements(Vec<TimestampedStatus<AgreementStatus>>),
     /// The reply to [`Command::Batch`].
     Batch(BatchReply),
     /// The reply to a command that has no result.
@@ -325,7 +328,7 @@ pub struct QueryFilter {
 
 /// The balances of an account immediately after one of its entries.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct BalanceLine {
+pub struct BalancesAfterEntry {
     /// The entry's timestamp.
     pub timestamp: Timestamp,
     /// The balances after the entry.
@@ -342,3 +345,9 @@ pub struct OpenPending {
     /// The expiry time; zero means never.
     pub expires_at: Timestamp,
 }
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{
+    BalancesAfterEntry as BalanceLine, TimestampedStatus as Outcome, TransferOutcomeWithBalances as Receipt,
+};

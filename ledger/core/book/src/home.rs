@@ -86,19 +86,19 @@ impl Slots {
     }
 
     /// Returns whether a customer account is in one of the slots. The bank's own accounts are in none.
-    pub fn holds(&self, account: AccountId) -> bool {
+    pub fn contains_account(&self, account: AccountId) -> bool {
         matches!(home(account), Home::Slot(slot) if self.has(slot))
     }
 
     /// Returns whether one of the slots owns a pending transfer and so decides its outcome.
-    pub fn decide(&self, pending: &Transfer) -> bool {
+    pub fn owns_pending_transfer(&self, pending: &Transfer) -> bool {
         owning_slot(pending).is_some_and(|slot| self.has(slot))
     }
 }
 
 /// A book's role in a shard split.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Side {
+pub enum ShardSplitSide {
     /// Keeps the remaining customers and the bank's own accounts.
     Parent,
     /// Takes over the customers that move.
@@ -107,9 +107,9 @@ pub enum Side {
 
 /// Returns the slot that owns a pending transfer: the payer's, or the payee's if the bank pays.
 pub fn owning_slot(pending: &Transfer) -> Option<Slot> {
-    match path(pending) {
-        Path::Within(slot) | Path::Between(slot, _) => Some(slot),
-        Path::WithPending => None,
+    match slot_route(pending) {
+        SlotRoute::Within(slot) | SlotRoute::Between(slot, _) => Some(slot),
+        SlotRoute::WithPending => None,
     }
 }
 
@@ -149,7 +149,7 @@ pub fn home(account: AccountId) -> Home {
 
 /// The slot that a transfer is routed to, or both slots if its accounts differ.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Path {
+pub enum SlotRoute {
     /// Both accounts are in this slot, or one of them is the local part of a bank account.
     Within(Slot),
     /// Between two customers, whose slots may be on different shards.
@@ -159,31 +159,31 @@ pub enum Path {
 }
 
 /// Returns the hash slots that a transfer is routed to, which determine the shards that execute it.
-pub fn path(transfer: &Transfer) -> Path {
+pub fn slot_route(transfer: &Transfer) -> SlotRoute {
     let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if transfer.flags.intersects(resolving_flags) {
         // A post or void is routed to its pending transfer's slot: the payer's, or the payee's if the bank
         // pays. If neither account determines the slot, it must be looked up.
         return match (home(transfer.debit_account_id), home(transfer.credit_account_id)) {
-            (Home::Slot(payer), _) => Path::Within(payer),
-            (Home::Everywhere, Home::Slot(payee)) => Path::Within(payee),
-            (Home::Everywhere | Home::Inherited, _) => Path::WithPending,
+            (Home::Slot(payer), _) => SlotRoute::Within(payer),
+            (Home::Everywhere, Home::Slot(payee)) => SlotRoute::Within(payee),
+            (Home::Everywhere | Home::Inherited, _) => SlotRoute::WithPending,
         };
     }
     match (home(transfer.debit_account_id), home(transfer.credit_account_id)) {
-        (Home::Slot(debit), Home::Slot(credit)) if debit != credit => Path::Between(debit, credit),
-        (Home::Slot(slot), _) | (_, Home::Slot(slot)) => Path::Within(slot),
+        (Home::Slot(debit), Home::Slot(credit)) if debit != credit => SlotRoute::Between(debit, credit),
+        (Home::Slot(slot), _) | (_, Home::Slot(slot)) => SlotRoute::Within(slot),
         // Between two of the bank's own accounts, any shard works as long as the choice is deterministic.
         (Home::Everywhere | Home::Inherited, Home::Everywhere | Home::Inherited) => {
             let id = transfer.id.get();
             let folded = (id >> 64) ^ (id & u128::from(u64::MAX));
-            Path::Within(Slot::of_customer(u64::try_from(folded).expect("half of 128 bits is 64")))
+            SlotRoute::Within(Slot::of_customer(u64::try_from(folded).expect("half of 128 bits is 64")))
         }
     }
 }
 
 #[doc(hidden)]
-pub use self::owning_slot as keeper;
+pub use self::{ShardSplitSide as Side, SlotRoute as Path, owning_slot as keeper, slot_route as path};
 
 #[cfg(test)]
 mod tests {
@@ -229,7 +229,7 @@ mod tests {
         assert_eq!(members, [0, 63, 64, 4_095]);
         assert_eq!(set.without(&set), Slots::NONE);
         assert!(
-            !set.holds(AccountId::new(u128::from(u64::MAX) << 64 | 5)),
+            !set.contains_account(AccountId::new(u128::from(u64::MAX) << 64 | 5)),
             "the bank's own accounts are in no slot"
         );
     }
@@ -250,13 +250,13 @@ mod tests {
             credit_account_id: credit,
             ..Transfer::default()
         };
-        assert_eq!(path(&transfer(bank, anna)), Path::Within(slot));
-        assert_eq!(path(&transfer(anna, bank)), Path::Within(slot));
-        assert!(matches!(path(&transfer(bank, bank)), Path::Within(_)));
+        assert_eq!(slot_route(&transfer(bank, anna)), SlotRoute::Within(slot));
+        assert_eq!(slot_route(&transfer(anna, bank)), SlotRoute::Within(slot));
+        assert!(matches!(slot_route(&transfer(bank, bank)), SlotRoute::Within(_)));
         let post = Transfer {
             flags: TransferFlags::POST_PENDING_TRANSFER,
             ..transfer(AccountId::ZERO, AccountId::ZERO)
         };
-        assert_eq!(path(&post), Path::WithPending);
+        assert_eq!(slot_route(&post), SlotRoute::WithPending);
     }
 }

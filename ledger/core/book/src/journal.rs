@@ -77,7 +77,7 @@ pub const NO_SLOT: AccountSlot = AccountSlot::MAX;
 
 impl Chunk {
     /// Returns the number of the chunk's first record.
-    pub fn first(&self) -> RecordNumber {
+    pub fn first_record_number(&self) -> RecordNumber {
         RecordNumber::new(u64::from(self.number) << CHUNK_BITS)
     }
 }

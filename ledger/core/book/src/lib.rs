@@ -89,11 +89,11 @@ pub use account::{Account, AccountFlags, Balances};
 pub use behaviour::Behaviour;
 pub use book::Book;
 pub use command::{
-    AccountFilter, BalanceLine, CHAIN_ENDS_MAX, ChainOutcome, Command, EVENTS_MAX, OpenPending,
-    OpeningStatus, Outcome, QueryFilter, Receipt, Reply,
+    AccountFilter, BalancesAfterEntry, CHAIN_ENDS_MAX, ChainOutcome, Command, EVENTS_MAX, OpenPending,
+    OpeningStatus, QueryFilter, Reply, TimestampedStatus, TransferOutcomeWithBalances,
 };
 pub use day_end_item::{DayEndItem, DayEndTask};
-pub use home::Side;
+pub use home::ShardSplitSide;
 pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost};
 pub use loan::bank_days::BankDays;
 pub use opening::{AccountOpening, ChainEnd, LimitChange};
@@ -104,7 +104,7 @@ pub use quantity::{
     AccountId, AccountSlot, Amount, BusinessDate, Code, LedgerCode, RecordNumber, TIMESTAMP_MAX,
     TimeoutSeconds, Timestamp, TransferId,
 };
-pub use read::{Entry, Position, TimestampRange};
+pub use read::{AccountJournalEntry, AccountWithReservations, TimestampRange};
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
 
@@ -138,6 +138,8 @@ pub mod young {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    PartialPost as PartPost, ReferencedKeys as Named, TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp,
-    TimestampRange as StampRange,
+    AccountJournalEntry as Entry, AccountWithReservations as Position, BalancesAfterEntry as BalanceLine,
+    PartialPost as PartPost, ReferencedKeys as Named, ShardSplitSide as Side, TIMESTAMP_MAX as STAMP_MAX,
+    Timestamp as Stamp, TimestampRange as StampRange, TimestampedStatus as Outcome,
+    TransferOutcomeWithBalances as Receipt,
 };

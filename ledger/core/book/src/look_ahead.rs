@@ -20,7 +20,7 @@ const PAYER_PREFETCH_DISTANCE: usize = 4;
 
 /// Returns whether an event posts or voids a payment to another shard.
 #[inline]
-fn is_payment_decision(transfer: &Transfer) -> bool {
+fn is_cross_shard_resolution(transfer: &Transfer) -> bool {
     let resolves = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) && transfer.flags.intersects(resolves)
 }
@@ -36,7 +36,7 @@ impl Book {
             transfers.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
         };
         // Decisions are never mixed with other events.
-        if self.is_cross_shard_command && transfers.get(next).is_some_and(is_payment_decision) {
+        if self.is_cross_shard_command && transfers.get(next).is_some_and(is_cross_shard_resolution) {
             let distances = [INDEX_PREFETCH_DISTANCE, RECORD_PREFETCH_DISTANCE, PAYER_PREFETCH_DISTANCE];
             self.prefetch_cross_shard_resolutions(distances.map(ahead));
             return TRANSFERS_PER_PREFETCH;

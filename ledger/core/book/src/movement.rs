@@ -38,7 +38,7 @@ pub struct Movement {
 impl Movement {
     /// Returns the movement of a record with these flags and amount. If the record resolves a pending
     /// transfer, `reserved` is that transfer's amount.
-    pub fn of(flags: TransferFlags, amount: Amount, reserved: Amount) -> Self {
+    pub fn from_flags_and_amounts(flags: TransferFlags, amount: Amount, reserved: Amount) -> Self {
         let zero = Self::default();
         if flags.intersects(TransferFlags::BURNED.with(TransferFlags::NON_MONEY)) {
             zero
@@ -92,7 +92,7 @@ mod tests {
         let amount = Amount::new;
         let before = Balances { debits_pending: amount(50), debits_posted: amount(7), ..Balances::default() };
         let round_trip = |flags: TransferFlags| {
-            let movement = Movement::of(flags, amount(20), amount(50));
+            let movement = Movement::from_flags_and_amounts(flags, amount(20), amount(50));
             let mut balances = before;
             assert!(movement.post(&mut balances, AccountSide::Debit));
             let after = (balances.debits_pending.get(), balances.debits_posted.get());
@@ -105,7 +105,7 @@ mod tests {
         assert_eq!(round_trip(TransferFlags::POST_PENDING_TRANSFER), (0, 27));
         assert_eq!(round_trip(TransferFlags::VOID_PENDING_TRANSFER), (0, 7));
         assert_eq!(round_trip(TransferFlags::BURNED), (50, 7));
-        let expiry = Movement::of(TransferFlags::EXPIRY, amount(51), amount(51));
+        let expiry = Movement::from_flags_and_amounts(TransferFlags::EXPIRY, amount(51), amount(51));
         let mut balances = before;
         assert!(!expiry.post(&mut balances, AccountSide::Debit), "cannot release more than is reserved");
     }

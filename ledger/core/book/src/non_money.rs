@@ -27,7 +27,7 @@ use crate::agreement::command::AgreementCommand;
 use crate::loan::command::LoanCommand;
 use crate::loan::product::ProductId;
 use crate::opening::LimitChange;
-use crate::payment_files::BatchOrder;
+use crate::payment_files::BatchOperation;
 use crate::quantity::{Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Timestamp};
 use crate::transfer::{Transfer, TransferFlags};
 use zerocopy::FromBytes;
@@ -40,9 +40,9 @@ pub const PRODUCT_CODE: u16 = 9_301;
 pub const LIMIT_CODE: u16 = 9_302;
 /// The non-money record code for a payment file registry command. A loan event's record uses the code of its
 /// transfers.
-pub const FILE_CODE: u16 = 9_303;
+pub const PAYMENT_FILE_RECORD_CODE: u16 = 9_303;
 /// The non-money record code for the caller of the commands that follow.
-pub const CALLER_CODE: u16 = 9_304;
+pub const CALLER_RECORD_CODE: u16 = 9_304;
 /// The non-money record code for the permissions that apply from that point on.
 pub const GRANTS_CODE: u16 = 9_307;
 
@@ -81,14 +81,14 @@ pub struct NonMoneyRecord {
 
 /// The decoded content of a non-money record.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Applied {
+pub enum NonMoneyCommand {
     /// An account's limit changed.
     Limit(LimitChange),
     /// A product came into force, a loan event was accepted, or the day before a new business date was
     /// closed.
     Loans(LoanCommand),
     /// The payment file registry accepted a command.
-    File(BatchOrder),
+    File(BatchOperation),
     /// A deposit product came into force, or an agreement on an account was made.
     Agreements(AgreementCommand),
     /// The principal that requested everything with a later timestamp, up to the next caller record. Empty
@@ -103,22 +103,24 @@ impl NonMoneyRecord {
     ///
     /// # Errors
     /// Returns an error message if the body is not a command that this release supports.
-    pub fn applied(&self) -> Result<Applied, String> {
+    pub fn decode_command(&self) -> Result<NonMoneyCommand, String> {
         match self.code.get() {
             LIMIT_CODE => match LimitChange::read_from_bytes(&self.body) {
-                Ok(change) => Ok(Applied::Limit(change)),
+                Ok(change) => Ok(NonMoneyCommand::Limit(change)),
                 Err(_) => Err(format!("{} bytes are not a valid limit change", self.body.len())),
             },
-            FILE_CODE => BatchOrder::decode(&self.body).map(Applied::File),
+            PAYMENT_FILE_RECORD_CODE => BatchOperation::decode(&self.body).map(NonMoneyCommand::File),
             DEPOSIT_PRODUCT_CODE | AGREEMENT_CODE => {
-                AgreementCommand::decode(&self.body).map(Applied::Agreements)
+                AgreementCommand::decode(&self.body).map(NonMoneyCommand::Agreements)
             }
-            CALLER_CODE | GRANTS_CODE => match core::str::from_utf8(&self.body) {
-                Ok(name) if self.code.get() == CALLER_CODE => Ok(Applied::Caller(name.to_owned())),
-                Ok(grants) => Ok(Applied::Grants(grants.to_owned())),
+            CALLER_RECORD_CODE | GRANTS_CODE => match core::str::from_utf8(&self.body) {
+                Ok(name) if self.code.get() == CALLER_RECORD_CODE => {
+                    Ok(NonMoneyCommand::Caller(name.to_owned()))
+                }
+                Ok(grants) => Ok(NonMoneyCommand::Grants(grants.to_owned())),
                 Err(_) => Err(format!("{} bytes are not valid UTF-8", self.body.len())),
             },
-            _ => LoanCommand::decode(&self.body).map(Applied::Loans),
+            _ => LoanCommand::decode(&self.body).map(NonMoneyCommand::Loans),
         }
     }
 
@@ -186,7 +188,7 @@ impl NonMoneyReader {
     }
 
     /// Consumes the next record that has [`TransferFlags::NON_MONEY`].
-    pub fn take(&mut self, record: &Transfer) -> NonMoneyReadStep {
+    pub fn consume_record(&mut self, record: &Transfer) -> NonMoneyReadStep {
         let length = usize::try_from(record.timeout.get()).unwrap_or(usize::MAX);
         let (non_money, remaining) = if record.code.is_zero() {
             let Some((mut non_money, remaining)) = self.partial_record.take() else {
@@ -225,7 +227,7 @@ pub fn trailing_non_money_record(records: &[Transfer]) -> Option<NonMoneyRecord>
     let mut reader = NonMoneyReader::default();
     let is_part = |record: &&Transfer| record.flags.contains(TransferFlags::NON_MONEY);
     let steps: Vec<NonMoneyReadStep> =
-        run.iter().take_while(is_part).map(|record| reader.take(record)).collect();
+        run.iter().take_while(is_part).map(|record| reader.consume_record(record)).collect();
     match steps.into_iter().next_back()? {
         NonMoneyReadStep::Whole(non_money) => Some(non_money),
         NonMoneyReadStep::Part | NonMoneyReadStep::Stray => None,
@@ -234,7 +236,10 @@ pub fn trailing_non_money_record(records: &[Transfer]) -> Option<NonMoneyRecord>
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{NonMoneyReadStep as Piece, trailing_non_money_record as last_in};
+pub use self::{
+    CALLER_RECORD_CODE as CALLER_CODE, NonMoneyCommand as Applied, NonMoneyReadStep as Piece,
+    PAYMENT_FILE_RECORD_CODE as FILE_CODE, trailing_non_money_record as last_in,
+};
 
 #[cfg(test)]
 mod tests {
@@ -258,9 +263,10 @@ mod tests {
             let written = sample_non_money_record(length);
             let records: Vec<Transfer> = written.to_journal_records(Timestamp::new(5)).collect();
             assert_eq!(records.len(), 1 + length.div_ceil(BODY_BYTES_PER_RECORD));
-            assert!(records.iter().all(|record| !record.is_transfer() && record.id.is_zero()));
+            assert!(records.iter().all(|record| !record.is_money_transfer() && record.id.is_zero()));
             let mut reader = NonMoneyReader::default();
-            let mut steps: Vec<NonMoneyReadStep> = records.iter().map(|record| reader.take(record)).collect();
+            let mut steps: Vec<NonMoneyReadStep> =
+                records.iter().map(|record| reader.consume_record(record)).collect();
             assert_eq!(trailing_non_money_record(&records).as_ref(), Some(&written));
             assert_eq!(trailing_non_money_record(&records[..records.len() - 1]), None);
             assert_eq!(steps.pop(), Some(NonMoneyReadStep::Whole(written)));
@@ -275,7 +281,8 @@ mod tests {
         for missing in 0..records.len() {
             let mut reader = NonMoneyReader::default();
             let rest = records.iter().enumerate().filter(|(index, _)| *index != missing);
-            let steps: Vec<NonMoneyReadStep> = rest.map(|(_, record)| reader.take(record)).collect();
+            let steps: Vec<NonMoneyReadStep> =
+                rest.map(|(_, record)| reader.consume_record(record)).collect();
             assert!(steps.iter().all(|step| !matches!(step, NonMoneyReadStep::Whole(_))), "{missing}");
         }
     }

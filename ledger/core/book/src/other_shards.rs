@@ -12,7 +12,7 @@ pub type ProductUsage = [i128; 2];
 
 impl Book {
     /// Declares the next command's posts of cross-shard reservations whose payee's account is closed.
-    pub fn set_posts_to_closed_payees(&mut self, posts: BTreeSet<TransferId>) {
+    pub fn declare_posts_to_closed_payees(&mut self, posts: BTreeSet<TransferId>) {
         self.posts_to_closed_payees = posts;
     }
 

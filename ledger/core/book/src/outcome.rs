@@ -12,7 +12,7 @@ pub const CHAIN_ENDS_MAX: usize = 64;
 
 /// The result of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Outcome<S> {
+pub struct TimestampedStatus<S> {
     /// The time the event was posted or rejected. For `exists`, the time of the original posting.
     pub timestamp: Timestamp,
     /// The event's status.
@@ -22,9 +22,9 @@ pub struct Outcome<S> {
 /// The result of a transfer, with its accounts' balances immediately afterwards. A rejected transfer has no
 /// balances.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Receipt {
+pub struct TransferOutcomeWithBalances {
     /// The same outcome as without balances.
-    pub outcome: Outcome<CreateTransferStatus>,
+    pub outcome: TimestampedStatus<CreateTransferStatus>,
     /// The debit account's balances.
     pub debit: Option<Balances>,
     /// The credit account's balances.
@@ -45,7 +45,7 @@ pub struct OpeningStatus {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ChainOutcome {
     /// Created, or the first rejection in the chain, in which case no transfer was resolved.
-    pub outcome: Outcome<CreateTransferStatus>,
+    pub outcome: TimestampedStatus<CreateTransferStatus>,
     /// Number of pending transfers resolved.
     pub members: u32,
 }

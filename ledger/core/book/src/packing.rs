@@ -17,7 +17,7 @@ impl Book {
     }
 
     /// Packs the accounts, loans, deposits, receivables and credit decisions of the customers that
-    /// [`Book::serve`] has excluded, and shrinks their indexes. No result, digest or checkpoint changes.
+    /// [`Book::set_visible_and_owned_slots`] has excluded, and shrinks their indexes. No result, digest or checkpoint changes.
     ///
     /// Takes time proportional to the size of the book, unless the served slots are those of the last call.
     pub fn pack_customers_of_other_shards(&mut self) {
@@ -25,13 +25,15 @@ impl Book {
             return;
         }
         let (accounts, spill) = (&self.accounts, self.spill_area.as_ref());
-        let is_served = |slot: usize| accounts.serves(accounts.read(index_to_slot(slot)).id);
+        let is_served = |slot: usize| accounts.serves(accounts.get_copy(index_to_slot(slot)).id);
         let is_cold: Vec<bool> = (0..accounts.len()).map(|slot| !is_served(slot)).collect();
         if is_cold.contains(&true) {
             let is_cold_account = |slot: AccountSlot| is_cold[slot_to_index(slot)];
             self.loans.register.pack_moved_loans(spill);
             self.deposits.records.pack_cold_records(&|_, deposit| is_cold_account(deposit.account), spill);
-            self.credit_decisions.records.pack_cold_records(&|_, decision| !decision.is_served(), spill);
+            self.credit_decisions
+                .records
+                .pack_cold_records(&|_, decision| !decision.is_on_this_shard(), spill);
             self.receivables.pack_moved_claims(&|debtor| !accounts.serves(debtor), spill);
             self.accounts.pack_cold_accounts(&is_cold, spill);
         }

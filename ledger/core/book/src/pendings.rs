@@ -160,7 +160,7 @@ impl Pendings {
 
     /// Returns whether this book owns a pending transfer and so decides its outcome.
     pub fn owns(&self, pending: &Pending) -> bool {
-        self.owned_hash_slots.as_ref().is_none_or(|slots| slots.decide(&pending.transfer))
+        self.owned_hash_slots.as_ref().is_none_or(|slots| slots.owns_pending_transfer(&pending.transfer))
     }
 
     /// Returns the number of open pending transfers, without the frozen copies of those that another shard has

@@ -30,7 +30,8 @@ pub(crate) struct RecordedReservationTotals {
     free_slots: Vec<u32>,
 }
 
-const RESERVED_TOTAL_INVARIANT: &str = "the reserved total fits in the account's pending balance";
+const RESERVED_TOTAL_WITHIN_PENDING_BALANCE: &str =
+    "the reserved total fits in the account's pending balance";
 
 fn position_to_usize(position: u32) -> usize {
     usize::try_from(position).unwrap_or(usize::MAX)
@@ -66,7 +67,7 @@ impl RecordedReservationTotals {
         sum.reservation_count =
             sum.reservation_count.checked_add(1).expect("a shard has fewer than 2^32 reservations");
         *sum.side_total_mut(side) =
-            sum.side_total_mut(side).checked_add(amount).expect(RESERVED_TOTAL_INVARIANT);
+            sum.side_total_mut(side).checked_add(amount).expect(RESERVED_TOTAL_WITHIN_PENDING_BALANCE);
     }
 
     fn insert_account(&mut self, account: AccountSlot) -> u32 {
@@ -86,7 +87,7 @@ impl RecordedReservationTotals {
         let position = self.find_position(account).expect("a released amount must have been reserved");
         let sum = &mut self.account_totals[position_to_usize(position)];
         *sum.side_total_mut(side) =
-            sum.side_total_mut(side).checked_sub(amount).expect(RESERVED_TOTAL_INVARIANT);
+            sum.side_total_mut(side).checked_sub(amount).expect(RESERVED_TOTAL_WITHIN_PENDING_BALANCE);
         sum.reservation_count = sum.reservation_count.saturating_sub(1);
         if sum.reservation_count == 0 {
             self.index.remove(hash_account_slot(account), position);

@@ -4,17 +4,28 @@
 
 use crate::account::{AccountFlags, Balances};
 use crate::accounts::Accounts;
+use crate::agreement::command::AgreementOperation;
 use crate::agreement::command::{AgreementAction, AgreementCommand};
+use crate::agreement::lending::DecidedLoan;
 use crate::agreement::status::AgreementStatus;
 use crate::behaviour::Behaviour;
 use crate::book::Book;
 use crate::callers::RecordedCallers;
-use crate::command::{AccountFilter, BalanceLine, Command, QueryFilter};
+use crate::command::{AccountFilter, BalancesAfterEntry, Command, QueryFilter};
 use crate::customer::{Customer, Customers};
 use crate::day_end_item::{DayEndItem, DayEndTask};
+use crate::decision::order::CreditDecision;
+use crate::decision::performance::ModelPerformance;
+use crate::decision::register::Decisions;
+use crate::decision::score::Score;
+use crate::decision::score::ScoreScale;
 use crate::deposit::product::DepositProduct;
-use crate::home::{Side, Slots};
+use crate::deposit::register::Deposits;
+use crate::home::{ShardSplitSide, Slots};
+use crate::journal::Chunk;
+use crate::loan::allocation::Age;
 use crate::loan::bank_days::BankDays;
+use crate::loan::classes::Class;
 use crate::loan::classes::Classes;
 use crate::loan::command::LoanCommand;
 use crate::loan::contract::Contract;
@@ -24,34 +35,83 @@ use crate::loan::holidays::Holidays;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::loans::{Loan, Loans};
 use crate::loan::money::{Money, Parts};
-use crate::loan::order::{LoanAction, LoanId, LoanOrder};
+use crate::loan::order::{LoanAction, LoanId, LoanOperation};
 use crate::loan::product::{Product, SpecifiedTerms};
 use crate::loan::product_status::ProductStatus;
-use crate::loan::row::Row;
+use crate::loan::row::ScheduleRow;
 use crate::loan::status::LoanStatus;
 use crate::movement::{AccountSide, Movement};
+use crate::non_money::NonMoneyCommand;
+use crate::non_money::NonMoneyReadStep;
 use crate::non_money::NonMoneyReader;
+use crate::non_money::NonMoneyRecord;
 use crate::opening::AccountOpening;
+use crate::payment_files::BatchOperation;
+use crate::payment_files::BatchReply;
 use crate::payment_files::{BatchEntry, Batches, Instruction, StandingInstructions};
 use crate::pendings::{Pending, Pendings};
 use crate::prefetch::{Prefetch, ReferencedKeys};
+use crate::purpose::register::AccountRestrictionRegister;
 use crate::purpose::register::{AccountHold, AccountRestrictions};
 use crate::purpose::{PaymentStep, RemotePayee};
+use crate::quantity::Amount;
 use crate::quantity::{AccountId, AccountSlot, BusinessDate, RecordNumber, Timestamp, TransferId};
+use crate::read::AccountWithReservations;
 use crate::read::TimestampRange;
 use crate::receivables::order::{ReceivableAction, ReceivableAssignment};
 use crate::receivables::register::Receivables;
+use crate::slots::SlotIndex;
+use crate::snapshot::Header;
+use crate::snapshot::Restore;
 use crate::status::CreateTransferStatus;
 use crate::tables::Table;
 use crate::tail::Tail;
 use crate::transfer::{Transfer, TransferFlags};
+use fen_terms::DayCount;
+use fen_terms::Rate;
 use fen_terms::{Day, Percent, Rounding};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[doc(hidden)]
 impl Book {
+    pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
+        self.set_visible_and_owned_slots(visible, deciding)
+    }
+
+    pub fn position(&self, id: AccountId) -> Option<AccountWithReservations> {
+        self.account_with_reservations(id)
+    }
+
+    pub fn model_performance(&self) -> Vec<ModelPerformance> {
+        self.credit_model_performance()
+    }
+
+    pub fn counted_at(&self, pending: &Pending) -> Timestamp {
+        self.counted_as_spent_at(pending)
+    }
+
+    pub fn tail_caller_named(&self, number: RecordNumber, timestamp: Timestamp) -> Option<String> {
+        self.tail_caller_before_timestamp(number, timestamp)
+    }
+
+    pub fn recorded_balances(&self, slot: AccountSlot) -> Balances {
+        self.journal_balances(slot)
+    }
+
+    pub fn tail(&self) -> &Tail {
+        self.journal_tail()
+    }
+
+    pub fn batches(&self) -> &Batches {
+        self.payment_files()
+    }
+
+    pub fn purposes(&self) -> &AccountRestrictionRegister {
+        self.account_restrictions()
+    }
+
     pub fn young(&self) -> &Tail {
-        self.tail()
+        self.journal_tail()
     }
 
     pub fn first_young(&self) -> RecordNumber {
@@ -74,7 +134,7 @@ impl Book {
         self.tail_account_transfers(filter)
     }
 
-    pub fn young_account_balances(&self, filter: &AccountFilter) -> Vec<BalanceLine> {
+    pub fn young_account_balances(&self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
         self.tail_account_balances(filter)
     }
 
@@ -82,7 +142,7 @@ impl Book {
         self.query_tail_transfers(filter)
     }
 
-    pub fn part_loans(&mut self, moving: &Slots, side: Side) {
+    pub fn part_loans(&mut self, moving: &Slots, side: ShardSplitSide) {
         self.split_loans(moving, side);
     }
 
@@ -131,15 +191,15 @@ impl Book {
     }
 
     pub fn takes_steps(&mut self, steps: BTreeMap<TransferId, PaymentStep>) {
-        self.set_cross_shard_payment_steps(steps);
+        self.mark_cross_shard_payment_steps(steps);
     }
 
     pub fn taken_back(&self) -> impl Iterator<Item = TransferId> + '_ {
-        self.reversed_payments()
+        self.payments_to_reverse()
     }
 
     pub fn pays_what_is_due(&mut self, transfers: BTreeSet<TransferId>) {
-        self.set_cross_shard_claim_payments(transfers);
+        self.mark_cross_shard_claim_payments(transfers);
     }
 
     pub fn tell_grants(&mut self, grants: &str) {
@@ -177,6 +237,14 @@ impl Book {
 
 #[doc(hidden)]
 impl Batches {
+    pub fn take(&mut self, command: &BatchOperation, now: Timestamp) -> BatchReply {
+        self.apply_command(command, now)
+    }
+
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.visit_state_bytes(sink)
+    }
+
     pub fn standing(&self) -> &StandingInstructions {
         self.standing_instructions()
     }
@@ -228,6 +296,10 @@ impl Customers {
 
 #[doc(hidden)]
 impl Movement {
+    pub fn of(flags: TransferFlags, amount: Amount, reserved: Amount) -> Self {
+        Self::from_flags_and_amounts(flags, amount, reserved)
+    }
+
     pub fn take_back(self, balances: &mut Balances, side: AccountSide) -> bool {
         self.revert(balances, side)
     }
@@ -235,6 +307,10 @@ impl Movement {
 
 #[doc(hidden)]
 impl NonMoneyReader {
+    pub fn take(&mut self, record: &Transfer) -> NonMoneyReadStep {
+        self.consume_record(record)
+    }
+
     pub fn lose(&mut self) {
         self.discard_partial();
     }
@@ -271,6 +347,10 @@ impl Instruction {
 
 #[doc(hidden)]
 impl Receivables {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.visit_state_bytes(sink)
+    }
+
     pub fn faults(&self) -> Vec<String> {
         self.violated_invariants()
     }
@@ -278,6 +358,10 @@ impl Receivables {
 
 #[doc(hidden)]
 impl StandingInstructions {
+    pub fn next_on(&self) -> Option<BusinessDate> {
+        self.next_due_date()
+    }
+
     pub fn begun(&self) -> BusinessDate {
         self.last_started_day()
     }
@@ -332,6 +416,10 @@ impl TimestampRange {
 
 #[doc(hidden)]
 impl ReceivableAction {
+    pub fn sale(&self) -> Option<u128> {
+        self.sale_id()
+    }
+
     pub fn passing(&self) -> Option<&ReceivableAssignment> {
         self.assignment()
     }
@@ -388,6 +476,18 @@ impl LoanCommand {
 
 #[doc(hidden)]
 impl Loans {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.visit_state_bytes(sink)
+    }
+
+    pub fn folded_count(&self) -> usize {
+        self.expanded_loan_count()
+    }
+
+    pub fn controls(&self, account: AccountId) -> bool {
+        self.is_control_account(account)
+    }
+
     pub fn whose(&self, id: LoanId, accounts: &Accounts) -> Option<AccountId> {
         self.borrower_account(id, accounts)
     }
@@ -408,13 +508,17 @@ impl Loans {
         self.contains_event(id)
     }
 
-    pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
+    pub fn order(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOperation, Timestamp)> {
         self.applied_operation(id, accounts)
     }
 }
 
 #[doc(hidden)]
 impl Classes {
+    pub fn provision_of(&self, class: Class) -> Percent {
+        self.provision_rate(class)
+    }
+
     pub fn thresholds_rise(&self) -> bool {
         self.has_increasing_thresholds()
     }
@@ -440,6 +544,10 @@ impl Contract {
 
 #[doc(hidden)]
 impl LoanLifecycle<'_> {
+    pub fn owed_today(&self, on: Day) -> Parts {
+        self.ledger_amounts_owed_on(on)
+    }
+
     pub fn bears_lateness(&self) -> bool {
         self.accrues_penalty_interest()
     }
@@ -447,6 +555,10 @@ impl LoanLifecycle<'_> {
 
 #[doc(hidden)]
 impl LoanAction {
+    pub const fn event(&self) -> Option<EventId> {
+        self.referenced_event_id()
+    }
+
     pub fn needs(&self) -> Behaviour {
         self.required_behaviour()
     }
@@ -469,7 +581,11 @@ impl Behaviour {
 }
 
 #[doc(hidden)]
-impl Row {
+impl ScheduleRow {
+    pub fn age(&self, on: Day) -> Age {
+        self.due_status_on(on)
+    }
+
     pub fn level_is_nothing(&self) -> bool {
         self.has_no_principal_or_interest()
     }
@@ -481,6 +597,10 @@ impl Row {
 
 #[doc(hidden)]
 impl Product {
+    pub fn is_outside_band(&self, rate: Rate, day_count: DayCount) -> bool {
+        self.is_converted_rate_outside_band(rate, day_count)
+    }
+
     pub fn needs(&self) -> Behaviour {
         self.required_behaviour()
     }
@@ -523,6 +643,10 @@ impl<'a> Command<'a> {
 
 #[doc(hidden)]
 impl BankDays {
+    pub fn lines(&self) -> &[(Day, Timestamp)] {
+        self.day_start_timestamps()
+    }
+
     pub fn close_of(&self, day: Day, now: Timestamp) -> Option<Timestamp> {
         self.closing_timestamp(day, now)
     }
@@ -548,6 +672,10 @@ impl AccountOpening {
 
 #[doc(hidden)]
 impl Transfer {
+    pub const fn is_transfer(&self) -> bool {
+        self.is_money_transfer()
+    }
+
     pub const fn ended_id(&self) -> TransferId {
         self.ended_pending_id()
     }
@@ -557,5 +685,105 @@ impl Transfer {
 impl DepositProduct {
     pub fn first_contradiction(&self) -> Option<AgreementStatus> {
         self.first_validation_error()
+    }
+}
+
+#[doc(hidden)]
+impl DecidedLoan {
+    pub fn recorded(&self) -> AgreementOperation {
+        self.to_decision_operation()
+    }
+}
+
+#[doc(hidden)]
+impl CreditDecision {
+    pub fn approved(&self) -> Amount {
+        self.approved_amount()
+    }
+}
+
+#[doc(hidden)]
+impl Decisions {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.visit_state_bytes(sink)
+    }
+
+    pub fn is_withdrawn(&self, consent: u128) -> bool {
+        self.is_consent_withdrawn(consent)
+    }
+}
+
+#[doc(hidden)]
+impl ScoreScale {
+    pub fn ends(self, band: i64) -> (Option<Score>, Option<Score>) {
+        self.band_bounds(band)
+    }
+}
+
+#[doc(hidden)]
+impl Deposits {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.visit_state_bytes(sink)
+    }
+}
+
+#[doc(hidden)]
+impl Slots {
+    pub fn decide(&self, pending: &Transfer) -> bool {
+        self.owns_pending_transfer(pending)
+    }
+
+    pub fn holds(&self, account: AccountId) -> bool {
+        self.contains_account(account)
+    }
+}
+
+#[doc(hidden)]
+impl Chunk {
+    pub fn first(&self) -> RecordNumber {
+        self.first_record_number()
+    }
+}
+
+#[doc(hidden)]
+impl Money {
+    pub fn or_zero(self) -> Self {
+        self.clamp_to_non_negative()
+    }
+}
+
+#[doc(hidden)]
+impl NonMoneyRecord {
+    pub fn applied(&self) -> Result<NonMoneyCommand, String> {
+        self.decode_command()
+    }
+}
+
+#[doc(hidden)]
+impl AccountRestrictionRegister {
+    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+        self.visit_state_bytes(sink)
+    }
+
+    pub fn closed_through(&self) -> Option<Day> {
+        self.closed_period_end()
+    }
+}
+
+#[doc(hidden)]
+impl SlotIndex {
+    pub fn peek(&self, hash: u32) -> u64 {
+        self.touch_home_bucket(hash)
+    }
+}
+
+#[doc(hidden)]
+impl Restore {
+    pub fn page(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), String> {
+        self.add_page_bytes(table, page, bytes)
+    }
+
+    pub fn of(header: &Header) -> Result<Self, String> {
+        Self::for_header(header)
     }
 }

@@ -54,7 +54,7 @@ impl Book {
     }
 
     /// Ends the sweep, and returns the list of retired records for the checkpoint that is starting.
-    pub(crate) fn checkpoint_retired_record_list(&mut self) -> Vec<u8> {
+    pub(crate) fn finish_sweep_and_encode_layouts(&mut self) -> Vec<u8> {
         let (tables, retirement) = self.tiered_tables();
         retirement.sweep_stage = None;
         encode_layouts(&tables)

@@ -12,34 +12,34 @@
 //! Shard identity is deliberately not handled here. See the cluster's `slot_ownership`.
 
 use crate::book::Book;
-use crate::home::{Side, Slots};
+use crate::home::{ShardSplitSide, Slots};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::register::to_usize;
 use crate::loan::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
-use fen_deposits::{Accrued, Accruing};
+use fen_deposits::{AccrualCalculator, Accrued};
 use std::collections::BTreeMap;
 
 impl Book {
     /// Exposes only the accounts in the first set of slots, and expires only the reservations decided by the
     /// second set. Both sets are derived from the shard's state and are set again after a restart.
-    pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
+    pub fn set_visible_and_owned_slots(&mut self, visible: &Slots, deciding: &Slots) {
         self.accounts.served_hash_slots = Some(Box::new(*visible));
         self.pendings.set_owned_slots(deciding);
     }
 
     /// Separates the loans of the moving customers from all others, in a single pass.
-    pub fn split_loans(&mut self, moving: &Slots, side: Side) {
+    pub fn split_loans(&mut self, moving: &Slots, side: ShardSplitSide) {
         self.credit_decisions.apply_shard_split(moving, side);
         let Self { loans, accounts, .. } = self;
         let today = loans.today();
         let mut moved: BTreeMap<ProductId, ProductUnbilledInterest> = BTreeMap::new();
         for slot in loans.register.slots() {
             let record = *loans.register.record(slot);
-            let moves = moving.holds(accounts.get(record.account).id);
+            let moves = moving.contains_account(accounts.get(record.account).id);
             let leaves = match side {
-                Side::Parent => moves || record.has_moved_to_other_shard(),
-                Side::Child => !moves,
+                ShardSplitSide::Parent => moves || record.has_moved_to_other_shard(),
+                ShardSplitSide::Child => !moves,
             };
             if !moves && leaves == record.has_moved_to_other_shard() {
                 continue;
@@ -69,16 +69,16 @@ impl Book {
             let accruals = &mut product_entry.unbilled_interest;
             let total = accruals.posted + accruals.posted_for_moved_loans;
             accruals.posted = match side {
-                Side::Parent => accruals.posted - moved_share,
-                Side::Child => moved_share,
+                ShardSplitSide::Parent => accruals.posted - moved_share,
+                ShardSplitSide::Child => moved_share,
             };
             accruals.posted_for_moved_loans = total - accruals.posted;
         }
         self.split_deposits(moving, side);
-        let is_parent = side == Side::Parent;
+        let is_parent = side == ShardSplitSide::Parent;
         self.adjust_collections_after_split(is_parent);
         self.receivables.divide_discounts_for_shard_split(
-            |debtor| moving.holds(debtor),
+            |debtor| moving.contains_account(debtor),
             is_parent,
             today.number(),
         );
@@ -86,17 +86,17 @@ impl Book {
 
     /// Separates the deposits of the moving customers from all others. Their accrued interest moves with
     /// them.
-    pub(crate) fn split_deposits(&mut self, moving: &Slots, side: Side) {
+    pub(crate) fn split_deposits(&mut self, moving: &Slots, side: ShardSplitSide) {
         let today = self.loans.today();
         let mut moved: BTreeMap<u32, Accrued> = BTreeMap::new();
         let indices = 0..u32::try_from(self.deposits.records.len()).unwrap_or(u32::MAX);
         for index in indices {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
-            if moving.holds(owner) && self.deposits.earns_interest_on(index, today) {
+            if moving.contains_account(owner) && self.deposits.earns_interest_on(index, today) {
                 let group = self.deposits.accrual_group_of(index);
                 let (terms, from) =
                     (self.deposits.terms_since_opening(index), self.deposits.accrues_from(index));
-                let earned = Accruing { terms: &terms }.earned_by(
+                let earned = AccrualCalculator { terms: &terms }.earned_by_account(
                     &self.balances_earning_agreed_interest(index, today),
                     from,
                     today,
@@ -107,13 +107,13 @@ impl Book {
         let posted = core::mem::take(&mut self.deposits.accruals.posted_by_group);
         let mut retained = BTreeMap::new();
         for (group, (payable, receivable)) in posted {
-            let accruing = Accruing { terms: &self.deposits.accrual_product(group).terms };
+            let accruing = AccrualCalculator { terms: &self.deposits.accrual_product(group).terms };
             let moved_share = moved.get(&group).map_or((0, 0), |earned| accruing.in_minor_units(earned));
             let part = match side {
-                Side::Parent => {
+                ShardSplitSide::Parent => {
                     (payable.saturating_sub(moved_share.0), receivable.saturating_sub(moved_share.1))
                 }
-                Side::Child => moved_share,
+                ShardSplitSide::Child => moved_share,
             };
             retained.insert(group, part);
         }

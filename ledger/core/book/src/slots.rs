@@ -91,7 +91,7 @@ impl SlotIndex {
 
     /// Reads the entry in a hash's home bucket, to prefetch its cache line for a lookup.
     #[inline]
-    pub fn peek(&self, hash: u32) -> u64 {
+    pub fn touch_home_bucket(&self, hash: u32) -> u64 {
         self.entries[self.home_position(hash)]
     }
 

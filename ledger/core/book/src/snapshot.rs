@@ -24,7 +24,7 @@ use crate::microfinance::MicrofinanceRegister;
 use crate::pages::{LoadedPage, PAGE_BYTES, PagedTable, Record, page_bytes, per_page};
 use crate::payment_files::Batches;
 use crate::pendings::{Pending, Pendings};
-use crate::purpose::register::Purposes;
+use crate::purpose::register::AccountRestrictionRegister;
 use crate::quantity::{AccountId, Timestamp};
 use crate::receivables::register::{ReceivableTables, Receivables};
 use crate::restored_index::{RestoreIndexBuilder, THREADED_INDEX_ENTRIES_MIN};
@@ -133,17 +133,17 @@ impl Book {
     /// Fixes the point in time of a checkpoint. [`Book::take_frozen`] then returns the pages that changed
     /// since the previous one.
     pub fn freeze(&mut self) -> FrozenCheckpoint {
-        let retired = self.checkpoint_retired_record_list();
+        let retired = self.finish_sweep_and_encode_layouts();
         self.accounts.table.freeze();
         self.accounts.limits.freeze();
         self.pendings.table.freeze();
         self.loans.register.freeze();
-        self.deposits.freeze();
+        self.deposits.freeze_pages();
         self.credit_decisions.records.freeze();
         self.collections.freeze();
         self.receivables.freeze();
         let chunk = self.journal_tail.open_chunk();
-        let loans = self.loans.to_bytes();
+        let loans = self.loans.encode_products_and_dates();
         let loan_counts = self.loans.register.record_counts();
         let header = Header {
             clock: self.clock,
@@ -171,7 +171,10 @@ impl Book {
         pages.extend(split_bytes_into_pages(Table::Purposes, &self.account_restrictions.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Decisions, &self.credit_decisions.to_bytes()));
         pages.extend(split_bytes_into_pages(Table::Collections, &self.collections.to_bytes()));
-        pages.extend(split_bytes_into_pages(Table::Receivables, &self.receivables.to_bytes()));
+        pages.extend(split_bytes_into_pages(
+            Table::Receivables,
+            &self.receivables.encode_checkpoint_metadata(),
+        ));
         pages.extend(split_bytes_into_pages(Table::Microfinance, &self.microfinance.to_bytes()));
         if self.behaviour() > Behaviour::V1 {
             let behaviour_bytes = [self.behaviour().as_bytes(), &self.callers.encode()].concat();
@@ -193,8 +196,8 @@ impl Book {
         let remaining = pages_max.saturating_sub(pages.len());
         pages.extend(self.pendings.table.take_frozen(remaining).into_iter().map(to_page(Table::Pendings)));
         self.loans.register.take_frozen(pages_max, &mut pages);
-        self.deposits.take_frozen(pages_max, &mut pages);
-        self.credit_decisions.take_frozen(pages_max, &mut pages);
+        self.deposits.take_frozen_pages(pages_max, &mut pages);
+        self.credit_decisions.take_frozen_pages(pages_max, &mut pages);
         self.collections.take_frozen(pages_max, &mut pages);
         self.receivables.take_frozen_pages(pages_max, &mut pages);
         pages
@@ -206,7 +209,7 @@ impl Book {
             || self.accounts.limits.has_frozen()
             || self.pendings.table.has_frozen()
             || self.loans.register.has_frozen()
-            || self.deposits.has_frozen()
+            || self.deposits.has_frozen_pages()
             || self.credit_decisions.records.has_frozen_pages()
             || self.collections.has_frozen()
             || self.receivables.has_frozen_pages()
@@ -276,7 +279,7 @@ impl Restore {
     ///
     /// # Errors
     /// Returns an error message if another release wrote the book in a different format.
-    pub fn of(header: &Header) -> Result<Self, String> {
+    pub fn for_header(header: &Header) -> Result<Self, String> {
         if header.version != SNAPSHOT_VERSION {
             let (found, supported) = (header.version, SNAPSHOT_VERSION);
             return Err(RestoreError::UnsupportedFormat { found, supported }.to_string());
@@ -339,22 +342,22 @@ impl Restore {
         let count = usize::try_from(self.header.accounts).unwrap_or(usize::MAX);
         ids.truncate(count.saturating_sub(self.account_index_builder.added_count()));
         self.account_index_builder.add_page(ids.iter().map(|id| id.get()));
-        self.loan_tables.add_accounts(ids.into_iter());
+        self.loan_tables.record_account_customers(ids.into_iter());
     }
 
     /// Adds one page.
     ///
     /// # Errors
     /// Returns an error message if the page has an unknown table, is out of order or has the wrong size.
-    pub fn page(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), String> {
+    pub fn add_page_bytes(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), String> {
         self.add_page(table, page, LoadedPage::Plain(bytes)).map_err(|error| error.to_string())
     }
 
-    /// Like [`Restore::page`], but keeps a column-packed page in that form.
+    /// Like [`Restore::add_page_bytes`], but keeps a column-packed page in that form.
     ///
     /// # Errors
-    /// Returns the same errors as [`Restore::page`].
-    pub fn loaded_page(
+    /// Returns the same errors as [`Restore::add_page_bytes`].
+    pub fn add_loaded_page(
         &mut self,
         table: u16,
         page: u32,
@@ -500,7 +503,7 @@ impl Restore {
             loans,
             payment_files: Batches::restore(&self.payment_file_bytes)?,
             callers: self.callers,
-            account_restrictions: Purposes::restore(&self.restriction_bytes)?,
+            account_restrictions: AccountRestrictionRegister::restore(&self.restriction_bytes)?,
             microfinance: MicrofinanceRegister::restore(&self.microfinance_bytes)?,
             credit_decisions: Decisions::restore(&self.decision_bytes, self.decision_records)?,
             collections: CollectionCaseRegister::restore(self.collections)?,

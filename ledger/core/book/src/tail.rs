@@ -123,7 +123,7 @@ impl Tail {
     /// Returns the number of records in the journal, including sealed ones.
     pub fn next_number(&self) -> RecordNumber {
         let open_records = u64::try_from(self.open_chunk.records.len()).unwrap_or(u64::MAX);
-        RecordNumber::new(self.open_chunk.first().get().saturating_add(open_records))
+        RecordNumber::new(self.open_chunk.first_record_number().get().saturating_add(open_records))
     }
 
     /// Returns the open chunk, to which records are appended.
@@ -183,7 +183,7 @@ impl Tail {
             chunk.records[first..]
                 .iter()
                 .take_while(|record| record.timestamp == timestamp)
-                .any(Transfer::is_transfer)
+                .any(Transfer::is_money_transfer)
         })
     }
 

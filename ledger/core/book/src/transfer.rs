@@ -6,12 +6,12 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The code of a backdated entry: an accounting transfer that takes effect on the closed day in `user_data_32`. It
 /// is rejected once that day's month is closed to value dates.
-pub const LATE_ENTRY_CODE: u16 = 9_903;
+pub const BACKDATED_ENTRY_CODE: u16 = 9_903;
 /// The code of a currency exchange: a linked chain of transfers, each of which references the first in
 /// `user_data_128`.
 pub const EXCHANGE_CODE: u16 = 9_902;
 /// The `user_data_128` of all backdated entries, which lets an index find them: the bytes of `fen late`.
-pub const LATE_ENTRY_REFERENCE: u128 = 0x6665_6e20_6c61_7465;
+pub const BACKDATED_ENTRY_USER_DATA_MARKER: u128 = 0x6665_6e20_6c61_7465;
 /// The code of the transfer that pays a holder when a claim is due.
 pub const CLAIM_DUE_PAYMENT_CODE: u16 = 9_421;
 /// The code of the transfer by which a party liable under recourse pays a part's holder.
@@ -117,7 +117,7 @@ const _: () = assert!(size_of::<Transfer>() == 128 && align_of::<Transfer>() == 
 impl Transfer {
     /// Returns whether this journal record is a transfer rather than a burned-id marker, an expiry or a
     /// non-money record.
-    pub const fn is_transfer(&self) -> bool {
+    pub const fn is_money_transfer(&self) -> bool {
         let non_transfer = TransferFlags::BURNED.with(TransferFlags::EXPIRY).with(TransferFlags::NON_MONEY);
         !self.flags.intersects(non_transfer)
     }
@@ -130,4 +130,7 @@ impl Transfer {
 
 // Deprecated name from earlier releases.
 #[doc(hidden)]
-pub use self::CLAIM_DUE_PAYMENT_CODE as DUE_CODE;
+pub use self::{
+    BACKDATED_ENTRY_CODE as LATE_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER as LATE_ENTRY_REFERENCE,
+    CLAIM_DUE_PAYMENT_CODE as DUE_CODE,
+};

@@ -8,10 +8,10 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::fees::{FeeRule, Fees};
 use fen_book::loan::holidays::Holidays;
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
-use fen_book::loan::product::{Band, Funder, Limits, Product, SpecifiedTerms};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
+use fen_book::loan::product::{Band, Funder, LendingLimits, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
-use fen_book::payment_files::BatchOrder;
+use fen_book::payment_files::BatchOperation;
 use fen_book::{
     Account, AccountId, Amount, Behaviour, Book, BusinessDate, Command, LedgerCode, Prefetch, Reply,
     Timestamp, Transfer,
@@ -48,7 +48,7 @@ fn put_product_status(product: &Product) -> ProductStatus {
 
 #[test]
 fn oversized_lists_are_rejected_with_specific_statuses() {
-    let limits = |regions| Limits { regions: (0..regions).collect(), ..Limits::default() };
+    let limits = |regions| LendingLimits { regions: (0..regions).collect(), ..LendingLimits::default() };
     let holidays = |count| Some(Arc::new(Holidays { days_off: days(count), ..Holidays::default() }));
     let due = |count| SpecifiedTerms { due_dates: Some(days(count)), ..SpecifiedTerms::default() };
     let amount = |max| Band { min: None, max: Some(Money::new(max)) };
@@ -81,15 +81,17 @@ fn draw_with_too_many_due_dates_passes_admission() {
         facts: OriginationData::default(),
     };
     let action = LoanAction::Disburse(Box::new(opening));
-    let operation = LoanOrder { id: 1, loan_id: 1, effective_on: BusinessDate::new(20_000), act: action };
+    let operation = LoanOperation { id: 1, loan_id: 1, effective_on: BusinessDate::new(20_000), act: action };
     assert_eq!(LoanCommand::check(&LoanCommand::Orders(vec![operation]).encode()), Ok(()));
 }
 
 #[test]
 fn undecodable_entry_only_advances_the_clock() {
-    for (number, body) in
-        [(kind::LOANS, &[1_u8, 2, 3][..]), (kind::BATCH, &[9]), (kind::CREATE_ACCOUNTS, &[0; 7])]
-    {
+    for (number, body) in [
+        (kind::LOANS, &[1_u8, 2, 3][..]),
+        (kind::PAYMENT_FILE_COMMAND, &[9]),
+        (kind::CREATE_ACCOUNTS, &[0; 7]),
+    ] {
         assert!(Command::decode(number, body).is_err());
         let command = Command::decode_log_entry(number, body).unwrap();
         assert_eq!(command.encode(), (number, body), "an undecodable entry round-trips unchanged");
@@ -105,8 +107,8 @@ fn undecodable_entry_only_advances_the_clock() {
 
 #[test]
 fn command_with_oversized_text_still_decodes() {
-    let operation = BatchOrder::Cancel { key: 1, by: "é".repeat(40_000) };
-    let BatchOrder::Cancel { by, .. } = BatchOrder::decode(&operation.encode()).unwrap() else {
+    let operation = BatchOperation::Cancel { key: 1, by: "é".repeat(40_000) };
+    let BatchOperation::Cancel { by, .. } = BatchOperation::decode(&operation.encode()).unwrap() else {
         panic!("a cancel")
     };
     assert_eq!(by.len(), 65_534, "truncated at a character boundary, and still too long");
@@ -153,11 +155,11 @@ fn any_product() -> impl Strategy<Value = Product> {
                 amount: Band { min, max },
                 rate: Band { min: None, max: rate },
                 periods: Band { min: None, max: Some(periods_max) },
-                limits: Limits {
+                limits: LendingLimits {
                     exposure,
                     exposure_per_borrower: per_borrower,
                     regions: (0..regions).collect(),
-                    ..Limits::default()
+                    ..LendingLimits::default()
                 },
                 funders: funders(funded),
                 penalty_multiple: penalty,

@@ -29,9 +29,9 @@ fn checkpoint(days: &[&str]) -> (Header, Vec<TablePage>) {
 }
 
 fn restore(header: &Header, pages: &[TablePage]) -> Result<Book, String> {
-    let mut restore = Restore::of(header)?;
+    let mut restore = Restore::for_header(header)?;
     for page in pages {
-        restore.page(page.table.number(), page.page, &page.bytes)?;
+        restore.add_page_bytes(page.table.number(), page.page, &page.bytes)?;
     }
     restore.finish()
 }

@@ -3,12 +3,13 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::payment_files::{
-    Acceptance, BatchFile, BatchNextStep, BatchOrder, BatchProgress, Decision, Instruction,
+    BatchAcceptanceMode, BatchFile, BatchNextStep, BatchOperation, BatchProgress, BatchReservationDecision,
+    Instruction,
 };
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Period, PeriodUnit};
 
-fn file(acceptance: Acceptance) -> BatchFile {
+fn file(acceptance: BatchAcceptanceMode) -> BatchFile {
     BatchFile {
         key: 0x1234 << 90,
         message_id: "LOANS-2026-03".into(),
@@ -21,7 +22,7 @@ fn file(acceptance: Acceptance) -> BatchFile {
         ledger: LedgerCode::new(156),
         first_on: BusinessDate::new(20_530),
         submitted_by: "anna".into(),
-        needs_release: acceptance == Acceptance::Whole,
+        needs_release: acceptance == BatchAcceptanceMode::Whole,
     }
 }
 
@@ -42,32 +43,35 @@ fn instruction(last_on: Option<BusinessDate>, amount: Option<Amount>) -> Instruc
 }
 
 /// Returns one command of every kind and of every variant within it.
-fn commands() -> Vec<BatchOrder> {
+fn commands() -> Vec<BatchOperation> {
     let progress = BatchProgress { position: 9, taken: 7, taken_sum: Amount::new(1 << 70), refused: 2 };
-    let report = |next| BatchOrder::Report { key: 5, progress, next };
-    let enter = |acceptance| BatchOrder::Enter(Box::new(file(acceptance)));
+    let report = |next| BatchOperation::Report { key: 5, progress, next };
+    let enter = |acceptance| BatchOperation::Enter(Box::new(file(acceptance)));
     vec![
-        enter(Acceptance::Items),
-        enter(Acceptance::Whole),
-        enter(Acceptance::Held),
-        BatchOrder::Release { key: 5, by: "bo".into() },
-        BatchOrder::Cancel { key: 5, by: "bo".into() },
+        enter(BatchAcceptanceMode::Items),
+        enter(BatchAcceptanceMode::Whole),
+        enter(BatchAcceptanceMode::Held),
+        BatchOperation::Release { key: 5, by: "bo".into() },
+        BatchOperation::Cancel { key: 5, by: "bo".into() },
         report(BatchNextStep::GoesOn),
         report(BatchNextStep::WaitsFor(BusinessDate::new(20_531))),
         report(BatchNextStep::Done),
-        BatchOrder::Decide { key: 5, decision: Decision::Post },
-        BatchOrder::Decide { key: 5, decision: Decision::Void },
-        BatchOrder::Instruct(Box::new(instruction(None, None))),
-        BatchOrder::Instruct(Box::new(instruction(Some(BusinessDate::new(20_900)), Some(Amount::new(5))))),
-        BatchOrder::Withdraw { name: "rent".into(), by: "bo".into() },
-        BatchOrder::Begin { day: BusinessDate::new(20_530) },
+        BatchOperation::Decide { key: 5, decision: BatchReservationDecision::Post },
+        BatchOperation::Decide { key: 5, decision: BatchReservationDecision::Void },
+        BatchOperation::Instruct(Box::new(instruction(None, None))),
+        BatchOperation::Instruct(Box::new(instruction(
+            Some(BusinessDate::new(20_900)),
+            Some(Amount::new(5)),
+        ))),
+        BatchOperation::Withdraw { name: "rent".into(), by: "bo".into() },
+        BatchOperation::Begin { day: BusinessDate::new(20_530) },
     ]
 }
 
 #[test]
 fn every_command_round_trips() {
     for command in commands() {
-        assert_eq!(BatchOrder::decode(&command.encode()).as_ref(), Ok(&command));
+        assert_eq!(BatchOperation::decode(&command.encode()).as_ref(), Ok(&command));
     }
 }
 
@@ -76,7 +80,7 @@ fn truncated_or_overlong_commands_are_rejected() {
     for command in commands() {
         let bytes = command.encode();
         for end in 0..bytes.len() {
-            let message = BatchOrder::decode(&bytes[..end]).unwrap_err();
+            let message = BatchOperation::decode(&bytes[..end]).unwrap_err();
             assert_eq!(
                 message,
                 format!("{end} bytes are not a registry command of this release"),
@@ -84,7 +88,7 @@ fn truncated_or_overlong_commands_are_rejected() {
             );
         }
         let longer: Vec<u8> = bytes.iter().copied().chain([0]).collect();
-        assert!(BatchOrder::decode(&longer).is_err(), "{command:?}");
+        assert!(BatchOperation::decode(&longer).is_err(), "{command:?}");
     }
 }
 
@@ -93,15 +97,15 @@ fn unknown_kinds_and_variants_are_rejected() {
     for command in commands() {
         let mut bytes = command.encode();
         bytes[0] = 200;
-        assert!(BatchOrder::decode(&bytes).is_err(), "{command:?}");
+        assert!(BatchOperation::decode(&bytes).is_err(), "{command:?}");
     }
     // The next-step tag precedes the day, and a decision's tag is the last byte.
     let progress = BatchProgress::default();
-    let mut bytes = BatchOrder::Report { key: 5, progress, next: BatchNextStep::Done }.encode();
+    let mut bytes = BatchOperation::Report { key: 5, progress, next: BatchNextStep::Done }.encode();
     let index = bytes.len() - 5;
     bytes[index] = 3;
-    assert!(BatchOrder::decode(&bytes).is_err());
-    let mut bytes = BatchOrder::Decide { key: 5, decision: Decision::Post }.encode();
+    assert!(BatchOperation::decode(&bytes).is_err());
+    let mut bytes = BatchOperation::Decide { key: 5, decision: BatchReservationDecision::Post }.encode();
     *bytes.last_mut().unwrap() = 2;
-    assert!(BatchOrder::decode(&bytes).is_err());
+    assert!(BatchOperation::decode(&bytes).is_err());
 }

@@ -1,7 +1,7 @@
 //! A command's caller is recorded before its records, and again periodically.
 
 use fen_book::callers::CALLER_RECORD_INTERVAL;
-use fen_book::non_money::CALLER_CODE;
+use fen_book::non_money::CALLER_RECORD_CODE;
 use fen_book::{Account, AccountId, Behaviour, Book, Code, Command, LedgerCode, Prefetch, Timestamp};
 use fen_book::{Transfer, TransferId};
 
@@ -19,7 +19,7 @@ fn pay(book: &mut Book, id: u128) {
 }
 
 fn caller(book: &Book, id: u128) -> Option<String> {
-    let record = book.tail().find(TransferId::new(id))?;
+    let record = book.journal_tail().find(TransferId::new(id))?;
     book.tail_caller_before(book.tail_number_at_timestamp(record.timestamp)?)
 }
 
@@ -38,7 +38,7 @@ fn caller_is_recorded_within_a_bounded_distance_of_each_record() {
     book.set_behaviour_version(Behaviour::V2);
     pay(&mut book, 2);
     assert_eq!(
-        (book.tail().next_number().get(), caller(&book, 2)),
+        (book.journal_tail().next_number().get(), caller(&book, 2)),
         (2, None),
         "no caller has been named yet"
     );
@@ -51,14 +51,18 @@ fn caller_is_recorded_within_a_bounded_distance_of_each_record() {
     assert_eq!(caller(&book, 3).as_deref(), Some("person/clerk-1"));
     assert_eq!(caller(&book, u128::from(CALLER_RECORD_INTERVAL) + 9).as_deref(), Some("person/clerk-1"));
     assert_eq!(caller(&book, 1 << 20).as_deref(), Some(""));
-    let non_money_records =
-        book.tail().open_chunk().records.iter().filter(|record| record.code.get() == CALLER_CODE);
+    let non_money_records = book
+        .journal_tail()
+        .open_chunk()
+        .records
+        .iter()
+        .filter(|record| record.code.get() == CALLER_RECORD_CODE);
     assert_eq!(non_money_records.count(), 3, "recorded, repeated, and then recorded as empty");
     book.set_behaviour_version(Behaviour::V5);
     for id in 0..CALLER_RECORD_INTERVAL {
         pay(&mut book, (2 << 20) + u128::from(id));
     }
     assert_eq!(caller(&book, (2 << 20) + u128::from(CALLER_RECORD_INTERVAL) - 1).as_deref(), Some(""));
-    let records_since = book.tail().next_number().get() - book.recorded_callers().told_at.get();
+    let records_since = book.journal_tail().next_number().get() - book.recorded_callers().told_at.get();
     assert!(records_since < CALLER_RECORD_INTERVAL, "an empty caller is also repeated");
 }

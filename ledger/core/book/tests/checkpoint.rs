@@ -45,12 +45,13 @@ fn checkpoint_excludes_concurrent_writes() {
     while book.has_frozen() {
         book.take_frozen(1).into_iter().for_each(|page| assert!(add(page).is_none()));
     }
-    let restore_error_for = |version| Restore::of(&Header { version, ..frozen.header }).err().unwrap();
+    let restore_error_for =
+        |version| Restore::for_header(&Header { version, ..frozen.header }).err().unwrap();
     assert!(restore_error_for(SNAPSHOT_VERSION - 1).contains("older"));
     assert!(restore_error_for(SNAPSHOT_VERSION + 1).contains("newer"));
-    let mut restore = Restore::of(&frozen.header).unwrap();
+    let mut restore = Restore::for_header(&frozen.header).unwrap();
     for ((table, page), image) in &pages {
-        restore.page(*table, *page, &image.bytes).unwrap();
+        restore.add_page_bytes(*table, *page, &image.bytes).unwrap();
     }
     let mut restored = restore.finish().unwrap();
 
@@ -62,5 +63,5 @@ fn checkpoint_excludes_concurrent_writes() {
     for id in 1..=3 {
         assert_eq!(restored.account(AccountId::new(id)), book.account(AccountId::new(id)));
     }
-    assert_eq!(restored.tail().open_chunk(), book.tail().open_chunk());
+    assert_eq!(restored.journal_tail().open_chunk(), book.journal_tail().open_chunk());
 }

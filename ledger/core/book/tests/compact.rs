@@ -11,14 +11,14 @@
 use crate::common;
 
 use common::{InMemoryCheckpoint, loan_state_bytes};
-use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
+use fen_book::loan::allocation::{Allocation, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::classes::Class;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::contract::Prepayment;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData, Reschedule};
-use fen_book::loan::product::{Funder, Limits, Product, SpecifiedTerms};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData, Reschedule};
+use fen_book::loan::product::{Funder, LendingLimits, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
@@ -67,7 +67,7 @@ fn percent(text: &str) -> Percent {
 
 /// Generates a random allocation order, usually with the oldest ages first.
 fn allocation(rng: &mut Rng) -> Allocation {
-    let mut listed: Vec<Target> = Target::all().collect();
+    let mut listed: Vec<AllocationTarget> = AllocationTarget::all().collect();
     for _ in 0..3 {
         for age in 0..3 {
             let (a, b) = (rng.below(4), rng.below(4));
@@ -123,7 +123,7 @@ fn product(id: u128, rng: &mut Rng) -> Product {
         product.classes.provision = ["1.5", "3", "30", "60", "100"].map(percent);
     }
     if rng.one_in(3) {
-        product.limits = Limits { borrowers: Some(2), ..Limits::default() };
+        product.limits = LendingLimits { borrowers: Some(2), ..LendingLimits::default() };
     }
     if rng.one_in(8) {
         product.write_off_days = Some(60);
@@ -277,7 +277,7 @@ fn operation(
     today: BusinessDate,
     (accepted_ids, rarity): (&[u128], u64),
     rng: &mut Rng,
-) -> LoanOrder {
+) -> LoanOperation {
     let days_back = if rng.one_in(rarity / 6) { rng.below(30) } else { 0 };
     let effective_on = days_before(today, days_back);
     let amount = |rng: &mut Rng| {
@@ -298,7 +298,7 @@ fn operation(
             },
         };
         let action = LoanAction::Disburse(Box::new(opening));
-        return LoanOrder { id, loan_id: u128::from(loans) + 1, effective_on, act: action };
+        return LoanOperation { id, loan_id: u128::from(loans) + 1, effective_on, act: action };
     }
     let loan_id = u128::from(1 + rng.below(loans));
     let action = match rng.below(rarity) {
@@ -309,7 +309,7 @@ fn operation(
             due_on: effective_on,
         },
         2..=4 if !accepted_ids.is_empty() => {
-            return LoanOrder {
+            return LoanOperation {
                 id,
                 loan_id: 0,
                 effective_on,
@@ -338,7 +338,7 @@ fn operation(
             ]),
         },
     };
-    LoanOrder { id, loan_id, effective_on, act: action }
+    LoanOperation { id, loan_id, effective_on, act: action }
 }
 
 /// Runs one scenario. Returns the final numbers of compact and expanded loans.
@@ -426,7 +426,7 @@ fn run_scenario(seed: u64) -> (usize, usize) {
     assert_eq!(fixtures[0].views(), fixtures[1].views());
     assert_eq!(fixtures[0].balances(), fixtures[1].balances());
     fixtures[0].audit_portfolio();
-    let expanded = fixtures[0].book.loans().folded_count();
+    let expanded = fixtures[0].book.loans().expanded_loan_count();
     (fixtures[0].book.loans().len() - expanded, expanded)
 }
 

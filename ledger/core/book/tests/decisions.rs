@@ -3,14 +3,14 @@
 
 use crate::world;
 
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::decision::{
-    CreditDecision, DecisionCause, DecisionOutcome, Sandbox, Score, ScoreScale, SharedRecord,
+    CreditDecision, DecisionCause, DecisionOutcome, ModelTrialLimits, Score, ScoreScale, SignedFeatureSource,
 };
-use fen_book::loan::order::{LoanAction, LoanOrder, OriginationData};
+use fen_book::loan::order::{LoanAction, LoanOperation, OriginationData};
 use fen_book::loan::product::Product;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Prefetch, Reply, Timestamp};
@@ -50,7 +50,7 @@ fn statuses(fixture: &mut LoanFixture, command: &AgreementCommand) -> Vec<Status
 }
 
 fn apply_agreement(fixture: &mut LoanFixture, account_id: AccountId, action: AgreementAction) -> Status {
-    let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
+    let operation = AgreementOperation { account_id, effective_on: BusinessDate::default(), act: action };
     statuses(fixture, &AgreementCommand::Orders(vec![operation]))[0]
 }
 
@@ -88,7 +88,7 @@ fn decided_loan(decision: CreditDecision) -> DecidedLoan {
     let action = LoanAction::Disburse(Box::new(draw));
     DecidedLoan {
         decision,
-        order: LoanOrder { id, loan_id, effective_on: BusinessDate::default(), act: action },
+        order: LoanOperation { id, loan_id, effective_on: BusinessDate::default(), act: action },
     }
 }
 
@@ -114,7 +114,7 @@ fn loan_is_disbursed_with_its_decision() {
     let (existing, new) = (decision(17, "440"), decision(19, "440"));
     let rejected = CreditDecision { outcome: DecisionOutcome::Refuse, ..new.clone() };
     let smaller = CreditDecision { amount: Amount::new(999_999), ..new.clone() };
-    let sandbox = Some(Sandbox { approvals: 2, amount: Amount::MAX, last_day: None });
+    let sandbox = Some(ModelTrialLimits { approvals: 2, amount: Amount::MAX, last_day: None });
     let another = DecidedLoan { decision: decision(20, "440"), ..decided_loan(new.clone()) };
     for (loan, status) in [
         (decided_loan(CreditDecision { hash: [9; 32], ..existing }), Status::ExistsWithDifferentDecision),
@@ -143,7 +143,7 @@ fn loan_is_disbursed_with_its_decision() {
 #[test]
 fn withdrawn_consent_rejects_later_decisions() {
     let mut fixture = LoanFixture::new(&microloan());
-    let shared = vec![SharedRecord { consent: 5, record: [4; 32] }];
+    let shared = vec![SignedFeatureSource { consent: 5, record: [4; 32] }];
     let decision_with = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
     assert_eq!(decide(&mut fixture, &decision_with(1)), Status::Created);
     assert_eq!(
@@ -172,7 +172,7 @@ fn shared_data_requires_customer_opt_in() {
         shares_facts,
         reference: 0,
     };
-    let shared = vec![SharedRecord { consent: 5, record: [4; 32] }];
+    let shared = vec![SignedFeatureSource { consent: 5, record: [4; 32] }];
     let decision_with = |id| CreditDecision { shared: shared.clone(), ..decision(id, "440") };
     for (version, rejected) in
         [(Behaviour::V3, Status::Created), (Behaviour::V4, Status::CustomerSharesNoFacts)]
@@ -203,7 +203,7 @@ fn sandbox_limits_approvals() {
     fixture.lend("2018-09-11", 1_000_000);
     let decision_with = |id, sandbox| CreditDecision { sandbox: Some(sandbox), ..decision(id, "440") };
     let sandbox =
-        Sandbox { approvals: 3, amount: Amount::new(2_500_000), last_day: Day::parse("2018-09-11") };
+        ModelTrialLimits { approvals: 3, amount: Amount::new(2_500_000), last_day: Day::parse("2018-09-11") };
     assert_eq!(decide(&mut fixture, &decision_with(1, sandbox)), Status::Created);
     assert_eq!(decide(&mut fixture, &decision_with(2, sandbox)), Status::Created);
     assert_eq!(
@@ -213,20 +213,23 @@ fn sandbox_limits_approvals() {
     );
     let referred = CreditDecision { outcome: DecisionOutcome::Refer, ..decision_with(3, sandbox) };
     assert_eq!(decide(&mut fixture, &referred), Status::Created, "a referral to a person is still allowed");
-    let wider = Sandbox { approvals: 2, amount: Amount::MAX, ..sandbox };
+    let wider = ModelTrialLimits { approvals: 2, amount: Amount::MAX, ..sandbox };
     assert_eq!(
         decide(&mut fixture, &decision_with(4, wider)),
         Status::ExceedsSandbox,
         "the limit of two approvals is reached"
     );
-    let open = Sandbox { approvals: 3, ..wider };
+    let open = ModelTrialLimits { approvals: 3, ..wider };
     fixture.day_end("2018-09-11");
     assert_eq!(
         decide(&mut fixture, &decision_with(4, open)),
         Status::ExceedsSandbox,
         "the sandbox has expired"
     );
-    assert_eq!(decide(&mut fixture, &decision_with(4, Sandbox { last_day: None, ..open })), Status::Created);
+    assert_eq!(
+        decide(&mut fixture, &decision_with(4, ModelTrialLimits { last_day: None, ..open })),
+        Status::Created
+    );
 }
 
 #[test]
@@ -241,7 +244,7 @@ fn model_performance_is_reported_and_survives_restart() {
         let mut draw = opening(amount);
         draw.facts =
             OriginationData { decision: id, is_first_time_borrower: id == 2, ..OriginationData::default() };
-        let operation = LoanOrder {
+        let operation = LoanOperation {
             id: 900 + id,
             loan_id: 800 + id,
             effective_on: date("2018-09-11"),
@@ -250,7 +253,7 @@ fn model_performance_is_reported_and_survives_restart() {
         assert_eq!(fixture.submit(operation), LoanStatus::Created);
     }
     fixture.day_end("2019-02-28");
-    let models = fixture.book.model_performance();
+    let models = fixture.book.credit_model_performance();
     let [model] = &models[..] else { panic!("expected one model: {models:?}") };
     assert_eq!((model.model, model.scale), ([1; 32], ScoreScale::Points));
     let month = &model.months[&(2018, 9)];
@@ -262,6 +265,6 @@ fn model_performance_is_reported_and_survives_restart() {
 
     fixture.checkpoint.checkpoint(&mut fixture.book, 1);
     let restored = fixture.checkpoint.restore();
-    assert_eq!(restored.model_performance(), models);
+    assert_eq!(restored.credit_model_performance(), models);
     assert_eq!(restored.decisions().get(2), fixture.book.decisions().get(2));
 }

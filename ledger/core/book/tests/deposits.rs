@@ -5,7 +5,7 @@ mod bank_postings;
 mod certificates;
 mod scenarios;
 
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::deposit::product::{Charges, DepositProduct, DepositRole, deposit_control_account};
 use fen_book::deposit::sweep::Sweep;
@@ -17,7 +17,8 @@ use fen_book::{
 };
 use fen_deposits::{
     AnnualRate, BalanceRule, Booked, Compounding, Deposit, DepositDayCount, DepositTerms, EarlyWay,
-    EarlyWithdrawalTerms, Movement, Posting, PostingEvery, RateChange, Term, Tier, Withholding, interest,
+    EarlyWithdrawalTerms, InterestPostingSchedule, Movement, PostingEvery, RateChange, Term, Tier,
+    Withholding, interest,
 };
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
 use proptest::prelude::*;
@@ -92,13 +93,13 @@ impl Bank {
 
     fn open(&mut self, on: Day, renews: bool) -> Status {
         let action = AgreementAction::OpenDeposit { product_id: 5, renews };
-        let operation = AgreementOrder { account_id: SAVINGS, effective_on: date(on), act: action };
+        let operation = AgreementOperation { account_id: SAVINGS, effective_on: date(on), act: action };
         self.apply_agreement_command(&AgreementCommand::Orders(vec![operation]))
     }
 
     /// Applies an agreement operation on the business date.
     fn apply_agreement(&mut self, account_id: AccountId, action: AgreementAction) -> Status {
-        let operation = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
+        let operation = AgreementOperation { account_id, effective_on: BusinessDate::default(), act: action };
         self.apply_agreement_command(&AgreementCommand::Orders(vec![operation]))
     }
 
@@ -181,9 +182,9 @@ impl Bank {
         }
         self.checkpoint_pages
             .extend(pages.into_iter().map(|page| ((page.table.number(), page.page), page.bytes)));
-        let mut restore = Restore::of(&frozen.header).unwrap();
+        let mut restore = Restore::for_header(&frozen.header).unwrap();
         for ((table, page), bytes) in &self.checkpoint_pages {
-            restore.page(*table, *page, bytes).unwrap();
+            restore.add_page_bytes(*table, *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
         assert_eq!(
@@ -197,7 +198,7 @@ impl Bank {
 
 fn deposit_state_bytes(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
-    book.deposits().feed(&mut |chunk| bytes.extend_from_slice(chunk));
+    book.deposits().visit_state_bytes(&mut |chunk| bytes.extend_from_slice(chunk));
     bytes
 }
 
@@ -208,7 +209,7 @@ fn zero_rate_tier() -> Tier {
 
 fn terms(every: PostingEvery, compounding: Compounding) -> DepositTerms {
     DepositTerms {
-        posting: Posting { every, last_day: None, booked: None },
+        posting: InterestPostingSchedule { every, last_day: None, booked: None },
         compounding,
         ..DepositTerms::simple(AnnualRate::parse("3.65").unwrap())
     }
@@ -427,7 +428,7 @@ fn half_month_interest_uses_the_lowest_balance() {
         tiers: DepositTerms::simple(AnnualRate::parse("24").unwrap()).tiers,
         balance: BalanceRule::HalfMonths,
         day_count: DepositDayCount::Days(DayCount::Thirty360),
-        posting: Posting { every: PostingEvery::Month, last_day: None, booked: Some(booked) },
+        posting: InterestPostingSchedule { every: PostingEvery::Month, last_day: None, booked: Some(booked) },
         ..terms(PostingEvery::Month, Compounding::WhenPosted)
     };
     let earned = |version, booked, temporary| {
@@ -562,7 +563,7 @@ fn transfer_earns_from_its_value_date() {
         let transfer_id = TransferId::new(transfer);
         let action = AgreementAction::ValueTransfer { transfer_id, value_on: day(on), correction: None };
         let operation =
-            AgreementOrder { account_id: SAVINGS, effective_on: BusinessDate::default(), act: action };
+            AgreementOperation { account_id: SAVINGS, effective_on: BusinessDate::default(), act: action };
         bank.apply_agreement_command(&AgreementCommand::Orders(vec![operation]))
     };
     let start_bank = |dates: &[&str]| {

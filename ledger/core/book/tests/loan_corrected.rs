@@ -6,12 +6,12 @@
 use crate::world;
 
 use fen_book::Behaviour;
-use fen_book::loan::classes::{Class, Watch};
+use fen_book::loan::classes::{Class, ProbationPolicy};
 use fen_book::loan::contract::{InterestOn, Prepayment, SettlementDay};
 use fen_book::loan::control::Role;
 use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, Reschedule};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::Subsidy;
@@ -66,7 +66,7 @@ fn first_loan_without_a_date_is_dated_by_the_clock() {
         // Noon on 2026-03-02.
         world.clock = 1_772_452_800_000_000_000;
         let act = LoanAction::Disburse(Box::new(opening(90_000)));
-        let order = LoanOrder { id: 7, loan_id: 1, effective_on: BusinessDate::default(), act };
+        let order = LoanOperation { id: 7, loan_id: 1, effective_on: BusinessDate::default(), act };
         assert_eq!(world.submit(order.clone()), LoanStatus::Created);
         assert_eq!(world.view().as_of.to_string(), expected, "{behaviour}");
         world.clock += 86_400_000_000_000;
@@ -221,7 +221,7 @@ fn arrears_restart_observation_and_product_can_override_it() {
     assert_eq!(world.apply_action("2026-07-11", LoanAction::Reschedule(yearly)), LoanStatus::Created);
     assert_eq!(world.view().watched_until, Day::parse("2027-12-02"));
 
-    let watch = Some(Watch { months: 0, ..Watch::default() });
+    let watch = Some(ProbationPolicy { months: 0, ..ProbationPolicy::default() });
     let world = fixture_with_restructured_loan(&Product { watch, ..microloan() }, Behaviour::V2);
     assert_eq!(world.view().standing.class, Class::Normal);
 }
@@ -516,7 +516,7 @@ fn loan_reserves_only_the_subsidy_it_uses() {
     let mut world = world(&Product { subsidy: Some(subsidy), ..microloan() }, Behaviour::V5);
     let mut act = |loan_id, act| {
         world.next_id += 1;
-        let order = LoanOrder { id: world.next_id, loan_id, effective_on: date("2018-09-11"), act };
+        let order = LoanOperation { id: world.next_id, loan_id, effective_on: date("2018-09-11"), act };
         assert_eq!(world.submit(order), LoanStatus::Created);
         let subsidised = |loan| -> i128 {
             let view = world.book.loans().view(loan, world.book.accounts());

@@ -5,7 +5,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::Behaviour;
-use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
+use fen_book::loan::allocation::{Allocation, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::contract::{Contract, DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use fen_book::loan::event::{Event, EventKind};
 use fen_book::loan::fees::Fees;
@@ -52,7 +52,7 @@ fn contract() -> impl Strategy<Value = Contract> {
     (shape, rules).prop_map(|(shape, rules)| {
         let (amortisation, interest, accrual, rate, periods, grace) = shape;
         let (interest_on, prepayment, in_advance, settlement_day, principal_first) = rules;
-        let mut order: Vec<Target> = Target::all().collect();
+        let mut order: Vec<AllocationTarget> = AllocationTarget::all().collect();
         if principal_first {
             order.sort_by_key(|target| (target.age, target.component != Component::Principal));
         }
@@ -123,7 +123,8 @@ fn assert_loan_invariants(state: &LoanLifecycle<'_>, paid_in: Money) {
             );
         }
     }
-    let sum = |part: fn(&fen_book::loan::row::Row) -> Money| state.rows.iter().map(part).sum::<Money>();
+    let sum =
+        |part: fn(&fen_book::loan::row::ScheduleRow) -> Money| state.rows.iter().map(part).sum::<Money>();
     let credited = sum(|row| row.credited);
     let due = sum(|row| row.due.principal);
     assert_eq!(

@@ -81,7 +81,7 @@ fn loan_with_extra_features_is_not_stored_in_compact_form() {
             world.apply_action("2026-03-02", LoanAction::Disburse(Box::new(opening))),
             LoanStatus::Created
         );
-        assert_eq!(world.book.loans().folded_count(), expanded);
+        assert_eq!(world.book.loans().expanded_loan_count(), expanded);
     }
 }
 
@@ -165,6 +165,6 @@ proptest! {
         };
         let days = |is_by_day: bool| if is_by_day { day_count.year_days() } else { 1 };
         let is_above = exact(percent, days(is_daily)) > exact(max, days(!is_daily));
-        prop_assert_eq!(product.is_outside_band(rate, day_count), is_above);
+        prop_assert_eq!(product.is_converted_rate_outside_band(rate, day_count), is_above);
     }
 }

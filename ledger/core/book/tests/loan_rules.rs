@@ -11,7 +11,7 @@ use fen_book::loan::event::ChargeKind;
 use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 use fen_book::loan::holidays::{Holidays, Roll};
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, Reschedule};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, Reschedule};
 use fen_book::loan::product::{Funder, LineKind, Product, SpecifiedTerms};
 use fen_book::loan::row::RowKind;
 use fen_book::loan::status::LoanStatus;
@@ -416,7 +416,7 @@ fn subsidy_reduces_interest_up_to_the_borrower_cap() {
     let second = |world: &mut LoanFixture| {
         world.next_id += 1;
         let act = LoanAction::Disburse(Box::new(opening(100_000)));
-        world.submit(LoanOrder { id: world.next_id, loan_id: 2, effective_on: date("2018-10-11"), act })
+        world.submit(LoanOperation { id: world.next_id, loan_id: 2, effective_on: date("2018-10-11"), act })
     };
     assert_eq!(second(&mut world), LoanStatus::Created);
     let second_loan = world.book.loans().view(2, world.book.accounts()).unwrap();
@@ -546,9 +546,9 @@ fn conflicting_retry_reports_the_first_difference() {
     let mut world = LoanFixture::new(&microloan());
     let opening = opening(1_000_000);
     let act = LoanAction::Disburse(Box::new(opening.clone()));
-    let order = LoanOrder { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act };
+    let order = LoanOperation { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act };
     assert_eq!(world.submit(order.clone()), LoanStatus::Created);
-    let mut with = |act: LoanAction| world.submit(LoanOrder { act, ..order.clone() });
+    let mut with = |act: LoanAction| world.submit(LoanOperation { act, ..order.clone() });
     let lend = |opening: Opening| LoanAction::Disburse(Box::new(opening));
     let mut other_terms = opening.clone();
     other_terms.terms.periods = Some(10);
@@ -567,7 +567,7 @@ fn conflicting_retry_reports_the_first_difference() {
     );
     assert_eq!(with(lend(other_terms)), LoanStatus::ExistsWithDifferentTerms);
     assert_eq!(with(lend(other_facts)), LoanStatus::ExistsWithDifferentFacts);
-    let later = LoanOrder { effective_on: date("2018-09-12"), ..order.clone() };
+    let later = LoanOperation { effective_on: date("2018-09-12"), ..order.clone() };
     assert_eq!(world.submit(later), LoanStatus::ExistsWithDifferentEffectiveOn);
     assert_eq!(world.submit(order), LoanStatus::Exists);
 }

@@ -21,7 +21,7 @@ fn fixture_with_non_accrual_loan() -> LoanFixture {
 }
 
 fn findings(world: &LoanFixture) -> Vec<LoanFinding> {
-    world.book.loans().review_loans(world.book.accounts(), 0, u32::MAX)
+    world.book.loans().find_loans_needing_review(world.book.accounts(), 0, u32::MAX)
 }
 
 #[test]

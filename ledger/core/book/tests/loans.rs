@@ -10,8 +10,8 @@ use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::loan::control::Role;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
-use fen_book::loan::product::{Funder, Limits};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
+use fen_book::loan::product::{Funder, LendingLimits};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount};
@@ -195,10 +195,10 @@ fn charges_waivers_overpayment_and_refund() {
 fn retry_with_same_id_is_idempotent() {
     let mut world = LoanFixture::new(&microloan());
     let action = LoanAction::Disburse(Box::new(opening(1_000_000)));
-    let order = LoanOrder { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act: action };
+    let order = LoanOperation { id: 9, loan_id: 1, effective_on: date("2018-09-11"), act: action };
     assert_eq!(world.submit(order.clone()), LoanStatus::Created);
     assert_eq!(world.submit(order.clone()), LoanStatus::Exists);
-    let other = LoanOrder { loan_id: 2, ..order };
+    let other = LoanOperation { loan_id: 2, ..order };
     assert_eq!(world.submit(other), LoanStatus::ExistsWithDifferentLoanId);
     assert_eq!(world.repay("2018-09-11", 2_000_000), LoanStatus::ExceedsCredits);
     world.next_id -= 1;
@@ -209,7 +209,7 @@ fn retry_with_same_id_is_idempotent() {
 #[test]
 fn limits_are_enforced_at_disbursement() {
     let mut product = microloan();
-    product.limits = Limits {
+    product.limits = LendingLimits {
         borrowers: Some(1),
         exposure: Some(Money::new(1_500_000)),
         exposure_per_borrower: Some(Money::new(1_200_000)),
@@ -221,7 +221,12 @@ fn limits_are_enforced_at_disbursement() {
         world.next_id += 1;
         let opening = Opening { account_id, ..opening(amount) };
         let action = LoanAction::Disburse(Box::new(opening));
-        world.submit(LoanOrder { id: world.next_id, loan_id, effective_on: date("2018-09-11"), act: action })
+        world.submit(LoanOperation {
+            id: world.next_id,
+            loan_id,
+            effective_on: date("2018-09-11"),
+            act: action,
+        })
     };
     assert_eq!(lend(&mut world, 1, ANNA, 1_000), LoanStatus::AmountBelowProductMinimum);
     assert_eq!(lend(&mut world, 1, ANNA, 40_000_000), LoanStatus::AmountAboveProductMaximum);
@@ -241,7 +246,7 @@ fn customer_record_and_closed_period_reject_loan_events() {
     let lend = |world: &mut LoanFixture, on: &str, loan_id: u128, amount: u128| {
         world.next_id += 1;
         let action = LoanAction::Disburse(Box::new(opening(amount)));
-        world.submit(LoanOrder { id: world.next_id, loan_id, effective_on: date(on), act: action })
+        world.submit(LoanOperation { id: world.next_id, loan_id, effective_on: date(on), act: action })
     };
     assert_eq!(lend(&mut world, "2018-09-11", 1, 1_000_000), LoanStatus::Created);
     let record = |state| CustomerRecord {

@@ -130,7 +130,10 @@ fn overdraft_is_capped_at_its_limit() {
     let statuses: Vec<SetLimitStatus> = outcomes.iter().map(|outcome| outcome.status).collect();
     assert_eq!(statuses, SetLimitStatus::ALL, "every status, in checking order");
     assert_eq!(pay(&mut book, &[transfer(3, 1, none)]), [CreateTransferStatus::Created]);
-    assert_eq!(book.position(AccountId::new(2)).map(|position| position.limit), Some(Amount::new(31)));
+    assert_eq!(
+        book.account_with_reservations(AccountId::new(2)).map(|position| position.limit),
+        Some(Amount::new(31))
+    );
 }
 
 #[test]

@@ -4,13 +4,13 @@
 
 use crate::world;
 
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::loan::command::{LoanCommand, LoanReply};
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::reversal::reversal_id;
 use fen_book::snapshot::Restore;
@@ -91,7 +91,7 @@ impl TestBank {
 
     fn lend(&mut self, loan_id: u128, on: &str, action: LoanAction) -> &'static str {
         let (id, effective_on) = (self.next_id(), BusinessDate::new(day(on).number()));
-        let order = LoanOrder { id, loan_id, effective_on, act: action };
+        let order = LoanOperation { id, loan_id, effective_on, act: action };
         let command = LoanCommand::Orders(vec![order]).encode();
         let Reply::Loans(LoanReply::Orders(outcomes)) = self.apply(&Command::Loans(&command)) else {
             panic!("unexpected reply")
@@ -130,7 +130,7 @@ impl TestBank {
     }
 
     fn apply_agreement_action(&mut self, account_id: AccountId, action: AgreementAction) -> &'static str {
-        let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act: action };
+        let order = AgreementOperation { account_id, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![order]).encode();
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command)) else {
             panic!("unexpected reply")
@@ -146,7 +146,7 @@ impl TestBank {
     ) -> &'static str {
         self.apply_agreement_action(
             debtor,
-            AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action }),
+            AgreementAction::Receivable(ReceivableOperation { receivable_id, act: action }),
         )
     }
 
@@ -171,9 +171,9 @@ impl TestBank {
             pages.extend(self.book.take_frozen(64));
         }
         pages.sort_by_key(|page| (page.table, page.page));
-        let mut restore = Restore::of(&frozen.header).unwrap();
+        let mut restore = Restore::for_header(&frozen.header).unwrap();
         for page in pages {
-            restore.page(page.table.number(), page.page, &page.bytes).unwrap();
+            restore.add_page_bytes(page.table.number(), page.page, &page.bytes).unwrap();
         }
         Self { book: restore.finish().unwrap(), ..self }
     }

@@ -12,7 +12,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use fen_book::Behaviour;
-use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
+use fen_book::loan::allocation::{Allocation, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::contract::{Contract, DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use fen_book::loan::event::{ChargeKind, Event, EventKind};
 use fen_book::loan::fees::Fees;
@@ -114,8 +114,8 @@ impl Scenario {
         match tokens[0] {
             "allocation" => {
                 let direction = Direction::from_name(tokens[1]).unwrap();
-                let order: Vec<Target> =
-                    tokens[2..].iter().map(|name| Target::from_name(name).unwrap()).collect();
+                let order: Vec<AllocationTarget> =
+                    tokens[2..].iter().map(|name| AllocationTarget::from_name(name).unwrap()).collect();
                 self.contract.allocation = Allocation::new(&order, direction).unwrap();
             }
             "in_advance" => self.contract.in_advance = in_advance(tokens[1]),

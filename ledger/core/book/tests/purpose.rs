@@ -1,7 +1,7 @@
 //! Tests restricted funds: which payments a spending rule allows, and the status with which it rejects the
 //! others.
 
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::loan::command::LoanCommand;
@@ -67,7 +67,8 @@ impl Bank {
     }
 
     fn apply_agreement_action(&mut self, action: AgreementAction) -> Status {
-        let order = AgreementOrder { account_id: FUND, effective_on: BusinessDate::default(), act: action };
+        let order =
+            AgreementOperation { account_id: FUND, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
@@ -119,9 +120,9 @@ impl Bank {
             pages.extend(self.book.take_frozen(64));
         }
         pages.sort_by_key(|page| (page.table, page.page));
-        let mut restore = Restore::of(&frozen.header).unwrap();
+        let mut restore = Restore::for_header(&frozen.header).unwrap();
         for page in pages {
-            restore.page(page.table.number(), page.page, &page.bytes).unwrap();
+            restore.add_page_bytes(page.table.number(), page.page, &page.bytes).unwrap();
         }
         Self { book: restore.finish().unwrap(), ..self }
     }
@@ -246,7 +247,7 @@ fn hold_blocks_debits_but_not_credits() {
     assert_eq!(bank.apply_agreement_action(release(5, 0, None)), Status::HoldNotFound);
     assert_eq!(bank.pay(FUND, STAFF, 99_500), Paid::Created);
     let slot = bank.book.accounts().slot_of(FUND).unwrap();
-    assert_eq!(bank.book.purposes().get(slot), None, "no restrictions remain on the account");
+    assert_eq!(bank.book.account_restrictions().get(slot), None, "no restrictions remain on the account");
 }
 
 fn release(reference: u128, remaining: u128, by: Option<AccountId>) -> AgreementAction {
@@ -397,7 +398,7 @@ fn ended_period_can_be_closed_and_reopened() {
     assert_eq!(close(&mut bank, "2026-02-28"), Status::Created);
     assert_eq!(close(&mut bank, "2026-01-31"), Status::Exists);
     let mut bank = bank.restored();
-    assert_eq!(bank.book.purposes().closed_through(), Some(day("2026-02-28")));
+    assert_eq!(bank.book.account_restrictions().closed_period_end(), Some(day("2026-02-28")));
     assert_eq!(reopen(&mut bank, "2026-02-01"), Status::Created);
     assert_eq!(close(&mut bank, "2026-01-31"), Status::Exists, "January was closed before");
 }

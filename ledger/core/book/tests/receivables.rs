@@ -1,11 +1,11 @@
 //! Tests receivables in the book against a simple model of each account's holdings in each claim and its cash
 //! balance.
 
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::receivables::status::ReceivableStatus as Status;
 use fen_book::snapshot::{Restore, Table};
@@ -102,8 +102,9 @@ impl Bank {
         receivable_id: u128,
         action: ReceivableAction,
     ) -> AgreementStatus {
-        let action = AgreementAction::Receivable(ReceivableOrder { receivable_id, act: action });
-        let order = AgreementOrder { account_id: debtor, effective_on: BusinessDate::default(), act: action };
+        let action = AgreementAction::Receivable(ReceivableOperation { receivable_id, act: action });
+        let order =
+            AgreementOperation { account_id: debtor, effective_on: BusinessDate::default(), act: action };
         let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
@@ -153,9 +154,9 @@ impl Bank {
             pages.extend(self.book.take_frozen(3));
         }
         self.checkpoint_pages.extend(pages.into_iter().map(|page| ((page.table, page.page), page.bytes)));
-        let mut restore = Restore::of(&frozen.header).unwrap();
+        let mut restore = Restore::for_header(&frozen.header).unwrap();
         for ((table, page), bytes) in &self.checkpoint_pages {
-            restore.page(table.number(), *page, bytes).unwrap();
+            restore.add_page_bytes(table.number(), *page, bytes).unwrap();
         }
         let book = restore.finish().unwrap();
         assert_eq!(
@@ -169,7 +170,7 @@ impl Bank {
 
 fn serialized_receivables(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
-    book.receivables().feed(&mut |chunk| bytes.extend_from_slice(chunk));
+    book.receivables().visit_state_bytes(&mut |chunk| bytes.extend_from_slice(chunk));
     bytes
 }
 

@@ -5,11 +5,11 @@ use crate::against_model::Rng;
 use crate::world::{CASH, CNY, LoanFixture, MICROLOAN, date, microloan, percent};
 use fen_book::home::{SLOTS, Slots};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::{
-    Account, AccountId, AccountSlot, Amount, Book, Code, Command, Prefetch, Side, Timestamp, Transfer,
-    TransferFlags, TransferId,
+    Account, AccountId, AccountSlot, Amount, Book, Code, Command, Prefetch, ShardSplitSide, Timestamp,
+    Transfer, TransferFlags, TransferId,
 };
 use fen_terms::Rate;
 
@@ -52,7 +52,7 @@ fn bank(customers: u128, borrowers: u128) -> Book {
                 let (terms, facts) = (terms.clone(), OriginationData::default());
                 let opening = Opening { product_id: MICROLOAN, account_id, amount: amount(), terms, facts };
                 let (id, act) = (customers + number, LoanAction::Disburse(Box::new(opening)));
-                loans.push(LoanOrder { id, loan_id: number, effective_on: date("2026-01-05"), act });
+                loans.push(LoanOperation { id, loan_id: number, effective_on: date("2026-01-05"), act });
             }
         }
         apply(&mut book, &Command::CreateAccounts(&accounts));
@@ -66,13 +66,13 @@ fn bank(customers: u128, borrowers: u128) -> Book {
 }
 
 /// Moves the upper half of the slots to the child.
-fn split(book: &mut Book, side: Side) {
+fn split(book: &mut Book, side: ShardSplitSide) {
     let (mut staying, mut moving) = (Slots::NONE, Slots::NONE);
     (0..SLOTS / 2).for_each(|slot| staying.add(slot));
     (SLOTS / 2..SLOTS).for_each(|slot| moving.add(slot));
     book.split_loans(&moving, side);
-    let served = if side == Side::Parent { staying } else { moving };
-    book.serve(&served, &served);
+    let served = if side == ShardSplitSide::Parent { staying } else { moving };
+    book.set_visible_and_owned_slots(&served, &served);
     book.pack_customers_of_other_shards();
 }
 
@@ -80,7 +80,7 @@ fn split(book: &mut Book, side: Side) {
 fn each_shard_uses_at_most_60_percent_of_the_memory_after_a_split() {
     let customers = std::env::var("FEN_SPLIT_CUSTOMERS").map_or(CUSTOMERS, |text| text.parse().unwrap());
     let mut served_loans = 0;
-    for side in [Side::Parent, Side::Child] {
+    for side in [ShardSplitSide::Parent, ShardSplitSide::Child] {
         let mut book = bank(customers, customers);
         let (before, accounts) = (book.allocated_record_bytes(), book.accounts().len());
         split(&mut book, side);
@@ -90,7 +90,7 @@ fn each_shard_uses_at_most_60_percent_of_the_memory_after_a_split() {
 
         // Reports and audits unpack nothing. Borrowing an account does, until the copies are released.
         served_loans += u128::from(book.portfolio().products[0].open.loans);
-        book.loans().feed(&mut |_| ());
+        book.loans().visit_state_bytes(&mut |_| ());
         assert_eq!(book.allocated_record_bytes(), after);
         assert_eq!(book.loans().audit(book.accounts()), Vec::<String>::new());
         assert_eq!(book.allocated_record_bytes(), after);
@@ -116,7 +116,7 @@ fn each_open_reservation_is_counted_on_one_shard_after_a_split() {
         flags: TransferFlags::PENDING,
         ..Transfer::default()
     };
-    let counts = [Side::Parent, Side::Child].map(|side| {
+    let counts = [ShardSplitSide::Parent, ShardSplitSide::Child].map(|side| {
         let mut book = bank(50, 0);
         apply(&mut book, &Command::CreateTransfers(&(10..50).map(reserve).collect::<Vec<_>>()));
         assert_eq!(book.pendings().owned_pending_count(), 40);

@@ -65,12 +65,12 @@ impl Accrued {
 
 /// The accrual calculator for balances with the same terms.
 #[derive(Debug)]
-pub struct Accruing<'a> {
+pub struct AccrualCalculator<'a> {
     /// The deposit terms.
     pub terms: &'a DepositTerms,
 }
 
-impl Accruing<'_> {
+impl AccrualCalculator<'_> {
     /// Returns the rates in effect on a day.
     fn tiers_on(&self, day: Day) -> &[Tier] {
         let effective = self.terms.changes.iter().rev().find(|change| change.on <= day);
@@ -78,7 +78,7 @@ impl Accruing<'_> {
     }
 
     /// Splits an end-of-day balance into its interest-bearing parts by tier.
-    pub fn shares(&self, balance: i128, day: Day) -> BalancesByTier {
+    pub fn split_by_tier(&self, balance: i128, day: Day) -> BalancesByTier {
         let signed = |money: fen_terms::Money| i128::try_from(money.get()).unwrap_or(i128::MAX);
         if balance <= 0 {
             let free = self.terms.overdraft.map_or(i128::MAX, |overdraft| signed(overdraft.free));
@@ -142,7 +142,7 @@ impl Accruing<'_> {
 
     /// Returns one account's interest between two dates, given its balances in order, each with its start
     /// date.
-    pub fn earned_by(&self, balances: &[(Day, i128)], from: Day, to: Day) -> Accrued {
+    pub fn earned_by_account(&self, balances: &[(Day, i128)], from: Day, to: Day) -> Accrued {
         let mut accrued = Accrued::default();
         let ends = balances.iter().skip(1).map(|(day, _)| *day).chain([to]);
         for ((starts_on, balance), ends) in balances.iter().zip(ends) {
@@ -151,7 +151,7 @@ impl Accruing<'_> {
                 // A change of tier thresholds requires splitting the balance again.
                 let change_dates = self.terms.changes.iter().map(|change| change.on);
                 let next = change_dates.filter(|on| *on > start && *on < end).min().unwrap_or(end);
-                accrued.add(&self.earned(&self.shares(*balance, start), start, next), true);
+                accrued.add(&self.earned(&self.split_by_tier(*balance, start), start, next), true);
                 start = next;
             }
         }
@@ -240,12 +240,12 @@ mod tests {
             }),
             ..DepositTerms::simple(AnnualRate::ZERO)
         };
-        let calculator = Accruing { terms: &terms };
+        let calculator = AccrualCalculator { terms: &terms };
         let (from, to) = (parse_day("2026-01-01"), parse_day("2026-01-21"));
         let (mut sum, mut one_by_one) = (BalancesByTier::default(), Accrued::default());
         for balance in [50_000, 1_100_000, -30_000, -5_000] {
-            sum.add(&calculator.shares(balance, from), true);
-            one_by_one.add(&calculator.earned_by(&[(from, balance)], from, to), true);
+            sum.add(&calculator.split_by_tier(balance, from), true);
+            one_by_one.add(&calculator.earned_by_account(&[(from, balance)], from, to), true);
         }
         assert_eq!(calculator.earned(&sum, from, to), one_by_one);
         // 1,500.00 at 1 and 2 % and 10,000.00 at 3.65 and 7.3 %, for ten days each, and 200.00 overdrawn for
@@ -260,7 +260,7 @@ mod tests {
         let terms = DepositTerms::simple(AnnualRate::parse("1").unwrap());
         let change = |on: &str, above| RateChange { on: parse_day(on), tiers: vec![sample_tier(above, "2")] };
         let later = DepositTerms { changes: vec![change("2026-02-01", 0)], ..terms.clone() };
-        let calculator = Accruing { terms: &terms };
+        let calculator = AccrualCalculator { terms: &terms };
         assert!(calculator.is_unaffected_by(&later, parse_day("2026-02-01")));
         assert!(
             !calculator.is_unaffected_by(&later, parse_day("2026-02-02")),
@@ -270,7 +270,7 @@ mod tests {
             !calculator.is_unaffected_by(&DepositTerms::simple(AnnualRate::ZERO), parse_day("2026-02-01"))
         );
         let moved = DepositTerms { changes: vec![change("2026-02-01", 5)], ..terms };
-        let calculator = Accruing { terms: &moved };
+        let calculator = AccrualCalculator { terms: &moved };
         assert!(!calculator.has_same_tiers(parse_day("2026-01-31"), parse_day("2026-02-01")));
     }
 }

@@ -52,7 +52,7 @@ pub fn breakdown_with_reversals(
     each_day: bool,
 ) -> Result<Vec<InterestBreakdown>, DepositStatus> {
     deposit.check()?;
-    if let Cow::Owned(terms) = deposit.terms.since_opening(deposit.opened_on) {
+    if let Cow::Owned(terms) = deposit.terms.with_dated_introductory_rates(deposit.opened_on) {
         return breakdown_with_reversals(&Deposit { terms, ..deposit.clone() }, reversals, each_day);
     }
     let mut result: Vec<InterestBreakdown> = Vec::new();
@@ -111,8 +111,8 @@ fn already_paid_interest_line(opened_on: Day, part: &EarlyWithdrawnAmount) -> Br
 mod tests {
     use super::*;
     use crate::{
-        AnnualRate, BalanceRule, Compounding, DepositTerms, Movement, Overdraft, Posting, PostingEvery, Tier,
-        TierRule, interest,
+        AnnualRate, BalanceRule, Compounding, DepositTerms, InterestPostingSchedule, Movement, Overdraft,
+        PostingEvery, Tier, TierRule, interest,
     };
     use fen_terms::Money;
 
@@ -141,7 +141,7 @@ mod tests {
         let plain = DepositTerms {
             tiers: vec![sample_tier(0, "0.5"), sample_tier(400_000, "1.5")],
             overdraft: Some(overdraft),
-            posting: Posting { every: PostingEvery::Quarter, last_day: None, booked: None },
+            posting: InterestPostingSchedule { every: PostingEvery::Quarter, last_day: None, booked: None },
             ..DepositTerms::simple(AnnualRate::ZERO)
         };
         for terms in [

@@ -136,11 +136,17 @@ impl BalanceTimeline {
     }
 
     /// Builds the balances from movements whose withdrawals may come from previously paid interest.
-    pub(crate) fn with_withdrawals(movements: &[Movement], reversals: &[ReversedPayment]) -> BalanceTimeline {
+    pub(crate) fn allowing_interest_withdrawals(
+        movements: &[Movement],
+        reversals: &[ReversedPayment],
+    ) -> BalanceTimeline {
         // The day from which a reversed payment is disregarded always gets a step, regardless of other
         // movements.
-        let ends =
-            reversals.iter().map(|reversal| Movement { on: reversal.since(), amount: 0, booked_on: None });
+        let ends = reversals.iter().map(|reversal| Movement {
+            on: reversal.disregarded_from(),
+            amount: 0,
+            booked_on: None,
+        });
         let mut flow = Self::from_movements(movements.iter().copied().chain(ends));
         let before = core::iter::once(0).chain(flow.steps.iter().map(|(_, balance)| *balance));
         let net_movements: Vec<i128> =
@@ -152,7 +158,7 @@ impl BalanceTimeline {
     }
 
     /// Returns whether any withdrawal may come from paid interest.
-    pub(crate) fn has_withdrawals(&self) -> bool {
+    pub(crate) fn may_withdraw_paid_interest(&self) -> bool {
         !self.net_movements.is_empty()
     }
 
@@ -160,7 +166,7 @@ impl BalanceTimeline {
     fn net_withdrawal_at(&self, index: usize, by: Day) -> i128 {
         let step = self.steps.get(index).zip(self.net_movements.get(index));
         let Some(((on, _), net_movements)) = step else { return 0 };
-        let reversed = self.reversals.iter().filter(|reversal| reversal.since() <= by);
+        let reversed = self.reversals.iter().filter(|reversal| reversal.disregarded_from() <= by);
         (reversed.map(|reversal| reversal.net_amount_on(*on)).sum::<i128>() - net_movements).max(0)
     }
 
@@ -170,7 +176,7 @@ impl BalanceTimeline {
         while let Some((on, _)) =
             self.steps.get(paid.processed_step_count).copied().filter(|(on, _)| *on < until)
         {
-            if self.reversals.iter().any(|reversal| reversal.since() == on) {
+            if self.reversals.iter().any(|reversal| reversal.disregarded_from() == on) {
                 *paid = self.recalculate_paid_interest(paid, on);
             }
             paid.withdraw_from_interest(on, self.net_withdrawal_at(paid.processed_step_count, on));

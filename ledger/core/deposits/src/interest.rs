@@ -41,7 +41,7 @@ pub fn interest_with_reversals(
     reversals: &[ReversedPayment],
 ) -> Result<Interest, DepositStatus> {
     deposit.check()?;
-    let terms = deposit.terms.since_opening(deposit.opened_on);
+    let terms = deposit.terms.with_dated_introductory_rates(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
         return interest_with_reversals(&Deposit { terms, ..deposit.clone() }, reversals);
     }
@@ -90,7 +90,7 @@ fn ledger_postings(
     withdrawals: WithdrawalSource<'_>,
 ) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check_terms()?;
-    let terms = deposit.terms.since_opening(deposit.opened_on);
+    let terms = deposit.terms.with_dated_introductory_rates(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
         return ledger_postings(&Deposit { terms, ..deposit.clone() }, withdrawals);
     }
@@ -168,7 +168,7 @@ fn annual_yield(deposit: &Deposit, flow: &BalanceTimeline, interest: i128) -> Op
         && deposit.terms.posting.every.months_per_period().is_some();
     if is_paid_out && years > 0 {
         AnnualYield::simple(interest, balance, days)
-    } else if let Some(periods) = periods_before_first_compounding(deposit, to) {
+    } else if let Some(periods) = partial_period_compounding_frequency(deposit, to) {
         AnnualYield::yield_for_partial_period(interest, balance, periods)
     } else {
         AnnualYield::compound(interest, balance, days)
@@ -177,7 +177,7 @@ fn annual_yield(deposit: &Deposit, flow: &BalanceTimeline, interest: i128) -> Op
 
 /// Returns the number of compounding periods per year, if a savings deposit is evaluated before its first
 /// compounding.
-fn periods_before_first_compounding(deposit: &Deposit, to: Day) -> Option<u32> {
+fn partial_period_compounding_frequency(deposit: &Deposit, to: Day) -> Option<u32> {
     let terms = &deposit.terms;
     let is_as_posted = terms.compounding == Compounding::WhenPosted;
     let months =

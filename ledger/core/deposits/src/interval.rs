@@ -71,7 +71,7 @@ impl DepositInterval<'_> {
         let mut posted = Vec::new();
         // Non-earning interest is withdrawn before interest-bearing funds.
         let has_idle_interest =
-            self.terms.compounding == Compounding::None && self.balance_timeline.has_withdrawals();
+            self.terms.compounding == Compounding::None && self.balance_timeline.may_withdraw_paid_interest();
         let (mut flow, mut non_earning_interest) =
             (Cow::Borrowed(self.balance_timeline), self.non_earning_interest.clone());
         // A month's lowest balance applies to the whole month.
@@ -95,7 +95,7 @@ impl DepositInterval<'_> {
                 .checked_add(posting.net_amount())
                 .filter(is_safe_from_overflow)
                 .ok_or(DepositStatus::AmountTooLarge)?;
-            if self.compounds_within(from, to) {
+            if self.compounds_by_period_end(from, to) {
                 earning = self.capitalised_interest + sum;
             }
             // For savings, interest booked on the first day of the next period comes after that day's
@@ -116,7 +116,7 @@ impl DepositInterval<'_> {
                 {
                     earning = net_interest - non_earning_interest.cap_at_balance(closing + net_interest);
                 }
-            } else if self.terms.term.is_none() && !self.compounds_within(from, to) {
+            } else if self.terms.term.is_none() && !self.compounds_by_period_end(from, to) {
                 // Apply the same cap to interest that will compound later.
                 let net_interest = self.capitalised_interest + sum;
                 let (idle, balance) = (net_interest - earning, closing + net_interest);
@@ -134,7 +134,8 @@ impl DepositInterval<'_> {
     /// is no longer in the account, and charges for an agreed overdraft do not compound. An account without
     /// an agreed overdraft may still have a limit.
     fn must_cap_non_earning_interest(&self, idle: i128, balance: i128) -> bool {
-        let may_be_overdrawn = self.terms.term.is_none() && self.balance_timeline.has_withdrawals();
+        let may_be_overdrawn =
+            self.terms.term.is_none() && self.balance_timeline.may_withdraw_paid_interest();
         self.terms.overdraft.is_some() || may_be_overdrawn && idle > balance.max(0)
     }
 
@@ -227,7 +228,7 @@ impl DepositInterval<'_> {
     }
 
     /// Returns whether a period's posted interest earns interest from the end of the period.
-    pub(crate) fn compounds_within(&self, from: Day, to: Day) -> bool {
+    pub(crate) fn compounds_by_period_end(&self, from: Day, to: Day) -> bool {
         self.compounds_at(to) || self.compounding_dates(from, to).len() > 1
     }
 

@@ -44,7 +44,7 @@ mod settle;
 mod status;
 mod terms;
 
-pub use accruing::{Accrued, Accruing, BalancesByTier};
+pub use accruing::{AccrualCalculator, Accrued, BalancesByTier};
 pub use annual::AnnualYield;
 pub use breakdown::{InterestBreakdown, breakdown, breakdown_with_reversals};
 pub use breakdown_line::{BREAKDOWN_SCALE, BreakdownLine};
@@ -59,16 +59,17 @@ pub use running::{EarnedInPeriod, PeriodEnd, PeriodInterest, RunningDeposit};
 pub use status::{CHANGES_MAX, COMPOUNDINGS_MAX, CORRECTIONS_MAX, DepositStatus, MOVEMENTS_MAX};
 pub use terms::{
     AfterMaturity, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Deposit,
-    DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, InterestRounding, IntroductoryRates, MaturedOn,
-    MinimumBalance, MinimumBy, Movement, Overdraft, Posting, PostingEvery, RateChange, ReversedPayment,
-    RoundedEach, Term, Tier, TierRule, Withholding,
+    DepositTerms, EarlyWay, EarlyWithdrawalTerms, HoldingPeriodRate, InterestPostingSchedule,
+    InterestRounding, IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy, Movement, Overdraft,
+    PostingEvery, RateChange, ReversedPayment, RoundedEach, Term, Tier, TierRule, Withholding,
 };
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    BREAKDOWN_SCALE as MILLION, BalancesByTier as Shares, BreakdownLine as ReckonedLine,
-    DepositDayCount as Counting, EarlyWithdrawalTerms as Early, InterestBreakdown as Reckoning,
+    AccrualCalculator as Accruing, BREAKDOWN_SCALE as MILLION, BalancesByTier as Shares,
+    BreakdownLine as ReckonedLine, DepositDayCount as Counting, EarlyWithdrawalTerms as Early,
+    HoldingPeriodRate as HeldRate, InterestBreakdown as Reckoning, InterestPostingSchedule as Posting,
     MinimumBalance as Minimum, PostingKind as What, ReversedPayment as TakenBack, breakdown as reckoning,
     breakdown_with_reversals as reckoning_with_taken_back,
     interest_on_principal_before_version_5 as interest_on_principal_before_fifth,

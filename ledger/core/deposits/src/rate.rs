@@ -54,7 +54,7 @@ impl AnnualRate {
 /// The common denominator for rates in parts and ticks of the year, shared by all rates of a deposit.
 #[derive(Clone, Debug)]
 pub(crate) struct InterestDenominator {
-    /// The greatest common divisor of all rates' parts.
+    /// The greatest common divisor of all the deposit's rates, as fixed-point integers.
     rate_gcd: i128,
     /// Interest on one unit is `rate / rate_gcd x ticks / denominator`.
     pub(crate) denominator: BigInt,

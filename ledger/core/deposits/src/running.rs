@@ -76,7 +76,7 @@ impl RunningDeposit<'_> {
         Some(PeriodEnd {
             to,
             booked_on: interval.booking_date(to, true),
-            compounds: interval.compounds_within(from, to),
+            compounds: interval.compounds_by_period_end(from, to),
         })
     }
 
@@ -100,7 +100,7 @@ impl RunningDeposit<'_> {
             return Err(DepositStatus::AmountTooLarge);
         }
         let EarnedInPeriod { on_credit, on_overdraft, tax } =
-            self.earned_separately(from, to, is_full_period, balances)?;
+            self.credit_and_overdraft_interest(from, to, is_full_period, balances)?;
         Ok(PeriodInterest { interest: on_credit.saturating_add(on_overdraft), tax })
     }
 
@@ -108,7 +108,7 @@ impl RunningDeposit<'_> {
     ///
     /// # Errors
     /// Returns [`DepositStatus::AmountTooLarge`] if the interest itself exceeds 128 bits.
-    pub fn earned_separately(
+    pub fn credit_and_overdraft_interest(
         &self,
         from: Day,
         to: Day,
@@ -118,11 +118,11 @@ impl RunningDeposit<'_> {
         if from >= to {
             return Ok(EarnedInPeriod::default());
         }
-        let terms = self.terms.since_opening(self.opened_on);
+        let terms = self.terms.with_dated_introductory_rates(self.opened_on);
         if let Cow::Owned(terms) = &terms {
             let Self { opened_on, has_lowest_half_months, .. } = *self;
             let adjusted = RunningDeposit { terms, opened_on, has_lowest_half_months };
-            return adjusted.earned_separately(from, to, is_full_period, balances);
+            return adjusted.credit_and_overdraft_interest(from, to, is_full_period, balances);
         }
         if let Some(on_credit) = fast_path::interest_between(self.terms, (from, to), balances) {
             return Ok(EarnedInPeriod { on_credit, ..EarnedInPeriod::default() });
@@ -165,7 +165,9 @@ impl RunningDeposit<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{AnnualRate, Compounding, Deposit, Movement, Posting, PostingEvery, interest};
+    use crate::{
+        AnnualRate, Compounding, Deposit, InterestPostingSchedule, Movement, PostingEvery, interest,
+    };
 
     /// Calculates a deposit's postings period by period, as the ledger does.
     fn postings_period_by_period(
@@ -215,7 +217,7 @@ mod tests {
                 [Compounding::WhenPosted, Compounding::None, Compounding::Daily, Compounding::Yearly]
             {
                 let terms = DepositTerms {
-                    posting: Posting { every, last_day: None, booked: None },
+                    posting: InterestPostingSchedule { every, last_day: None, booked: None },
                     compounding,
                     ..DepositTerms::simple(AnnualRate::parse("3.65").unwrap())
                 };

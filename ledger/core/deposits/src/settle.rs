@@ -31,7 +31,9 @@ pub(crate) enum WithdrawalSource<'a> {
 impl WithdrawalSource<'_> {
     fn balance_timeline(self, movements: &[Movement]) -> BalanceTimeline {
         match self {
-            Self::InterestFirst(reversals) => BalanceTimeline::with_withdrawals(movements, reversals),
+            Self::InterestFirst(reversals) => {
+                BalanceTimeline::allowing_interest_withdrawals(movements, reversals)
+            }
             Self::Principal | Self::PrincipalOnly => {
                 BalanceTimeline::from_movements(movements.iter().copied())
             }
@@ -186,10 +188,10 @@ fn calculate_interval(
     until: Day,
     settles: bool,
 ) -> Result<IntervalResult, DepositStatus> {
-    build_interval(terms, flow, (from, until), settles).calculate_postings()
+    interest_calculation_for_range(terms, flow, (from, until), settles).calculate_postings()
 }
 
-fn build_interval<'a>(
+fn interest_calculation_for_range<'a>(
     terms: &'a DepositTerms,
     balance_timeline: &'a BalanceTimeline,
     (from, until): (Day, Day),
@@ -422,7 +424,7 @@ impl<'a> TermDepositCalculator<'a> {
         DepositInterval {
             capitalised_interest,
             non_earning_interest,
-            ..build_interval(terms, &self.balance_timeline, days, true)
+            ..interest_calculation_for_range(terms, &self.balance_timeline, days, true)
         }
     }
 }
@@ -440,7 +442,11 @@ fn terms_after_maturity(terms: &DepositTerms, after: AfterMaturity) -> DepositTe
         changes: Vec::new(),
         balance: BalanceRule::EndOfDay,
         compounding: Compounding::None,
-        posting: crate::terms::Posting { every: PostingEvery::End, last_day: None, booked: None },
+        posting: crate::terms::InterestPostingSchedule {
+            every: PostingEvery::End,
+            last_day: None,
+            booked: None,
+        },
         ..terms.clone()
     }
 }
@@ -462,8 +468,8 @@ pub(crate) fn visit_interest_periods(
 ) -> Result<(), DepositStatus> {
     let (opened_on, ends_on) = (deposit.opened_on, deposit.ends_on());
     let Some(matures_on) = deposit.matures_on().or(deposit.terms.early.map(|_| Day::MAX)) else {
-        let balance_timeline = BalanceTimeline::with_withdrawals(&deposit.movements, reversals);
-        build_interval(&deposit.terms, &balance_timeline, (opened_on, ends_on), true)
+        let balance_timeline = BalanceTimeline::allowing_interest_withdrawals(&deposit.movements, reversals);
+        interest_calculation_for_range(&deposit.terms, &balance_timeline, (opened_on, ends_on), true)
             .calculate_postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
@@ -476,7 +482,7 @@ pub(crate) fn visit_interest_periods(
     for TermDepositInterval { balance_timeline, date_range: (since, end), ending_withdrawal } in
         &term.intervals
     {
-        build_interval(
+        interest_calculation_for_range(
             &deposit.terms,
             balance_timeline,
             (opened_on, term.end_date),
@@ -489,7 +495,7 @@ pub(crate) fn visit_interest_periods(
         if let (Some(ending_withdrawal), Some(early)) = (ending_withdrawal, deposit.terms.early) {
             let terms =
                 early_withdrawal_terms(&deposit.terms, early, (opened_on, ending_withdrawal.withdrawn_on));
-            build_interval(
+            interest_calculation_for_range(
                 &terms,
                 &ending_withdrawal.balance_timeline,
                 (opened_on, ending_withdrawal.withdrawn_on),

@@ -122,7 +122,7 @@ impl Deposit {
     fn check_maturity(&self) -> Result<(), DepositStatus> {
         let has_invalid_maturity =
             self.terms.term.is_some() && self.matures_on().is_none_or(|day| day <= self.opened_on);
-        match self.terms.check_end() {
+        match self.terms.check_withdrawal_and_maturity_terms() {
             Err(DepositStatus::TermMissing) => Err(DepositStatus::TermMissing),
             _ if has_invalid_maturity => Err(DepositStatus::TermMustNotBeZero),
             checked => checked,
@@ -146,7 +146,7 @@ impl DepositTerms {
     ///
     /// # Errors
     /// Returns the first rule that the terms violate.
-    pub fn check_end(&self) -> Result<(), DepositStatus> {
+    pub fn check_withdrawal_and_maturity_terms(&self) -> Result<(), DepositStatus> {
         if self.term.is_none() && self.after_maturity.is_some() {
             return Err(DepositStatus::TermMissing);
         }

@@ -185,7 +185,7 @@ pub struct MinimumBalance {
 
 /// When interest is posted.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Posting {
+pub struct InterestPostingSchedule {
     /// The posting frequency.
     pub every: PostingEvery,
     /// The day on which a period ends in its last month. The end of the month is used if this is unset or the
@@ -228,7 +228,7 @@ pub struct Withholding {
 
 /// The rate for a deposit that was held for a minimum time.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct HeldRate {
+pub struct HoldingPeriodRate {
     /// The minimum number of complete months.
     pub months: u16,
     /// The rate that applies.
@@ -297,7 +297,7 @@ pub struct DepositTerms {
     /// How often interest is compounded.
     pub compounding: Compounding,
     /// When interest is posted.
-    pub posting: Posting,
+    pub posting: InterestPostingSchedule,
     /// How interest is rounded.
     pub rounding: InterestRounding,
     /// Balances earn interest in whole multiples of this amount; the remainder earns nothing.
@@ -321,7 +321,7 @@ pub struct DepositTerms {
     /// The month in which the posting year ends, from 1 to 12. Defaults to December.
     pub year_ends_in: Option<u8>,
     /// The rates that [`EarlyWay::RateOfTimeHeld`] pays, by time held.
-    pub held_rates: Vec<HeldRate>,
+    pub held_rates: Vec<HoldingPeriodRate>,
     /// Introductory rates, which replace all other rates in the first months.
     pub introductory: Option<IntroductoryRates>,
 }
@@ -339,7 +339,7 @@ impl DepositTerms {
             minimum: None,
             day_count: DepositDayCount::Days(DayCount::Actual365),
             compounding: Compounding::WhenPosted,
-            posting: Posting { every: PostingEvery::End, last_day: None, booked: None },
+            posting: InterestPostingSchedule { every: PostingEvery::End, last_day: None, booked: None },
             rounding: InterestRounding {
                 mode: RoundingMode::HalfUp,
                 to: RoundingUnit::MINOR,
@@ -373,7 +373,7 @@ impl DepositTerms {
     }
 
     /// Returns whether introductory rates apply on `today` to a deposit opened on `opened_on`.
-    pub fn has_introductory_rates(&self, opened_on: Day, today: Day) -> bool {
+    pub fn is_in_introductory_period(&self, opened_on: Day, today: Day) -> bool {
         let ends_on = self
             .introductory
             .as_ref()
@@ -383,7 +383,7 @@ impl DepositTerms {
 
     /// Returns the terms for a deposit opened on a given day, with the introductory rates converted to dated
     /// rate changes.
-    pub fn since_opening(&self, opened_on: Day) -> Cow<'_, DepositTerms> {
+    pub fn with_dated_introductory_rates(&self, opened_on: Day) -> Cow<'_, DepositTerms> {
         let Some(introductory) = &self.introductory else { return Cow::Borrowed(self) };
         let ends_on = opened_on.plus_months(i32::from(introductory.months)).unwrap_or(Day::MAX);
         let later = self.changes.partition_point(|change| change.on <= ends_on);
@@ -452,7 +452,7 @@ pub struct ReversedPayment {
 
 impl ReversedPayment {
     /// Returns the day from which the payment is treated as never made.
-    pub fn since(&self) -> Day {
+    pub fn disregarded_from(&self) -> Day {
         self.paid_on.max(self.back_on)
     }
 

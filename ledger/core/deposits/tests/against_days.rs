@@ -37,11 +37,11 @@ fn day_counts() -> impl Strategy<Value = DepositDayCount> {
     prop::sample::select(counts.to_vec()).prop_map(DepositDayCount::Days)
 }
 
-fn posting() -> impl Strategy<Value = Posting> {
+fn posting() -> impl Strategy<Value = InterestPostingSchedule> {
     (prop::sample::select(PostingEvery::ALL), prop::option::of(1_u8..32), prop::option::of(any::<bool>()))
         .prop_map(|(every, last_day, next_day)| {
             let booked = next_day.map(|next| if next { Booked::NextDay } else { Booked::LastDay });
-            Posting { every, last_day, booked }
+            InterestPostingSchedule { every, last_day, booked }
         })
 }
 
@@ -192,9 +192,9 @@ proptest! {
         let every = if yearly { PostingEvery::Quarter } else { PostingEvery::End };
         let terms = DepositTerms {
             term: Some(Term::Months(months)),
-            held_rates: vec![HeldRate { months: 3, annual_rate: parse_rate("1") }],
+            held_rates: vec![HoldingPeriodRate { months: 3, annual_rate: parse_rate("1") }],
             early: Some(early),
-            posting: Posting { every, last_day: None, booked: None },
+            posting: InterestPostingSchedule { every, last_day: None, booked: None },
             compounding: Compounding::None,
             ..DepositTerms::simple(parse_rate("4"))
         };

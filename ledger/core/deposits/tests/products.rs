@@ -173,7 +173,7 @@ fn daily_weekly_and_march_year_end_posting() {
 
 #[test]
 fn early_withdrawal_pays_the_rate_for_the_time_held() {
-    let held = |months, annual_rate| HeldRate { months, annual_rate: parse_rate(annual_rate) };
+    let held = |months, annual_rate| HoldingPeriodRate { months, annual_rate: parse_rate(annual_rate) };
     let terms = DepositTerms {
         term: Some(Term::Months(12)),
         day_count: DepositDayCount::Months,

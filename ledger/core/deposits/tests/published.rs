@@ -468,7 +468,11 @@ fn demand_deposit_settled_on_the_20th() {
     // at that day's rate and posted on the 21st. An account closed in between gets the rate of its last day.
     let terms = DepositTerms {
         day_count: DepositDayCount::Days(DayCount::Actual360),
-        posting: Posting { every: PostingEvery::Quarter, last_day: Some(20), booked: Some(Booked::NextDay) },
+        posting: InterestPostingSchedule {
+            every: PostingEvery::Quarter,
+            last_day: Some(20),
+            booked: Some(Booked::NextDay),
+        },
         changes: vec![change("2007-12-21", "0.72")],
         change_rule: ChangeRule::RateOfPostingDay,
         ..simple("0.81")

@@ -146,7 +146,7 @@ fn withdrawing_interest_on_its_booking_day_causes_no_overdraft() {
     let overdraft = Overdraft { annual_rate: parse_rate("12"), free: Money::ZERO };
     for overdraft in [Some(overdraft), None] {
         let terms = DepositTerms {
-            posting: Posting { booked: Some(Booked::NextDay), ..every(PostingEvery::Month) },
+            posting: InterestPostingSchedule { booked: Some(Booked::NextDay), ..every(PostingEvery::Month) },
             day_count: DepositDayCount::Days(DayCount::Thirty360),
             compounding: Compounding::None,
             overdraft,

@@ -142,10 +142,10 @@ impl SingleKindIndex {
     /// Writes the file of a run. `entries` must be sorted.
     fn write(&self, run: &IndexRun, entries: &[HashedEntry]) -> Result<(), BrokenIndex> {
         let path = self.path(run);
-        run_file::write(&path, run, entries).map_err(|error| file_error(&path, &error))
+        run_file::write_run_file(&path, run, entries).map_err(|error| file_error(&path, &error))
     }
 
-    fn remove(&self, run: &IndexRun) -> Result<(), BrokenIndex> {
+    fn remove_run_file(&self, run: &IndexRun) -> Result<(), BrokenIndex> {
         if run.bucket_count() == 0 {
             return Ok(());
         }
@@ -215,7 +215,7 @@ impl Lookup {
         Self { directory: directory.to_path_buf(), state, update_lock: Mutex::default() }
     }
 
-    fn open(&self) -> Result<Option<OpenIndex>, BrokenIndex> {
+    fn current_open_index(&self) -> Result<Option<OpenIndex>, BrokenIndex> {
         match &*lock_ignoring_poison(&self.state) {
             IndexState::Closed => Ok(None),
             IndexState::Open(open) => Ok(Some(OpenIndex::clone(open))),
@@ -254,7 +254,8 @@ impl Lookup {
         key: u128,
         is_reversed: bool,
     ) -> Result<KeyPositions<'_>, BrokenIndex> {
-        let indexed = self.open()?.map(|open| open.indexes_by_kind[position_of_kind(kind)].clone());
+        let indexed =
+            self.current_open_index()?.map(|open| open.indexes_by_kind[position_of_kind(kind)].clone());
         let indexed = indexed.filter(|indexed| indexed.is_verified);
         let runs = indexed.as_ref().map(|indexed| Arc::clone(&indexed.runs)).unwrap_or_default();
         let unvisited_runs = 0..runs.len();
@@ -386,7 +387,7 @@ impl Lookup {
         catch_sled_panic(|| db.flush())?;
         indexed.runs = Arc::new(runs);
         self.publish_index(kind, indexed);
-        obsolete.iter().try_for_each(|run| indexed.remove(run))
+        obsolete.iter().try_for_each(|run| indexed.remove_run_file(run))
     }
 
     fn publish_index(&self, kind: IndexKind, indexed: &SingleKindIndex) {
@@ -397,7 +398,7 @@ impl Lookup {
 
     /// Opens the index, creating a new one if there is none or it is broken.
     fn open_for_update(&self) -> Result<OpenIndex, BrokenIndex> {
-        let is_broken = match self.open() {
+        let is_broken = match self.current_open_index() {
             Ok(Some(open)) => return Ok(open),
             Ok(None) => false,
             Err(_) => true,

@@ -92,7 +92,7 @@ impl<'a> RunWriter<'a> {
 }
 
 /// Writes a run's file durably. `entries` must be sorted.
-pub(crate) fn write(path: &Path, run: &IndexRun, mut entries: &[HashedEntry]) -> io::Result<()> {
+pub(crate) fn write_run_file(path: &Path, run: &IndexRun, mut entries: &[HashedEntry]) -> io::Result<()> {
     if entries.is_empty() {
         return Ok(());
     }
@@ -120,7 +120,12 @@ fn locate_bucket(run: &IndexRun, bucket: u32, table: &[u8]) -> io::Result<(u64, 
 }
 
 /// Verifies a bucket and calls `visit` for each of its entries.
-fn decode(run: &IndexRun, bucket: u32, bytes: &[u8], visit: &mut impl FnMut(HashedEntry)) -> io::Result<()> {
+fn decode_bucket(
+    run: &IndexRun,
+    bucket: u32,
+    bytes: &[u8],
+    visit: &mut impl FnMut(HashedEntry),
+) -> io::Result<()> {
     let (stored, entries) = bytes.split_first_chunk::<WORD_BYTES>().ok_or_else(corrupt_file_error)?;
     if *stored != checksum(run, bucket, entries) {
         return Err(corrupt_file_error());
@@ -153,7 +158,7 @@ pub(crate) fn read_bucket(
     let mut file = File::open(path)?;
     let table = read_range(&mut file, u64::from(bucket) * WORD_BYTES as u64, 2 * WORD_BYTES as u64)?;
     let (offset, length) = locate_bucket(run, bucket, &table)?;
-    decode(run, bucket, &read_range(&mut file, offset, length)?, &mut visit)
+    decode_bucket(run, bucket, &read_range(&mut file, offset, length)?, &mut visit)
 }
 
 /// Reads a run's entries in order, one bucket at a time.
@@ -217,7 +222,7 @@ impl<'a> RunReader<'a> {
             let (_, length) = locate_bucket(self.run, self.next_bucket, table)?;
             self.bucket_bytes.resize(usize::try_from(length).map_err(|_| corrupt_file_error())?, 0);
             self.file.read_exact(&mut self.bucket_bytes)?;
-            decode(self.run, self.next_bucket, &self.bucket_bytes, &mut |entry| {
+            decode_bucket(self.run, self.next_bucket, &self.bucket_bytes, &mut |entry| {
                 self.buffered_entries.push_back(entry);
             })?;
             self.next_bucket += 1;

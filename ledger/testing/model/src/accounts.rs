@@ -3,13 +3,17 @@
 use crate::existing;
 use crate::{Model, reject_if};
 use fen_book::CreateAccountStatus as Status;
-use fen_book::{Account, AccountFlags, AccountId, Outcome, Timestamp};
+use fen_book::{Account, AccountFlags, AccountId, Timestamp, TimestampedStatus};
 
 impl Model {
     /// Opens the account, or returns the reason for rejecting it.
-    pub(crate) fn create_account(&mut self, request: &Account, clock: Timestamp) -> Outcome<Status> {
+    pub(crate) fn create_account(
+        &mut self,
+        request: &Account,
+        clock: Timestamp,
+    ) -> TimestampedStatus<Status> {
         if let Err(status) = check_well_formed(request) {
-            return Outcome { timestamp: clock, status };
+            return TimestampedStatus { timestamp: clock, status };
         }
         if let Some(existing) = self.current_account(request.id) {
             return existing::compare_with_existing_account(request, &existing, clock);
@@ -17,9 +21,9 @@ impl Model {
         match self.validate_new_account(request, clock) {
             Ok(account) => {
                 self.accounts.push(account);
-                Outcome { timestamp: account.timestamp, status: Status::Created }
+                TimestampedStatus { timestamp: account.timestamp, status: Status::Created }
             }
-            Err(status) => Outcome { timestamp: clock, status },
+            Err(status) => TimestampedStatus { timestamp: clock, status },
         }
     }
 

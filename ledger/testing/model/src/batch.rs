@@ -4,8 +4,8 @@
 use crate::Model;
 use fen_book::clearing::is_clearing;
 use fen_book::{
-    Account, AccountFlags, AccountOpening, CreateAccountStatus, CreateTransferStatus, OpeningStatus, Outcome,
-    Timestamp, Transfer, TransferFlags,
+    Account, AccountFlags, AccountOpening, CreateAccountStatus, CreateTransferStatus, OpeningStatus,
+    Timestamp, TimestampedStatus, Transfer, TransferFlags,
 };
 
 /// The statuses shared by every kind of event.
@@ -65,7 +65,7 @@ pub(crate) trait BatchEvent: Copy {
     fn supplied_timestamp(&self) -> Timestamp;
     /// Applies the event, or rejects it without changing anything. `timestamp` is the event's timestamp on
     /// the ledger's clock.
-    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<Self::Status>;
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> TimestampedStatus<Self::Status>;
     /// Permanently consumes the id if the rejection was transient.
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: Self::Status);
     /// Records that these events were created as one chain.
@@ -84,7 +84,7 @@ impl BatchEvent for Account {
     fn supplied_timestamp(&self) -> Timestamp {
         self.timestamp
     }
-    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateAccountStatus> {
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> TimestampedStatus<CreateAccountStatus> {
         model.create_account(self, timestamp)
     }
     fn consume_id_on_rejection(&self, _model: &mut Model, _rejection: CreateAccountStatus) {}
@@ -102,7 +102,7 @@ impl BatchEvent for Transfer {
     fn supplied_timestamp(&self) -> Timestamp {
         self.timestamp
     }
-    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<CreateTransferStatus> {
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> TimestampedStatus<CreateTransferStatus> {
         model.create_transfer(self, timestamp)
     }
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: CreateTransferStatus) {
@@ -131,7 +131,7 @@ impl BatchEvent for AccountOpening {
     fn supplied_timestamp(&self) -> Timestamp {
         self.account.timestamp
     }
-    fn create(&self, model: &mut Model, timestamp: Timestamp) -> Outcome<OpeningStatus> {
+    fn create(&self, model: &mut Model, timestamp: Timestamp) -> TimestampedStatus<OpeningStatus> {
         model.open_account(self, timestamp)
     }
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: OpeningStatus) {
@@ -161,7 +161,7 @@ pub(crate) fn apply_batch<E: BatchEvent>(
     model: &mut Model,
     events: &[E],
     timestamp: Timestamp,
-) -> Vec<Outcome<E::Status>> {
+) -> Vec<TimestampedStatus<E::Status>> {
     let mut outcomes = Vec::new();
     let mut first = 0;
     while first < events.len() {
@@ -188,18 +188,18 @@ fn run_chain<E: BatchEvent>(
     first: usize,
     last: usize,
     timestamp: Timestamp,
-    outcomes: &mut Vec<Outcome<E::Status>>,
+    outcomes: &mut Vec<TimestampedStatus<E::Status>>,
 ) {
     let snapshot = (last > first).then(|| model.clone());
     let mut has_failed = false;
     for index in first..=last {
         let clock = event_timestamp(events.len(), index, E::TIMESTAMPS_PER_EVENT, timestamp);
         let outcome = if events[index].is_linked() && index + 1 == events.len() {
-            Outcome { timestamp: clock, status: E::Status::LINKED_EVENT_CHAIN_OPEN }
+            TimestampedStatus { timestamp: clock, status: E::Status::LINKED_EVENT_CHAIN_OPEN }
         } else if has_failed {
-            Outcome { timestamp: clock, status: E::Status::LINKED_EVENT_FAILED }
+            TimestampedStatus { timestamp: clock, status: E::Status::LINKED_EVENT_FAILED }
         } else if let Some(status) = check_timestamp(&events[index], events[0].is_imported(), timestamp) {
-            Outcome { timestamp: clock, status }
+            TimestampedStatus { timestamp: clock, status }
         } else {
             events[index].create(model, clock)
         };

@@ -4,7 +4,8 @@ use crate::journal::{ModelEntry, PendingStatus};
 use crate::{Model, batch};
 use fen_book::CreateTransferStatus as Status;
 use fen_book::{
-    Amount, ChainEnd, ChainOutcome, EVENTS_MAX, Outcome, Timestamp, Transfer, TransferFlags, TransferId,
+    Amount, ChainEnd, ChainOutcome, EVENTS_MAX, Timestamp, TimestampedStatus, Transfer, TransferFlags,
+    TransferId,
 };
 
 /// Each request takes as many timestamps as a chain can have members, whether or not it uses them.
@@ -29,7 +30,7 @@ impl Model {
 
     fn resolve_pending_chain(&mut self, end: &ChainEnd, first: Timestamp) -> ChainOutcome {
         let without_members = |outcome| ChainOutcome { outcome, members: 0 };
-        let rejected = |status| without_members(Outcome { timestamp: first, status });
+        let rejected = |status| without_members(TimestampedStatus { timestamp: first, status });
         let is_post = end.flags == TransferFlags::POST_PENDING_TRANSFER;
         let is_void = end.flags == TransferFlags::VOID_PENDING_TRANSFER;
         if !is_post && !is_void {
@@ -42,7 +43,10 @@ impl Model {
             if !self.was_resolved_by_request(end) {
                 return rejected(Status::ExistsWithDifferentPendingId);
             }
-            return without_members(Outcome { timestamp: existing.timestamp, status: Status::Exists });
+            return without_members(TimestampedStatus {
+                timestamp: existing.timestamp,
+                status: Status::Exists,
+            });
         }
         if self.rejected_transfer_ids.contains(&end.id) {
             return rejected(Status::IdAlreadyFailed);

@@ -1,7 +1,7 @@
 //! Results for a request whose id already exists: `exists`, or the first field that differs.
 
 use fen_book::{
-    Account, CreateAccountStatus, CreateTransferStatus, Outcome, Timestamp, Transfer, TransferFlags,
+    Account, CreateAccountStatus, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer, TransferFlags,
 };
 
 /// Compares a request with the account's current state, so an account that has since been closed has
@@ -10,7 +10,7 @@ pub(crate) fn compare_with_existing_account(
     request: &Account,
     existing: &Account,
     clock: Timestamp,
-) -> Outcome<CreateAccountStatus> {
+) -> TimestampedStatus<CreateAccountStatus> {
     let differences = [
         (request.flags != existing.flags, CreateAccountStatus::ExistsWithDifferentFlags),
         (
@@ -23,8 +23,8 @@ pub(crate) fn compare_with_existing_account(
         (request.code != existing.code, CreateAccountStatus::ExistsWithDifferentCode),
     ];
     match differences.into_iter().find(|(differs, _)| *differs) {
-        Some((_, status)) => Outcome { timestamp: clock, status },
-        None => Outcome { timestamp: existing.timestamp, status: CreateAccountStatus::Exists },
+        Some((_, status)) => TimestampedStatus { timestamp: clock, status },
+        None => TimestampedStatus { timestamp: existing.timestamp, status: CreateAccountStatus::Exists },
     }
 }
 
@@ -35,16 +35,16 @@ pub(crate) fn compare_with_existing_transfer(
     existing: &Transfer,
     pending: Option<&Transfer>,
     clock: Timestamp,
-) -> Outcome<CreateTransferStatus> {
+) -> TimestampedStatus<CreateTransferStatus> {
     use CreateTransferStatus as Status;
     if request.flags != existing.flags {
-        return Outcome { timestamp: clock, status: Status::ExistsWithDifferentFlags };
+        return TimestampedStatus { timestamp: clock, status: Status::ExistsWithDifferentFlags };
     }
     if request.pending_id != existing.pending_id {
-        return Outcome { timestamp: clock, status: Status::ExistsWithDifferentPendingId };
+        return TimestampedStatus { timestamp: clock, status: Status::ExistsWithDifferentPendingId };
     }
     if request.timeout != existing.timeout {
-        return Outcome { timestamp: clock, status: Status::ExistsWithDifferentTimeout };
+        return TimestampedStatus { timestamp: clock, status: Status::ExistsWithDifferentTimeout };
     }
     let effective = match pending {
         Some(pending) => inherit_pending_fields(request, pending),
@@ -64,8 +64,8 @@ pub(crate) fn compare_with_existing_transfer(
         (effective.code != existing.code, Status::ExistsWithDifferentCode),
     ];
     match differences.into_iter().find(|(differs, _)| *differs) {
-        Some((_, status)) => Outcome { timestamp: clock, status },
-        None => Outcome { timestamp: existing.timestamp, status: Status::Exists },
+        Some((_, status)) => TimestampedStatus { timestamp: clock, status },
+        None => TimestampedStatus { timestamp: existing.timestamp, status: Status::Exists },
     }
 }
 

@@ -6,7 +6,7 @@ use crate::{Model, reject_if};
 use fen_book::CreateAccountStatus as Status;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, CreateTransferStatus, LimitChange,
-    OpeningStatus, Outcome, SetLimitStatus, Timestamp, Transfer, TransferFlags,
+    OpeningStatus, SetLimitStatus, Timestamp, TimestampedStatus, Transfer, TransferFlags,
 };
 
 impl Model {
@@ -16,9 +16,9 @@ impl Model {
         &mut self,
         request: &AccountOpening,
         clock: Timestamp,
-    ) -> Outcome<OpeningStatus> {
+    ) -> TimestampedStatus<OpeningStatus> {
         let account_status = |account| OpeningStatus { account, transfer: None };
-        let rejected = |status| Outcome { timestamp: clock, status };
+        let rejected = |status| TimestampedStatus { timestamp: clock, status };
         if request.reserved != [0; 3] {
             return rejected(account_status(Status::ReservedField));
         }
@@ -33,7 +33,10 @@ impl Model {
             {
                 return rejected(account_status(status));
             }
-            return Outcome { timestamp: outcome.timestamp, status: account_status(outcome.status) };
+            return TimestampedStatus {
+                timestamp: outcome.timestamp,
+                status: account_status(outcome.status),
+            };
         }
         let opened = match self.validate_opening(request, clock) {
             Ok(account) => account,
@@ -52,7 +55,7 @@ impl Model {
                 return rejected(OpeningStatus { account: Status::OpeningBalanceRefused, transfer });
             }
         }
-        Outcome { timestamp: opened.timestamp, status: account_status(Status::Created) }
+        TimestampedStatus { timestamp: opened.timestamp, status: account_status(Status::Created) }
     }
 
     /// Returns the first requested value that differs from how the account was opened. The original limit is
@@ -94,7 +97,7 @@ impl Model {
         &mut self,
         changes: &[LimitChange],
         timestamp: Timestamp,
-    ) -> Vec<Outcome<SetLimitStatus>> {
+    ) -> Vec<TimestampedStatus<SetLimitStatus>> {
         let mut outcomes = Vec::new();
         for (index, change) in changes.iter().enumerate() {
             let timestamp = crate::batch::event_timestamp(changes.len(), index, 1, timestamp);
@@ -106,7 +109,7 @@ impl Model {
                 }
                 Err(status) => status,
             };
-            outcomes.push(Outcome { timestamp, status });
+            outcomes.push(TimestampedStatus { timestamp, status });
         }
         outcomes
     }

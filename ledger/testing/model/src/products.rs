@@ -9,7 +9,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::ROLES;
 use fen_book::loan::product::Product;
 use fen_book::loan::product_status::ProductStatus as Status;
-use fen_book::{Account, AccountId, Code, Outcome, TIMESTAMP_MAX, Timestamp, TransferId};
+use fen_book::{Account, AccountId, Code, TIMESTAMP_MAX, Timestamp, TimestampedStatus, TransferId};
 
 /// The upper 64 bits of every id reserved for the bank.
 const RESERVED_ID_UPPER_BITS: u128 = u64::MAX as u128;
@@ -21,7 +21,7 @@ impl Model {
             unreachable!("loans have their own model: refolding their events")
         };
         let status = self.put_product(&product, timestamp);
-        LoanReply::Product(Outcome { timestamp, status })
+        LoanReply::Product(TimestampedStatus { timestamp, status })
     }
 
     fn put_product(&mut self, product: &Product, timestamp: Timestamp) -> Status {

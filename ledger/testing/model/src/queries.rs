@@ -3,8 +3,8 @@
 use crate::Model;
 use crate::journal::recompute_balances;
 use fen_book::{
-    Account, AccountFilter, AccountFlags, AccountId, BalanceLine, OpenPending, Position, QueryFilter,
-    TIMESTAMP_MAX, Timestamp, Transfer,
+    Account, AccountFilter, AccountFlags, AccountId, AccountWithReservations, BalancesAfterEntry,
+    OpenPending, QueryFilter, TIMESTAMP_MAX, Timestamp, Transfer,
 };
 
 impl Model {
@@ -17,7 +17,7 @@ impl Model {
 
     /// Returns an account's balances after each transfer that [`Self::account_transfers`] returns. The result
     /// is empty for an account without `history`.
-    pub fn account_balances(&self, filter: &AccountFilter) -> Vec<BalanceLine> {
+    pub fn account_balances(&self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
         let keeps_history = self
             .account_as_opened(filter.account_id)
             .is_some_and(|account| account.flags.contains(AccountFlags::HISTORY));
@@ -29,7 +29,7 @@ impl Model {
             let Some(transfer) = entry.transfer() else { continue };
             if matches_account_filter(filter, transfer) {
                 let balances = recompute_balances(filter.account_id, &self.journal[..=index]);
-                lines.push(BalanceLine { timestamp: transfer.timestamp, balances });
+                lines.push(BalancesAfterEntry { timestamp: transfer.timestamp, balances });
             }
         }
         order_and_limit(lines, filter.reversed, filter.limit)
@@ -50,9 +50,13 @@ impl Model {
     }
 
     /// Returns an account with its limit and open reservations.
-    pub fn account_position(&self, id: AccountId) -> Option<Position> {
+    pub fn account_position(&self, id: AccountId) -> Option<AccountWithReservations> {
         let account = self.current_account(id)?;
-        Some(Position { account, limit: self.account_limit(id), pendings: self.account_open_pendings(id) })
+        Some(AccountWithReservations {
+            account,
+            limit: self.account_limit(id),
+            pendings: self.account_open_pendings(id),
+        })
     }
 
     /// Returns the accounts that match the filter.

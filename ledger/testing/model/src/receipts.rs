@@ -2,14 +2,18 @@
 
 use crate::journal::recompute_balances;
 use crate::{Model, batch};
-use fen_book::{CreateTransferStatus, Receipt, Timestamp, Transfer};
+use fen_book::{CreateTransferStatus, Timestamp, Transfer, TransferOutcomeWithBalances};
 
 impl Model {
     /// Posts a batch, and recomputes the balances from the journal up to each transfer.
-    pub(crate) fn post_with_receipts(&mut self, events: &[Transfer], timestamp: Timestamp) -> Vec<Receipt> {
+    pub(crate) fn post_with_receipts(
+        &mut self,
+        events: &[Transfer],
+        timestamp: Timestamp,
+    ) -> Vec<TransferOutcomeWithBalances> {
         let mut receipts = Vec::new();
         for (event, outcome) in events.iter().zip(batch::apply_batch(self, events, timestamp)) {
-            let mut receipt = Receipt { outcome, debit: None, credit: None };
+            let mut receipt = TransferOutcomeWithBalances { outcome, debit: None, credit: None };
             if outcome.status == CreateTransferStatus::Created {
                 let is_match = |transfer: &Transfer| transfer.id == event.id;
                 let index = self.journal.iter().position(|entry| entry.transfer().is_some_and(is_match));

@@ -8,13 +8,18 @@ use fen_book::CreateTransferStatus as Status;
 use fen_book::clearing::is_clearing;
 use fen_book::loan::money::MONEY_MAX;
 use fen_book::{
-    Account, AccountFlags, Amount, Balances, Outcome, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, Amount, Balances, Timestamp, TimestampedStatus, Transfer, TransferFlags,
+    TransferId,
 };
 
 impl Model {
     /// Posts a transfer, reserves funds or resolves a reservation, or returns the reason for rejection.
-    pub(crate) fn create_transfer(&mut self, request: &Transfer, clock: Timestamp) -> Outcome<Status> {
-        let rejected = |status| Outcome { timestamp: clock, status };
+    pub(crate) fn create_transfer(
+        &mut self,
+        request: &Transfer,
+        clock: Timestamp,
+    ) -> TimestampedStatus<Status> {
+        let rejected = |status| TimestampedStatus { timestamp: clock, status };
         if let Err(status) = check_transfer_well_formed(request) {
             return rejected(status);
         }
@@ -34,7 +39,7 @@ impl Model {
             Ok(entry) => {
                 self.journal.push(entry);
                 let timestamp = entry.transfer().map_or(clock, |transfer| transfer.timestamp);
-                Outcome { timestamp, status: Status::Created }
+                TimestampedStatus { timestamp, status: Status::Created }
             }
             Err(status) => rejected(status),
         }

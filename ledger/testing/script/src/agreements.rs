@@ -18,7 +18,7 @@ use crate::args::ScriptArgs;
 use crate::money::ScriptCurrency;
 use crate::output;
 use crate::run::ScriptRunner;
-use fen_book::agreement::command::{AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
 use fen_book::purpose::register::{AccountHold, AccountRestrictions};
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{AccountId, Amount, Command, LedgerCode, Reply, TransferId};
@@ -71,7 +71,7 @@ impl ScriptRunner<'_> {
         Ok(())
     }
 
-    fn apply_agreements(&mut self, operations: Vec<AgreementOrder>) -> Vec<String> {
+    fn apply_agreements(&mut self, operations: Vec<AgreementOperation>) -> Vec<String> {
         let body = AgreementCommand::Orders(operations).encode();
         let Reply::Agreements(outcomes) = self.ledger_under_test.apply(&Command::Agreements(&body)) else {
             panic!("expected an agreements reply")

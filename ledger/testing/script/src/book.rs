@@ -7,8 +7,8 @@ use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Behaviour, Book, Command, Position,
-    Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,
+    Account, AccountFilter, AccountFlags, AccountId, AccountWithReservations, BalancesAfterEntry, Behaviour,
+    Book, Command, Prefetch, QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_json::report::{Report, ReportResults};
 
@@ -48,17 +48,18 @@ impl Subject for BookSubject {
         ids.iter().map(|id| self.book.account(*id)).collect()
     }
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
-        let find =
-            |id: &TransferId| self.book.tail().find(*id).filter(|record| record.is_transfer()).copied();
+        let find = |id: &TransferId| {
+            self.book.journal_tail().find(*id).filter(|record| record.is_money_transfer()).copied()
+        };
         ids.iter().map(find).collect()
     }
-    fn position(&mut self, id: AccountId) -> Option<Position> {
-        self.book.position(id)
+    fn position(&mut self, id: AccountId) -> Option<AccountWithReservations> {
+        self.book.account_with_reservations(id)
     }
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
         self.book.tail_account_transfers(filter)
     }
-    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
+    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
         let account = self.book.account(filter.account_id);
         let keeps_history = account.is_some_and(|account| account.flags.contains(AccountFlags::HISTORY));
         if keeps_history { self.book.tail_account_balances(filter) } else { Vec::new() }
@@ -76,7 +77,7 @@ impl Subject for BookSubject {
         query.run(&self.book)
     }
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
-        self.book.purposes().get(self.book.accounts().slot_of(account)?).cloned()
+        self.book.account_restrictions().get(self.book.accounts().slot_of(account)?).cloned()
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
         assert_eq!(self.book.receivables().faults(), Vec::<String>::new());

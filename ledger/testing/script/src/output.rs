@@ -4,8 +4,8 @@ use crate::money::ScriptCurrency;
 use crate::names::ScriptNames;
 use crate::time;
 use fen_book::{
-    Account, AccountFlags, Amount, Balances, CreateTransferStatus, LedgerCode, OpenPending, OpeningStatus,
-    Position, TimeoutSeconds, Timestamp, Transfer, TransferFlags,
+    Account, AccountFlags, AccountWithReservations, Amount, Balances, CreateTransferStatus, LedgerCode,
+    OpenPending, OpeningStatus, TimeoutSeconds, Timestamp, Transfer, TransferFlags,
 };
 
 /// Formats a request's name and its result: `rent     refused: exceeds_credits`.
@@ -67,8 +67,8 @@ fn format_expiry(timestamp: Timestamp, timeout: TimeoutSeconds) -> String {
 /// account states.
 pub(crate) fn format_rejection(
     status: CreateTransferStatus,
-    debit: Option<&Position>,
-    credit: Option<&Position>,
+    debit: Option<&AccountWithReservations>,
+    credit: Option<&AccountWithReservations>,
 ) -> String {
     if status == CreateTransferStatus::Exists {
         return "exists".to_owned();
@@ -95,7 +95,7 @@ pub(crate) fn format_opening_status(status: OpeningStatus) -> String {
 }
 
 /// Formats the available amount of an account with a limit.
-fn format_available(position: &Position) -> Option<String> {
+fn format_available(position: &AccountWithReservations) -> Option<String> {
     let account = &position.account;
     let currency = ScriptCurrency::from_ledger(account.ledger);
     let remaining = |covered: Amount, posted: Amount, pending: Amount| {
@@ -132,7 +132,7 @@ pub(crate) fn format_balances(balances: &Balances, currency: ScriptCurrency, ass
 }
 
 /// Formats a balance line: "Customers:Anna  posted 75.00  pending 0.00  available 75.00".
-pub(crate) fn format_balance_line(name: &str, position: &Position) -> String {
+pub(crate) fn format_balance_line(name: &str, position: &AccountWithReservations) -> String {
     let account = &position.account;
     let currency = ScriptCurrency::from_ledger(account.ledger);
     let mut text = format!("{name}  {}", format_balances(&account.balances(), currency, is_asset(account)));

@@ -4,7 +4,7 @@ use crate::args::ScriptArgs;
 use crate::money::ScriptCurrency;
 use crate::run::ScriptRunner;
 use crate::{output, time};
-use fen_book::{Account, AccountFilter, EVENTS_MAX, Position, QueryFilter, Timestamp};
+use fen_book::{Account, AccountFilter, AccountWithReservations, EVENTS_MAX, QueryFilter, Timestamp};
 
 /// The query limit if the script sets none.
 const DEFAULT_QUERY_LIMIT: u32 = 8_189;
@@ -24,7 +24,7 @@ impl ScriptRunner<'_> {
         }
     }
 
-    fn show_balance(&mut self, args: &mut ScriptArgs<'_>) -> Result<Option<Position>, String> {
+    fn show_balance(&mut self, args: &mut ScriptArgs<'_>) -> Result<Option<AccountWithReservations>, String> {
         let name = args.next_required("the account's name")?;
         let id = self.names.account_id(name);
         let position = self.ledger_under_test.position(id);

@@ -5,7 +5,8 @@ use crate::output;
 use crate::run::ScriptRunner;
 use fen_book::{
     AccountFlags, AccountOpening, ChainEnd, ChainOutcome, Command, CreateAccountStatus, CreateTransferStatus,
-    LimitChange, OpeningStatus, Outcome, Receipt, Reply, SetLimitStatus, Transfer, TransferFlags, TransferId,
+    LimitChange, OpeningStatus, Reply, SetLimitStatus, TimestampedStatus, Transfer, TransferFlags,
+    TransferId, TransferOutcomeWithBalances,
 };
 
 impl ScriptRunner<'_> {
@@ -83,7 +84,7 @@ impl ScriptRunner<'_> {
         let has_opening_fields = |opening: &AccountOpening| {
             *opening != AccountOpening { account: opening.account, ..AccountOpening::default() }
         };
-        let outcomes: Vec<Outcome<OpeningStatus>> = if openings.iter().any(has_opening_fields) {
+        let outcomes: Vec<TimestampedStatus<OpeningStatus>> = if openings.iter().any(has_opening_fields) {
             let Reply::Openings(outcomes) = self.ledger_under_test.apply(&Command::OpenAccounts(&openings))
             else {
                 panic!("expected a reply to openings")
@@ -96,7 +97,7 @@ impl ScriptRunner<'_> {
                 panic!("expected a reply to accounts")
             };
             let to_opening_status = |account| OpeningStatus { account, transfer: None };
-            let outcome = |outcome: Outcome<CreateAccountStatus>| Outcome {
+            let outcome = |outcome: TimestampedStatus<CreateAccountStatus>| TimestampedStatus {
                 timestamp: outcome.timestamp,
                 status: to_opening_status(outcome.status),
             };
@@ -153,7 +154,10 @@ impl ScriptRunner<'_> {
             else {
                 panic!("expected a reply to transfers")
             };
-            outcomes.into_iter().map(|outcome| Receipt { outcome, debit: None, credit: None }).collect()
+            outcomes
+                .into_iter()
+                .map(|outcome| TransferOutcomeWithBalances { outcome, debit: None, credit: None })
+                .collect()
         };
         assert_eq!(receipts.len(), transfers.len(), "every event has an outcome");
         let is_single = events.len() == 1;
@@ -205,7 +209,7 @@ impl ScriptRunner<'_> {
         self.output.push(output::format_labelled_line(name, &text));
     }
 
-    fn format_created(&mut self, request: &Transfer, receipt: &Receipt) -> String {
+    fn format_created(&mut self, request: &Transfer, receipt: &TransferOutcomeWithBalances) -> String {
         let existing_transfer = self.existing_transfer(request.id);
         let pending = (!existing_transfer.pending_id.is_zero())
             .then(|| self.existing_transfer(existing_transfer.pending_id));

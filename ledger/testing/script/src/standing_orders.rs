@@ -7,7 +7,7 @@ use crate::args::ScriptArgs;
 use crate::instructions::ScriptStandingOrders;
 use crate::output;
 use crate::run::ScriptRunner;
-use fen_book::batches::{BatchOrder, Instruction};
+use fen_book::batches::{BatchOperation, Instruction};
 use fen_book::{BusinessDate, Command, Reply};
 use fen_terms::{Day, Period, PeriodUnit};
 
@@ -44,7 +44,7 @@ impl ScriptRunner<'_> {
             given_by: payer.to_owned(),
             cancelled_by: String::new(),
         };
-        let text = self.send_standing_order_command(&BatchOrder::Instruct(Box::new(instruction.clone())));
+        let text = self.send_standing_order_command(&BatchOperation::Instruct(Box::new(instruction.clone())));
         if text == "created" {
             self.standing_orders.orders.push((instruction, format!("{payer} -> {payee} {amount}")));
         }
@@ -52,7 +52,7 @@ impl ScriptRunner<'_> {
         Ok(())
     }
 
-    fn send_standing_order_command(&mut self, order: &BatchOrder) -> String {
+    fn send_standing_order_command(&mut self, order: &BatchOperation) -> String {
         let Reply::Batch(reply) = self.ledger_under_test.apply(&Command::Batch(&order.encode())) else {
             panic!("expected a registry reply")
         };
@@ -68,7 +68,7 @@ impl ScriptRunner<'_> {
     /// Makes the payments due up to the business date.
     pub(crate) fn pay_standing_orders(&mut self, today: BusinessDate) -> Result<(), String> {
         while let Some(day) = self.next_standing_order_date().filter(|day| *day <= today) {
-            self.send_standing_order_command(&BatchOrder::Begin { day });
+            self.send_standing_order_command(&BatchOperation::Begin { day });
             self.standing_orders.last_paid_on = day;
             let on = Day::from_number(day.get()).unwrap_or(Day::MAX);
             let due =

@@ -9,8 +9,8 @@ use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Timestamp,
-    Transfer, TransferId,
+    Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Book, Command,
+    QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_json::report::{Report, ReportResults};
 use fen_model::ModelLedger;
@@ -72,11 +72,11 @@ pub trait Subject {
     /// Looks up transfers, returning `None` for each unknown id.
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>>;
     /// Returns a consistent view of an account and its open reservations.
-    fn position(&mut self, id: AccountId) -> Option<Position>;
+    fn position(&mut self, id: AccountId) -> Option<AccountWithReservations>;
     /// Returns an account's entries.
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer>;
     /// Returns an account's balances after each of its entries.
-    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine>;
+    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalancesAfterEntry>;
     /// Returns the accounts that match a filter.
     fn query_accounts(&mut self, filter: &QueryFilter) -> Vec<Account>;
     /// Returns the transfers that match a filter.
@@ -135,13 +135,13 @@ impl Subject for ModelLedger {
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
         self.model().lookup_transfers(ids)
     }
-    fn position(&mut self, id: AccountId) -> Option<Position> {
+    fn position(&mut self, id: AccountId) -> Option<AccountWithReservations> {
         self.model().account_position(id)
     }
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
         self.model().account_transfers(filter)
     }
-    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
+    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
         self.model().account_balances(filter)
     }
     fn query_accounts(&mut self, filter: &QueryFilter) -> Vec<Account> {

@@ -8,8 +8,8 @@ use fen_book::microfinance::view::{LoanSecurityView, TakingsLoanView};
 use fen_book::purpose::register::AccountRestrictions;
 use fen_book::receivables::view::ReceivableView;
 use fen_book::{
-    Account, AccountFilter, AccountId, BalanceLine, Book, Command, Position, QueryFilter, Reply, Timestamp,
-    Transfer, TransferId,
+    Account, AccountFilter, AccountId, AccountWithReservations, BalancesAfterEntry, Book, Command,
+    QueryFilter, Reply, Timestamp, Transfer, TransferId,
 };
 use fen_json::report::{Report, ReportResults};
 use fen_ledger::past::HistorySource;
@@ -104,13 +104,13 @@ impl Subject for CrashingLedgerSubject {
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
         self.ledger().lookup_transfers(ids).unwrap()
     }
-    fn position(&mut self, id: AccountId) -> Option<Position> {
+    fn position(&mut self, id: AccountId) -> Option<AccountWithReservations> {
         self.ledger().lookup_positions(&[id]).unwrap().remove(0)
     }
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
         self.ledger().account_transfers(filter).unwrap()
     }
-    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
+    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
         self.ledger().account_balances(filter).unwrap()
     }
     fn query_accounts(&mut self, filter: &QueryFilter) -> Vec<Account> {
@@ -126,7 +126,8 @@ impl Subject for CrashingLedgerSubject {
         self.ledger().look(move |book| query.run(book)).unwrap()
     }
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
-        let query = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();
+        let query =
+            move |book: &Book| book.account_restrictions().get(book.accounts().slot_of(account)?).cloned();
         self.ledger().look(query).unwrap()
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
@@ -168,13 +169,13 @@ impl Subject for InMemorySubject {
     fn lookup_transfers(&mut self, ids: &[TransferId]) -> Vec<Option<Transfer>> {
         self.0.lookup_transfers(ids).unwrap()
     }
-    fn position(&mut self, id: AccountId) -> Option<Position> {
+    fn position(&mut self, id: AccountId) -> Option<AccountWithReservations> {
         self.0.lookup_positions(&[id]).unwrap().remove(0)
     }
     fn account_transfers(&mut self, filter: &AccountFilter) -> Vec<Transfer> {
         self.0.account_transfers(filter).unwrap()
     }
-    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalanceLine> {
+    fn account_balances(&mut self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
         self.0.account_balances(filter).unwrap()
     }
     fn query_accounts(&mut self, filter: &QueryFilter) -> Vec<Account> {
@@ -190,7 +191,8 @@ impl Subject for InMemorySubject {
         self.0.look(move |book| query.run(book)).unwrap()
     }
     fn spending_rules(&mut self, account: AccountId) -> Option<AccountRestrictions> {
-        let query = move |book: &Book| book.purposes().get(book.accounts().slot_of(account)?).cloned();
+        let query =
+            move |book: &Book| book.account_restrictions().get(book.accounts().slot_of(account)?).cloned();
         self.0.look(query).unwrap()
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {

@@ -1,13 +1,13 @@
 //! Two shards that receive the same commands. One takes checkpoints and retires loans; the other never does.
 
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome, Score, ScoreScale};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::ChargeKind;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::slots::hash_of;
 use fen_book::snapshot::Table;
@@ -92,10 +92,10 @@ pub(super) struct Bank {
     pub(super) evicting_replica: Replica,
     pub(super) reference_replica: Replica,
     /// The disbursement of every loan, and every other operation that was sent.
-    pub(super) disbursements: Vec<LoanOrder>,
-    other_loan_operations: Vec<LoanOrder>,
+    pub(super) disbursements: Vec<LoanOperation>,
+    other_loan_operations: Vec<LoanOperation>,
     /// The confirmation and an assignment of every receivable.
-    receivable_operations: Vec<AgreementOrder>,
+    receivable_operations: Vec<AgreementOperation>,
     today: i32,
     rng_counter: u128,
 }
@@ -184,7 +184,7 @@ impl Bank {
             };
             let (effective_on, act) =
                 (BusinessDate::new(self.today), LoanAction::Disburse(Box::new(opening)));
-            orders.push(LoanOrder { id, loan_id, effective_on, act });
+            orders.push(LoanOperation { id, loan_id, effective_on, act });
             decisions.push(decision(loan_id, account_id));
         }
         self.apply(&Command::Agreements(&AgreementCommand::Orders(decisions).encode()));
@@ -205,8 +205,8 @@ impl Bank {
             let confirmation =
                 ReceivableAction::Confirm { supplier: from, amount, due_on, is_elsewhere, late };
             for act in [confirmation, ReceivableAction::Pass(passing)] {
-                let act = AgreementAction::Receivable(ReceivableOrder { receivable_id, act });
-                orders.push(AgreementOrder { account_id, effective_on: BusinessDate::default(), act });
+                let act = AgreementAction::Receivable(ReceivableOperation { receivable_id, act });
+                orders.push(AgreementOperation { account_id, effective_on: BusinessDate::default(), act });
             }
         }
         self.receivable_operations.extend_from_slice(&orders);
@@ -223,13 +223,13 @@ impl Bank {
             let first = self.disbursements[first].clone();
             let other = self.other_loan_operations.get(other).unwrap_or(&first).clone();
             let (id, effective_on) = (self.new_id(), BusinessDate::new(self.today));
-            let on = |loan_id, act| LoanOrder { id, loan_id, effective_on, act };
+            let on = |loan_id, act| LoanOperation { id, loan_id, effective_on, act };
             let (account_id, amount) = (AccountId::ZERO, Amount::new(700));
             let order = match self.below(10) {
                 0 => first,
                 1 => other,
                 2 => on(first.loan_id, first.act),
-                3 => LoanOrder { loan_id: id, effective_on, ..first },
+                3 => LoanOperation { loan_id: id, effective_on, ..first },
                 4 => on(0, LoanAction::Reverse { event_id: other.id }),
                 5 => on(first.loan_id, LoanAction::Repay { account_id, amount, in_advance: None }),
                 6 => on(first.loan_id, LoanAction::Chargeback { account_id, amount }),
@@ -253,7 +253,7 @@ impl Bank {
     }
 }
 
-pub(super) fn decision(id: u128, account_id: AccountId) -> AgreementOrder {
+pub(super) fn decision(id: u128, account_id: AccountId) -> AgreementOperation {
     let decision = CreditDecision {
         id,
         model: [1; 32],
@@ -273,5 +273,5 @@ pub(super) fn decision(id: u128, account_id: AccountId) -> AgreementOrder {
         sandbox: None,
     };
     let act = AgreementAction::Decide(Box::new(decision));
-    AgreementOrder { account_id, effective_on: BusinessDate::default(), act }
+    AgreementOperation { account_id, effective_on: BusinessDate::default(), act }
 }

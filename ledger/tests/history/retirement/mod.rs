@@ -8,9 +8,9 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::collections::{GroupBy, LoanFilter};
 use fen_book::home::{SLOTS, Slots};
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::snapshot::Table;
-use fen_book::{Behaviour, Command, Side};
+use fen_book::{Behaviour, Command, ShardSplitSide};
 use fen_ledger::LedgerError;
 use fen_ledger::shard::Shard;
 use fen_store::checkpoint::PageId;
@@ -22,12 +22,12 @@ fn retired_record_count(replica: &Replica) -> usize {
     replica.shard.book().loans().retired_count()
 }
 
-fn assert_same_ledger_state(shard: &Shard, reference: &Shard, loans: &[LoanOrder]) {
+fn assert_same_ledger_state(shard: &Shard, reference: &Shard, loans: &[LoanOperation]) {
     let (book, expected) = (shard.book(), reference.book());
     assert_eq!(shard.digest(), reference.digest());
     assert_eq!(shard.audit_sums(), reference.audit_sums());
     assert_eq!(book.portfolio(), expected.portfolio());
-    assert_eq!(book.model_performance(), expected.model_performance());
+    assert_eq!(book.credit_model_performance(), expected.credit_model_performance());
     let figures = |shard: &Shard| {
         shard.book().collections().monthly_report_totals(
             (&LoanFilter::default(), GroupBy::Total),
@@ -104,14 +104,14 @@ fn run_random_scenario(seed: u128) {
         &bank.reference_replica.shard,
         &bank.disbursements,
     );
-    split(&mut bank, if seed.is_multiple_of(2) { Side::Parent } else { Side::Child });
+    split(&mut bank, if seed.is_multiple_of(2) { ShardSplitSide::Parent } else { ShardSplitSide::Child });
 }
 
-fn split(bank: &mut Bank, side: Side) {
+fn split(bank: &mut Bank, side: ShardSplitSide) {
     let (mut staying, mut moving) = (Slots::NONE, Slots::NONE);
     (0..SLOTS / 2).for_each(|slot| staying.add(slot));
     (SLOTS / 2..SLOTS).for_each(|slot| moving.add(slot));
-    let served = if side == Side::Parent { staying } else { moving };
+    let served = if side == ShardSplitSide::Parent { staying } else { moving };
     for replica in [&mut bank.evicting_replica, &mut bank.reference_replica] {
         replica.shard.split_loans(&moving, side);
         replica.shard.serve(&served, &served);

@@ -6,7 +6,7 @@ use crate::ids::parse_id_or_iban;
 use crate::order::{format_money, next_step, parse_amount, print_outcome, require_account, require_success};
 use crate::print;
 use clap::Args;
-use fen_workflows::order::set_limit;
+use fen_workflows::order::set_overdraft_limit;
 
 /// Set how far an account may be overdrawn.
 #[derive(Args, Debug)]
@@ -31,7 +31,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let ledger = require_account(connection.as_ref(), arguments.account)?.ledger.get();
     let minor_units = parse_amount(&arguments.amount, ledger)?;
-    let outcome = set_limit(connection.as_ref(), arguments.account, minor_units)?;
+    let outcome = set_overdraft_limit(connection.as_ref(), arguments.account, minor_units)?;
     let outcome = if outcome.status == "set" { outcome } else { require_success(outcome)? };
     let name = print::format_id(arguments.account);
     let message = translate!(

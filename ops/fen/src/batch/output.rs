@@ -208,16 +208,16 @@ pub(super) fn format_file_run_summary(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::payment_files::{BatchNextStep, BatchOrder, Batches};
+    use fen_book::payment_files::{BatchNextStep, BatchOperation, Batches};
 
     #[test]
     fn file_without_recent_progress_is_shown_as_stopped() {
         let file = BatchFile { key: 7, message_id: "M".to_owned(), items: 50_000, ..BatchFile::default() };
         let progress = BatchProgress { position: 20_000, ..BatchProgress::default() };
         let mut batches = Batches::default();
-        batches.take(&BatchOrder::Enter(Box::new(file)), Timestamp::new(0));
-        let report = BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn };
-        let entry = batches.take(&report, Timestamp::new(2_000_000_000)).entry.unwrap();
+        batches.apply_command(&BatchOperation::Enter(Box::new(file)), Timestamp::new(0));
+        let report = BatchOperation::Report { key: 7, progress, next: BatchNextStep::GoesOn };
+        let entry = batches.apply_command(&report, Timestamp::new(2_000_000_000)).entry.unwrap();
         let seconds = |seconds: u64| Some(Timestamp::new(seconds * 1_000_000_000));
         assert_eq!(format_batch_state(&entry, seconds(3)), "at 20,000 of 50,000, 10000 per second");
         assert_eq!(format_batch_state(&entry, seconds(13)), "stopped at 20,000");

@@ -180,7 +180,7 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let erased = location
                 .open_existing()?
                 .payment_files()
-                .erase_instruction_texts(name)
+                .erase_standing_instruction_texts(name)
                 .map_err(payment_files_failure)?;
             print_erasure_result(
                 &erased,

@@ -14,7 +14,7 @@ use fen_payments::report::statement::{
 };
 use fen_payments::rules::PaymentFileRules;
 use fen_terms::Day;
-use fen_workflows::files::{now, utc_now};
+use fen_workflows::files::{current_local_day_and_minute, utc_now};
 use std::path::PathBuf;
 
 /// Number of entries read per request.
@@ -86,7 +86,7 @@ pub(super) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
         .payment_files()
         .business_date()
         .map_err(payment_files_failure)?
-        .unwrap_or(now(&PaymentFileRules::default()).0);
+        .unwrap_or(current_local_day_and_minute(&PaymentFileRules::default()).0);
     if from > today {
         return Err(Failure::rejected(translate!("cli-batch-from-has-not-come-bank-day-is", from, today)));
     }

@@ -18,7 +18,9 @@ use fen_payments::file_store::FileStoreError;
 use fen_payments::reason::{FileError, Reason};
 use fen_payments::repeats::DuplicateReport;
 use fen_payments::report::status_report;
-use fen_workflows::files::{DuplicatePolicy, FileProgressEvent, LoadedRules, PaymentFilesError, utc_now};
+use fen_workflows::files::{
+    DuplicatePolicy, FileProgressEvent, LoadedPaymentFileRules, PaymentFilesError, utc_now,
+};
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -157,7 +159,7 @@ fn file_rejection(error: &PaymentFilesError) -> Option<FileError> {
 fn report_rejection(
     report: &Path,
     path: &Path,
-    (processing_rules, message_id): (&LoadedRules, Option<&str>),
+    (processing_rules, message_id): (&LoadedPaymentFileRules, Option<&str>),
     error: &FileError,
 ) -> Result<(), Failure> {
     let file =

@@ -8,7 +8,7 @@ use crate::exit::Failure;
 use crate::print::{self, count};
 use crate::verify::found_in_cluster;
 use fen_api::{Client, ClusterConnection};
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_book::{AccountFlags, AccountId, CreateTransferStatus, TransferId};
 use fen_cluster::local::{LocalCluster, LocalClusterLayout, NodeIpAssignment, enable_browser_consoles};
 use fen_connection::{Connection, report_query};
@@ -234,7 +234,7 @@ fn disburse_and_collect_loans(cluster: &dyn Connection) -> Result<LoanPortfolioS
         cluster.create_accounts(&accounts)?.iter().map(|outcome| outcome.status.name()),
     )?;
     let effective_on = business_date(input::parse_date("effective_on", "2026-03-02")?);
-    let disburse = |number: u128| LoanOrder {
+    let disburse = |number: u128| LoanOperation {
         id: 1 << 100 | number,
         loan_id: 7_000_000 + number,
         effective_on,

@@ -13,9 +13,9 @@ use borrowers::{PRODUCTS, SampleCustomer};
 use fen_accounting::PostingSide;
 use fen_accounting::voucher::{Voucher, VoucherLine};
 use fen_api::ClusterConnection;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::collections::{CollectionAction, CollectionCaseOperation};
-use fen_book::loan::order::{LoanAction, LoanOrder};
+use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy, TakingsTerms};
 use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, Transfer};
 use fen_cluster::local::LocalCluster;
@@ -93,7 +93,7 @@ pub(super) fn start(directory: &Path) -> Result<LocalCluster, Failure> {
         cluster.bootstrap(1).await.map_err(|error| failure(&error))?;
         let client = cluster.client().map_err(|error| failure(&error))?;
         let network = ClusterConnection::from_client(tokio::runtime::Handle::current(), client);
-        let today = files::now(&PaymentFileRules::default()).0;
+        let today = files::current_local_day_and_minute(&PaymentFileRules::default()).0;
         let filling = tokio::task::spawn_blocking(move || simulate_year(&network, &network, today));
         filling.await.map_err(|error| failure(&error))?
     })?;
@@ -189,7 +189,7 @@ impl BankSimulation<'_> {
         actions: impl IntoIterator<Item = (AccountId, AgreementAction)>,
     ) -> Result<(), Failure> {
         let order =
-            |(account_id, act)| AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
+            |(account_id, act)| AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
         let command = AgreementCommand::Orders(actions.into_iter().map(order).collect());
         expect_created_or_duplicate(
             self.ledger.execute_agreement_command(&command)?.iter().map(|outcome| outcome.status.name()),
@@ -290,7 +290,7 @@ impl BankSimulation<'_> {
             let act =
                 input::disbursement_action(customer.loan_product().id, account.get(), principal, None, None);
             let effective_on = business_date(self.business_date);
-            disbursements.push(LoanOrder {
+            disbursements.push(LoanOperation {
                 id: self.new_id(),
                 loan_id: customer.loan_id(),
                 effective_on,

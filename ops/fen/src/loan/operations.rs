@@ -194,7 +194,8 @@ pub(super) fn fetch_loan_currency_number(
 /// Rejects a date far from today as the first date of a new ledger, because it becomes the business date,
 /// which cannot be moved back.
 fn check_first_business_date(on: Day) -> Result<(), Failure> {
-    let (today, _) = fen_workflows::files::now(&fen_payments::rules::PaymentFileRules::default());
+    let (today, _) =
+        fen_workflows::files::current_local_day_and_minute(&fen_payments::rules::PaymentFileRules::default());
     let Some(reason) = fen_workflows::first_day::implausible_first_date_reason(on, today) else {
         return Ok(());
     };

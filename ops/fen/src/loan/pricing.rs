@@ -7,7 +7,7 @@ use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{CommandOutcome, print_outcome, require_success, to_json_line};
 use crate::print::{self, Column};
 use clap::Args;
-use fen_book::Outcome;
+use fen_book::TimestampedStatus;
 use fen_book::loan::pricing::{FloatingRate, ProductPricingRules, Repricing};
 use fen_connection::report_query;
 use fen_json::loan_queries::PayoffQuoteRequest;
@@ -132,8 +132,8 @@ pub(crate) fn reprice_product(arguments: &RepriceLoanArguments, json: bool) -> R
         .product
         .ok_or_else(|| Failure::unreachable(text!("cli-product-product-has-terms-that-this-version")))?;
     product.pricing = arguments.apply_to(product.pricing)?;
-    let Outcome { timestamp, status } = connection.put_product(product)?;
-    let outcome = CommandOutcome::from(&Outcome { timestamp, status: status.name() });
+    let TimestampedStatus { timestamp, status } = connection.put_product(product)?;
+    let outcome = CommandOutcome::from(&TimestampedStatus { timestamp, status: status.name() });
     let message = translate!("cli-loan-repriced", product = arguments.product, from = arguments.from);
     print_outcome(&require_success(outcome)?, &[("product_id", arguments.product)], &message, json)
 }

@@ -92,11 +92,11 @@ impl HistoryExcerptReport {
         let requested_by = latest_recorded_caller(records.iter().rev().copied());
         let last = records.last().copied().unwrap_or_default();
         let non_monetary_operation = trailing_non_money_record(&records)
-            .filter(|_| !last.is_transfer())
+            .filter(|_| !last.is_money_transfer())
             .map(|record| Value::Object(non_monetary_record_fields(&record)));
         // The postings of one event are linked, up to the last one.
         let is_linked =
-            |record: &&Transfer| record.is_transfer() && record.flags.contains(TransferFlags::LINKED);
+            |record: &&Transfer| record.is_money_transfer() && record.flags.contains(TransferFlags::LINKED);
         let same_event =
             records.iter().rev().skip(1).take_while(is_linked).filter(|_| loan_posting(&last).is_some());
         let mut transfers: Vec<Transfer> = std::iter::once(&last).chain(same_event).copied().collect();

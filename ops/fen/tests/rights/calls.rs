@@ -8,7 +8,7 @@ use fen_access::access::AccessCommand;
 use fen_access::request::AccessControlRequest;
 use fen_api::{Client, ClientError, records, wire};
 use fen_book::payment_files::{
-    BatchFile, BatchNextStep, BatchOrder, BatchProgress, BatchReply, BatchStatus, Instruction,
+    BatchFile, BatchNextStep, BatchOperation, BatchProgress, BatchReply, BatchStatus, Instruction,
 };
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, TransferId};
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
@@ -26,8 +26,8 @@ fn to_debug_reply<T: std::fmt::Debug>(result: Result<T, ClientError>) -> Option<
 }
 
 /// Builds a file that awaits approval, with none of its items executed.
-pub(super) fn pending_file(subject: RequestTargets) -> BatchOrder {
-    BatchOrder::Enter(Box::new(BatchFile {
+pub(super) fn pending_file(subject: RequestTargets) -> BatchOperation {
+    BatchOperation::Enter(Box::new(BatchFile {
         key: subject.file(),
         message_id: format!("file-{}", subject.ledger),
         initiator: "Payroll".to_owned(),
@@ -71,20 +71,21 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
         Op::EraseTexts => return to_debug_reply(client.erase_remittance_texts(subject.file(), (0, 0)).await),
         Op::SubmitFile => client.submit_payment_file_command(&pending_file(subject)).await,
         Op::ReleaseFile => {
-            let reply =
-                client.submit_payment_file_command(&BatchOrder::Release { key: subject.file(), by }).await;
+            let reply = client
+                .submit_payment_file_command(&BatchOperation::Release { key: subject.file(), by })
+                .await;
             let exists = |reply: &BatchReply| reply.outcome.status != BatchStatus::NotFound;
             return to_debug_reply(
                 reply.map(|reply| Some(reply).filter(exists).ok_or("there is no payment file")),
             );
         }
         Op::CancelFile => {
-            client.submit_payment_file_command(&BatchOrder::Cancel { key: subject.file(), by }).await
+            client.submit_payment_file_command(&BatchOperation::Cancel { key: subject.file(), by }).await
         }
         Op::ReportFile => {
             let progress = BatchProgress::default();
             client
-                .submit_payment_file_command(&BatchOrder::Report {
+                .submit_payment_file_command(&BatchOperation::Report {
                     key: subject.file(),
                     progress,
                     next: BatchNextStep::GoesOn,
@@ -94,7 +95,7 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
         Op::EnterStanding => {
             let name = || "standing instructions".to_owned();
             let file = BatchFile { key: 78, initiator: name(), submitted_by: name(), ..BatchFile::default() };
-            client.submit_payment_file_command(&BatchOrder::Enter(Box::new(file))).await
+            client.submit_payment_file_command(&BatchOperation::Enter(Box::new(file))).await
         }
         Op::Instruct => {
             // The instruction has no payment days, so the ledger rejects it.
@@ -111,7 +112,7 @@ async fn file_call(client: &Client, operation: Operation, subject: RequestTarget
                 given_by: String::new(),
                 cancelled_by: String::new(),
             };
-            client.submit_payment_file_command(&BatchOrder::Instruct(Box::new(instruction))).await
+            client.submit_payment_file_command(&BatchOperation::Instruct(Box::new(instruction))).await
         }
         _other_group => return None,
     })

@@ -9,7 +9,7 @@ use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Operation, Role};
 use fen_api::ClientError;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::LoanOrder;
+use fen_book::loan::order::LoanOperation;
 use fen_json::command::{ExecCommand, parse_command};
 use serde_json::{Value, json};
 use std::fmt::{Debug, Display};
@@ -140,7 +140,7 @@ async fn decision_in_another_currency(bank: &Bank) {
     bank.create_as("lender", &decision).await;
 }
 
-fn parse_loan_event(request: &Value) -> LoanOrder {
+fn parse_loan_event(request: &Value) -> LoanOperation {
     let command = parse_command(&fen_json::parse(&request.to_string()).unwrap()).unwrap();
     let ExecCommand::LoanEvents(_, mut events) = command else { panic!("{request} is not a loan event") };
     events.remove(0).into_command()

@@ -4,7 +4,7 @@ use super::CardsConfig;
 use super::test_bank::{CARDHOLDER_ACCOUNT, TestBank, sample_card_message};
 use super::token::CardToken;
 use crate::record_log::RecordLog;
-use fen_book::home::{Path, path};
+use fen_book::home::{SlotRoute, slot_route};
 use fen_book::{AccountId, Transfer};
 use fen_connection::Connection;
 use serde_json::{Value, json};
@@ -156,8 +156,8 @@ fn records_are_routed_to_the_cardholders_shard() {
     let mut log = RecordLog::new(shown["reference"].as_str().unwrap().parse().unwrap(), 1_001);
     let record = log.read(&*bank.ledger).unwrap()[0];
     let purchase = Transfer { debit_account_id: AccountId::new(CARDHOLDER_ACCOUNT), ..record };
-    assert!(matches!(path(&purchase), Path::Within(_)));
-    assert_eq!(path(&record), path(&purchase));
+    assert!(matches!(slot_route(&purchase), SlotRoute::Within(_)));
+    assert_eq!(slot_route(&record), slot_route(&purchase));
 }
 
 #[test]

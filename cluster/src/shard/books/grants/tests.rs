@@ -7,7 +7,7 @@ use crate::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_access::access::{AccessChange, AccessCommand, AccessControl, Scope};
 use fen_access::{Principal, Role};
 use fen_book::customer::CustomerState;
-use fen_book::receivables::order::ReceivableOrder;
+use fen_book::receivables::order::ReceivableOperation;
 use fen_book::{Account, AccountId, Amount, ChainEnd, Code, LedgerCode, Transfer, TransferFlags, TransferId};
 use fen_ledger::shard::Shard;
 use fen_store::checkpoint::PageStore;
@@ -132,10 +132,12 @@ impl GrantsFixture {
     }
 
     fn payment_rejection_message(&mut self, callers: &str, amount: u128) -> String {
-        let (before, response) =
-            (self.ledger.shard().book().tail().next_number(), self.submit_payment(callers, amount, 0));
+        let (before, response) = (
+            self.ledger.shard().book().journal_tail().next_number(),
+            self.submit_payment(callers, amount, 0),
+        );
         assert_eq!(
-            self.ledger.shard().book().tail().next_number(),
+            self.ledger.shard().book().journal_tail().next_number(),
             before,
             "a rejected command must leave no record"
         );
@@ -222,12 +224,13 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     // Grants survive serialisation, and applying an update twice changes nothing.
     let serialized = serde_json::to_vec(bank.ledger.grants()).unwrap();
     assert_eq!(serde_json::from_slice::<ShardGrants>(&serialized).unwrap(), *bank.ledger.grants());
-    let (before, records) = (bank.ledger.state_digest(), bank.ledger.shard().book().tail().next_number());
+    let (before, records) =
+        (bank.ledger.state_digest(), bank.ledger.shard().book().journal_tail().next_number());
     let replayed = bank.access_control.next_grants_update(0).unwrap();
     assert!(replayed.includes_all_changes && replayed.are_grants_enforced);
     bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&replayed).unwrap());
     assert_eq!(
-        (bank.ledger.state_digest(), bank.ledger.shard().book().tail().next_number()),
+        (bank.ledger.state_digest(), bank.ledger.shard().book().journal_tail().next_number()),
         (before, records)
     );
 }
@@ -458,7 +461,7 @@ fn teller_can_remove_only_limits_set_by_tellers() {
             shares_facts: false,
             reference: 0,
         };
-        let order = AgreementOrder {
+        let order = AgreementOperation {
             account_id: AccountId::new(account),
             effective_on: fen_book::BusinessDate::default(),
             act: AgreementAction::SetCustomer(Box::new(record)),
@@ -501,7 +504,7 @@ fn limit_changes_need_currency_scope_but_state_changes_do_not() {
             shares_facts: false,
             reference: 0,
         };
-        let order = AgreementOrder {
+        let order = AgreementOperation {
             account_id: AccountId::new(1),
             effective_on: fen_book::BusinessDate::default(),
             act: AgreementAction::SetCustomer(Box::new(record)),
@@ -542,10 +545,10 @@ fn ledger_initiated_payments_need_no_role() {
     let response = bank.apply(kind::RESERVE_ON_SOURCE, steps::mark_ledger_initiated(&payment).as_bytes());
     let (result, progress) = steps::decode_step_results(&response).unwrap()[0];
     assert_eq!((result.status, progress), (0, steps::EventDisposition::Final));
-    let settle = |act| AgreementOrder {
+    let settle = |act| AgreementOperation {
         account_id: AccountId::ZERO,
         effective_on: fen_book::BusinessDate::default(),
-        act: AgreementAction::Receivable(ReceivableOrder { receivable_id: 1, act }),
+        act: AgreementAction::Receivable(ReceivableOperation { receivable_id: 1, act }),
     };
     let settle = AgreementCommand::Orders(vec![settle(ReceivableAction::Settle { id: 1, is_paid: true })]);
     assert_eq!(parse_rejection(&bank.apply(book::AGREEMENTS, &settle.encode())), None);

@@ -12,7 +12,10 @@ fn test_bank_with_newest_behaviour() -> TestBank {
 /// Returns a customer who stays and one who moves.
 fn staying_and_moving_customers() -> [AccountId; 2] {
     [false, true].map(|moves| {
-        (0..CUSTOMER_COUNT).map(customer_account_id).find(|id| moving_slots().holds(*id) == moves).unwrap()
+        (0..CUSTOMER_COUNT)
+            .map(customer_account_id)
+            .find(|id| moving_slots().contains_account(*id) == moves)
+            .unwrap()
     })
 }
 

@@ -2,7 +2,7 @@
 
 use super::*;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::receivables::discount_income;
+use fen_book::receivables::discount_income_account;
 
 fn apply_agreement_command(bank: &mut TestBank, json: &str) {
     let ExecCommand::Agreements(_, orders) = parse_command(&fen_json::parse(json).unwrap()).unwrap() else {
@@ -16,7 +16,9 @@ fn discount_is_earned_daily_after_a_split() {
     for debtor_moves in [false, true] {
         let find = |mut numbers: std::ops::Range<u128>, moves| {
             customer_account_id(
-                numbers.find(|number| moving_slots().holds(customer_account_id(*number)) == moves).unwrap(),
+                numbers
+                    .find(|number| moving_slots().contains_account(customer_account_id(*number)) == moves)
+                    .unwrap(),
             )
         };
         let (debtor, holder) = (find(0..CUSTOMER_COUNT, debtor_moves), find(100..200, !debtor_moves));
@@ -37,10 +39,10 @@ fn discount_is_earned_daily_after_a_split() {
         apply_agreement_command(&mut bank, &confirm);
         apply_agreement_command(&mut bank, &sell);
         bank.apply_loan_command(None, r#"{"op":"day_end","through":"2026-01-05"}"#);
-        assert_eq!(bank.sum_balances_across_shards(discount_income(CNY_LEDGER))[3], 50);
+        assert_eq!(bank.sum_balances_across_shards(discount_income_account(CNY_LEDGER))[3], 50);
         bank.split_shard(|_bank| {});
         bank.apply_loan_command(None, r#"{"op":"day_end","through":"2026-01-25"}"#);
-        assert_eq!(bank.sum_balances_across_shards(discount_income(CNY_LEDGER))[3], 250);
+        assert_eq!(bank.sum_balances_across_shards(discount_income_account(CNY_LEDGER))[3], 250);
         let accounts = bank
             .shards
             .iter()

@@ -16,7 +16,7 @@ fn run_payment(environment: &mut CrossShardFixture, transfer: Transfer) -> (Stat
 }
 
 fn record_count(environment: &CrossShardFixture, shard: u32) -> usize {
-    environment.shard_books(shard).shard().book().tail().open_chunk().records.len()
+    environment.shard_books(shard).shard().book().journal_tail().open_chunk().records.len()
 }
 
 #[test]
@@ -32,7 +32,7 @@ fn payment_is_reserved_in_state_and_recorded_once_per_shard() {
     let payer = account(&environment, 1, anna);
     assert_eq!((payer.debits_pending.get(), payer.debits_posted.get()), (400, 0));
     assert_eq!(record_count(&environment, 1), before[0], "no record is written yet");
-    let position = environment.shard_books(1).shard().book().position(anna).unwrap();
+    let position = environment.shard_books(1).shard().book().account_with_reservations(anna).unwrap();
     assert_eq!(position.pendings.iter().map(|open| open.id).collect::<Vec<_>>(), [transfer.id]);
     // Funds in flight cannot be spent, and their id cannot be reused.
     let too_much = sample_transfer(51, anna, customer_account_id(1, 1), 601);
@@ -198,7 +198,7 @@ fn history_records_payment_initiator() {
     environment.apply(1, kind::DECIDE_ON_SOURCE, &decisions);
     let book = environment.shard_books(1).shard().book();
     for (id, name) in [(80, "person/clerk-1"), (81, ""), (82, "person/clerk-2")] {
-        let record = book.tail().find(TransferId::new(id)).unwrap();
+        let record = book.journal_tail().find(TransferId::new(id)).unwrap();
         let number = book.tail_number_at_timestamp(record.timestamp).unwrap();
         assert_eq!(book.tail_caller_before(number).as_deref(), Some(name));
     }

@@ -86,7 +86,7 @@ impl Proposer {
         propose_in_order(entries, |entry| group.propose(entry)).await?;
         let position = group.read(|machine| {
             let book = machine.shard().book();
-            let (records, accounts) = (book.tail().next_number().get(), book.accounts().len() as u64);
+            let (records, accounts) = (book.journal_tail().next_number().get(), book.accounts().len() as u64);
             (
                 machine.primary_site_applied_index.unwrap_or(0),
                 FeedPosition::after(records, accounts, Timestamp::ZERO),

@@ -7,10 +7,10 @@ use crate::sim_cluster::first_day;
 use fen_api::{replies, wire};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::ChargeKind;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanId, LoanOperation, Opening};
 use fen_book::loan::product::{Product, ProductId, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, Outcome};
+use fen_book::{Account, AccountFlags, AccountId, Amount, BusinessDate, Code, TimestampedStatus};
 use fen_terms::{Amortisation, Percent, Period, PeriodUnit, Rate, Rounding, RoundingMode};
 
 /// The loan product that all lenders use.
@@ -22,9 +22,9 @@ const BORROWERS_PER_LENDER: u128 = 4;
 #[derive(Clone, Debug)]
 pub struct SubmittedLoanEvent {
     /// The event as sent.
-    pub loan_command: LoanOrder,
+    pub loan_command: LoanOperation,
     /// The outcome, once received.
-    pub outcome: Option<Outcome<LoanStatus>>,
+    pub outcome: Option<TimestampedStatus<LoanStatus>>,
 }
 
 /// A business date reported by an end-of-day response.
@@ -155,7 +155,7 @@ impl Lender {
 
     async fn send_events(&mut self) {
         let count = self.client.rng.between(1, 3);
-        let commands: Vec<LoanOrder> = (0..count).map(|_| self.random_event()).collect();
+        let commands: Vec<LoanOperation> = (0..count).map(|_| self.random_event()).collect();
         let first = {
             let mut history = lock_ignoring_poison(&self.client.context.history);
             let first = history.loan_events.len();
@@ -173,10 +173,14 @@ impl Lender {
         }
     }
 
-    fn random_event(&mut self) -> LoanOrder {
+    fn random_event(&mut self) -> LoanOperation {
         let id = self.client.next_id().get();
-        let order =
-            |loan_id, operation| LoanOrder { id, loan_id, effective_on: BusinessDate::ZERO, act: operation };
+        let order = |loan_id, operation| LoanOperation {
+            id,
+            loan_id,
+            effective_on: BusinessDate::ZERO,
+            act: operation,
+        };
         let rng = &mut self.client.rng;
         if self.loans.is_empty() || rng.chance(300_000) {
             let number = 1 + u128::from(rng.below(4)) % BORROWERS_PER_LENDER;

@@ -8,10 +8,11 @@ use super::{CNY_LEDGER, GatewayCalls, SimClient, SubmittedTransfer, lock_ignorin
 use crate::sim_cluster::first_day;
 use fen_api::{payment_files, records, wire};
 use fen_book::payment_files::{
-    BatchEntry, BatchFile, BatchOrder, BatchProgress, BatchReply, InstructionFilter, Instructions,
+    BatchEntry, BatchFile, BatchOperation, BatchProgress, BatchReply, InstructionFilter,
+    StandingInstructionListing,
 };
 use fen_book::{
-    Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Outcome, Timestamp, Transfer,
+    Account, AccountId, Amount, BusinessDate, CreateTransferStatus, Timestamp, TimestampedStatus, Transfer,
 };
 use fen_payments::check::validate_file;
 use fen_payments::ids::FileIds;
@@ -59,7 +60,7 @@ pub struct PayrollClient {
 /// A request from the file execution thread to the ledger, or the thread's final result.
 enum PayrollRequest {
     GetBusinessDate,
-    FileRegistryCommand(BatchOrder),
+    FileRegistryCommand(BatchOperation),
     CreateTransfers(Vec<Transfer>),
     ExecutionFinished(Box<Result<RunResult, RunError>>),
 }
@@ -100,7 +101,7 @@ impl PaymentLedger for PayrollChannel {
             mismatched_response()
         }
     }
-    fn registry(&self, command: &BatchOrder) -> Result<BatchReply, LedgerError> {
+    fn registry(&self, command: &BatchOperation) -> Result<BatchReply, LedgerError> {
         if let PayrollResponse::FileRegistryReply(reply) =
             self.call(PayrollRequest::FileRegistryCommand(command.clone()))?
         {
@@ -138,7 +139,10 @@ impl PaymentLedger for PayrollChannel {
             }
         }))
     }
-    fn standing_instructions(&self, _which: InstructionFilter) -> Result<Instructions, LedgerError> {
+    fn standing_instructions(
+        &self,
+        _which: InstructionFilter,
+    ) -> Result<StandingInstructionListing, LedgerError> {
         mismatched_response()
     }
     fn execution_timestamps(&self, _ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
@@ -259,7 +263,7 @@ impl PayrollClient {
         outcomes: &OutcomesFile,
     ) -> BatchProgress {
         loop {
-            let registered = self.registry(&BatchOrder::Enter(Box::new(file.clone()))).await;
+            let registered = self.registry(&BatchOperation::Enter(Box::new(file.clone()))).await;
             let Some(entry) = registered.entry else {
                 self.client.context.trace.record_failure(&format!(
                     "the payment file was not registered: {}",
@@ -352,7 +356,7 @@ impl PayrollClient {
         list.business_date.map(BusinessDate::new)
     }
 
-    async fn registry(&mut self, command: &BatchOrder) -> BatchReply {
+    async fn registry(&mut self, command: &BatchOperation) -> BatchReply {
         let message = payment_files::encode_payment_file_command(command);
         let reply = self
             .client
@@ -386,7 +390,7 @@ impl PayrollClient {
         drop(history);
         let status = |number| CreateTransferStatus::from_number(number).map(ItemStatus::Transfer);
         let outcome = |result: &records::PackedResult| {
-            Some(Outcome { timestamp: result.timestamp, status: status(result.status)? })
+            Some(TimestampedStatus { timestamp: result.timestamp, status: status(result.status)? })
         };
         let responses: Option<ItemOutcomes> = results.iter().map(outcome).collect();
         responses.expect("the cluster returns only statuses known to this release")

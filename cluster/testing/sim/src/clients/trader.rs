@@ -8,11 +8,11 @@ use super::lender::Lender;
 use super::{GatewayCalls, SimClient, decode_transfer_status, lock_ignoring_poison};
 use crate::sim_cluster::first_day;
 use fen_api::{records, replies, wire};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::{
@@ -41,7 +41,7 @@ pub struct FirmPayment {
 #[derive(Clone, Debug)]
 pub struct SubmittedReceivableCommand {
     /// The command as sent.
-    pub command: ReceivableOrder,
+    pub command: ReceivableOperation,
     /// The status, once received.
     pub status: Option<AgreementStatus>,
 }
@@ -197,7 +197,7 @@ impl TradeFinanceClient {
         &mut self,
         operations: Vec<(AccountId, AgreementAction)>,
     ) -> Vec<AgreementStatus> {
-        let order = |(account_id, operation)| AgreementOrder {
+        let order = |(account_id, operation)| AgreementOperation {
             account_id,
             effective_on: BusinessDate::default(),
             act: operation,
@@ -226,7 +226,7 @@ impl TradeFinanceClient {
     }
 
     /// Sends receivable commands and updates the holdings from the results.
-    async fn submit_receivable_commands(&mut self, commands: Vec<(AccountId, ReceivableOrder)>) {
+    async fn submit_receivable_commands(&mut self, commands: Vec<(AccountId, ReceivableOperation)>) {
         let first = {
             let mut history = lock_ignoring_poison(&self.lending_client.client.context.history);
             let first = history.trade_finance.receivable_commands.len();
@@ -279,7 +279,7 @@ impl TradeFinanceClient {
         let is_elsewhere = client.rng.chance(500_000);
         let operation =
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late: late_terms };
-        let order = ReceivableOrder { receivable_id: client.next_id().get(), act: operation };
+        let order = ReceivableOperation { receivable_id: client.next_id().get(), act: operation };
         self.submit_receivable_commands(vec![(debtor, order)]).await;
     }
 
@@ -319,7 +319,7 @@ impl TradeFinanceClient {
             };
             let debtor =
                 self.debtor_by_receivable.get(&claim).copied().filter(|_| client.rng.chance(500_000));
-            let order = ReceivableOrder { receivable_id: claim, act: operation };
+            let order = ReceivableOperation { receivable_id: claim, act: operation };
             commands.push((debtor.unwrap_or(AccountId::ZERO), order));
         }
         self.submit_receivable_commands(commands).await;

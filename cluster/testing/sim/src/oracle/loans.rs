@@ -12,12 +12,12 @@ use fen_book::command::kind;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::event::EventId;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{BusinessDate, Outcome};
+use fen_book::{BusinessDate, TimestampedStatus};
 use prost::Message;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The outcomes that the shards' ledgers returned for each event, including retries.
-type LoanOutcomesByEvent = BTreeMap<EventId, Vec<Outcome<LoanStatus>>>;
+type LoanOutcomesByEvent = BTreeMap<EventId, Vec<TimestampedStatus<LoanStatus>>>;
 
 /// Compares the clients' responses with the outcomes from the shadow books of all shards.
 pub fn check_loans(trace: &RunTrace, history: &ClientHistory, shards: &BTreeMap<u32, ReplayedLog>) {

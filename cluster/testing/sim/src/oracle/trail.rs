@@ -343,7 +343,8 @@ impl HistoryReconstructor<'_> {
         request_interval_ms: (u64, u64),
     ) {
         let requested = request.transfer;
-        let hold = self.stored_transfers.get(&(source, requested.id)).filter(|record| record.is_transfer());
+        let hold =
+            self.stored_transfers.get(&(source, requested.id)).filter(|record| record.is_money_transfer());
         let is_reserved = hold.is_some_and(|hold| hold.flags.contains(TransferFlags::PENDING));
         if !requested.flags.contains(TransferFlags::PENDING) && !is_reserved {
             return self.reconstruct_cross_shard_payment(
@@ -369,7 +370,7 @@ impl HistoryReconstructor<'_> {
             request_interval_ms,
             is_stored_as_marker: false,
         };
-        let Some(held) = record(self, source, requested.id).filter(Transfer::is_transfer) else {
+        let Some(held) = record(self, source, requested.id).filter(Transfer::is_money_transfer) else {
             if leg_record.is_some() || matches!(client_status, Status::Created | Status::Exists) {
                 return self.report_violation(&requested, "posted without a reservation");
             }
@@ -395,7 +396,7 @@ impl HistoryReconstructor<'_> {
             timeout: TimeoutSeconds::ZERO,
             ..requested
         };
-        if leg_record.is_transfer() {
+        if leg_record.is_money_transfer() {
             self.add_event(
                 target,
                 single_event(leg_record.timestamp, leg, Status::Created, Some(request_interval_ms)),
@@ -422,7 +423,7 @@ impl HistoryReconstructor<'_> {
         self.reconstruct_settlement(
             (source, target),
             &requested,
-            leg_record.is_transfer(),
+            leg_record.is_money_transfer(),
             request_interval_ms,
         );
     }
@@ -453,8 +454,8 @@ impl HistoryReconstructor<'_> {
         };
         let (payer, amount) = (requested.debit_account_id, requested.amount.get());
         let mut sent = SentPayment { payer, amount, request_interval_ms, posted_at: None };
-        match (paid.filter(Transfer::is_transfer), arrived) {
-            (Some(paid), Some(arrived)) if arrived.is_transfer() => {
+        match (paid.filter(Transfer::is_money_transfer), arrived) {
+            (Some(paid), Some(arrived)) if arrived.is_money_transfer() => {
                 if [paid.amount, arrived.amount] != [requested.amount; 2] {
                     return self.report_violation(
                         &requested,
@@ -485,7 +486,7 @@ impl HistoryReconstructor<'_> {
                 return self
                     .report_violation(&requested, "the payer was debited, but the payee was not credited");
             }
-            (None, Some(arrived)) if arrived.is_transfer() => {
+            (None, Some(arrived)) if arrived.is_money_transfer() => {
                 return self
                     .report_violation(&requested, "the payee was credited, but the payer was not debited");
             }

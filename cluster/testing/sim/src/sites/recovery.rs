@@ -53,7 +53,7 @@ enum RecoveryKind {
 type ShardRecords = BTreeMap<u32, Vec<Transfer>>;
 
 fn transfers_in_open_chunk(machine: &ShardMachine) -> Vec<Transfer> {
-    let chunk = machine.shard().book().tail().open_chunk();
+    let chunk = machine.shard().book().journal_tail().open_chunk();
     assert_eq!(chunk.number, 0, "a run fits in one chunk");
     chunk.records.clone()
 }

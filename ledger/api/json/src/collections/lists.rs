@@ -4,7 +4,7 @@ use super::queries::{LoansDueSoonQuery, WorkListQuery, page_size_or_default};
 use crate::responses::{Date, Id, MinorUnits, responses};
 use fen_book::Book;
 use fen_book::collections::{
-    CasePage, ListCursor, LoanCollectionCase, OverdueLoanSelection, PromiseToPay, WorkListSortOrder,
+    CollectionCasePage, ListCursor, LoanCollectionCase, OverdueLoanSelection, PromiseToPay, WorkListSortOrder,
 };
 use fen_terms::Day;
 
@@ -84,7 +84,7 @@ fn to_usize(limit: u32) -> usize {
 }
 
 impl WorkList {
-    fn new(book: &Book, sort: &str, limit: u32, page: &CasePage) -> Self {
+    fn new(book: &Book, sort: &str, limit: u32, page: &CollectionCasePage) -> Self {
         Self {
             business_date: book.loans().business_date().and_then(Date::from_business_date),
             sort: sort.to_owned(),

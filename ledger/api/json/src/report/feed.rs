@@ -13,8 +13,8 @@ use crate::write_json_string;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
-use fen_book::non_money::{Applied, NonMoneyRecord};
-use fen_book::payment_files::{BatchOrder, Decision};
+use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
+use fen_book::payment_files::{BatchOperation, BatchReservationDecision};
 use fen_ledger::Change;
 use serde_json::{Map, Value};
 use std::fmt::Write as _;
@@ -62,70 +62,72 @@ fn command_fields(non_money: &NonMoneyRecord) -> CommandFields {
 }
 
 fn write_applied_command(out: &mut CommandFields, non_money: &NonMoneyRecord) {
-    match non_money.applied() {
-        Ok(Applied::Limit(change)) => {
+    match non_money.decode_command() {
+        Ok(NonMoneyCommand::Limit(change)) => {
             out.text("op", "set_limits").text("account_id", change.account_id);
             out.text("limit", change.limit);
         }
-        Ok(Applied::Loans(LoanCommand::PutProduct(product))) => {
+        Ok(NonMoneyCommand::Loans(LoanCommand::PutProduct(product))) => {
             out.text("op", "put_product").text("id", product.id).value("stopped", product.is_stopped);
         }
-        Ok(Applied::Loans(LoanCommand::DayEnd { through, .. })) => {
+        Ok(NonMoneyCommand::Loans(LoanCommand::DayEnd { through, .. })) => {
             out.text("op", "day_end");
             out.date("through", through);
             out.date("business_date", non_money.day);
         }
-        Ok(Applied::Loans(LoanCommand::Orders(orders))) => {
+        Ok(NonMoneyCommand::Loans(LoanCommand::Orders(orders))) => {
             for order in &orders {
                 out.text("product_id", non_money.product_id);
                 write_loan_command(out, order);
             }
         }
-        Ok(Applied::Agreements(AgreementCommand::PutProduct(product))) => {
+        Ok(NonMoneyCommand::Agreements(AgreementCommand::PutProduct(product))) => {
             out.text("op", "put_deposit_product").text("id", product.id);
         }
-        Ok(Applied::Agreements(AgreementCommand::Orders(orders))) => {
+        Ok(NonMoneyCommand::Agreements(AgreementCommand::Orders(orders))) => {
             for order in &orders {
                 write_agreement_fields(out, order, non_money.day);
             }
         }
-        Ok(Applied::File(order)) => write_payment_file_command(out, &order),
-        Ok(Applied::Caller(name)) => _ = out.text("op", "caller").text("who", name),
-        Ok(Applied::Grants(grants)) => _ = out.text("op", "grants").stored_json("grants", grants),
+        Ok(NonMoneyCommand::File(order)) => write_payment_file_command(out, &order),
+        Ok(NonMoneyCommand::Caller(name)) => _ = out.text("op", "caller").text("who", name),
+        Ok(NonMoneyCommand::Grants(grants)) => _ = out.text("op", "grants").stored_json("grants", grants),
         // A loan with its decision is reported as two separate changes. A command from a newer release
         // appears only as encoded bytes.
-        Ok(Applied::Agreements(AgreementCommand::Lend(_))) | Err(_) => {}
+        Ok(NonMoneyCommand::Agreements(AgreementCommand::Lend(_))) | Err(_) => {}
     }
 }
 
-fn write_payment_file_command(out: &mut CommandFields, order: &BatchOrder) {
+fn write_payment_file_command(out: &mut CommandFields, order: &BatchOperation) {
     out.text("op", "batch").text("file", format_args!("{:032x}", order.key()));
     match order {
-        BatchOrder::Enter(file) => {
+        BatchOperation::Enter(file) => {
             out.text("order", "enter")
                 .text("message_id", &file.message_id)
                 .text("initiator", &file.initiator);
             out.value("items", file.items).text("sum", file.sum)
         }
-        BatchOrder::Release { by, .. } => out.text("order", "release").text("by", by),
-        BatchOrder::Cancel { by, .. } => out.text("order", "cancel").text("by", by),
-        BatchOrder::Report { progress, .. } => {
+        BatchOperation::Release { by, .. } => out.text("order", "release").text("by", by),
+        BatchOperation::Cancel { by, .. } => out.text("order", "cancel").text("by", by),
+        BatchOperation::Report { progress, .. } => {
             out.text("order", "report").value("taken", progress.taken).value("refused", progress.refused)
         }
-        BatchOrder::Decide { decision, .. } => {
+        BatchOperation::Decide { decision, .. } => {
             let decision_name = match decision {
-                Decision::Post => "post",
-                Decision::Void => "void",
+                BatchReservationDecision::Post => "post",
+                BatchReservationDecision::Void => "void",
             };
             out.text("order", "decide").text("decision", decision_name)
         }
-        BatchOrder::Instruct(instruction) => {
+        BatchOperation::Instruct(instruction) => {
             let amount = instruction.amount.map_or_else(|| "due".to_owned(), |amount| amount.to_string());
             out.text("order", "instruct").text("name", &instruction.name);
             out.text("amount", amount).date("first_on", instruction.first_on)
         }
-        BatchOrder::Withdraw { name, by } => out.text("order", "withdraw").text("name", name).text("by", by),
-        BatchOrder::Begin { day } => out.text("order", "begin").date("day", *day),
+        BatchOperation::Withdraw { name, by } => {
+            out.text("order", "withdraw").text("name", name).text("by", by)
+        }
+        BatchOperation::Begin { day } => out.text("order", "begin").date("day", *day),
     };
 }
 

@@ -103,7 +103,7 @@ impl From<&ModelPerformance> for ModelReport {
         }
         // A loan's decision is stored on its customer's shard, so it is among these decisions.
         let bands = decided.into_iter().map(|(band, decided)| {
-            let (from, below) = model.scale.ends(band);
+            let (from, below) = model.scale.band_bounds(band);
             let text = |score: Option<Score>| score.map(|score| score.to_string());
             let loans = model.bands.get(&band).map(LoansReport::from).unwrap_or_default();
             BandReport { band, from: text(from), below: text(below), decided, loans }

@@ -5,7 +5,7 @@ use crate::reply::to_json;
 use crate::responses::{Date, Id, MinorUnits, ToResponse as _, responses};
 use fen_book::loan::classes::Class;
 use fen_book::loan::money::Money;
-use fen_book::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice, Vintage};
+use fen_book::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio, Vintage};
 use std::collections::BTreeMap;
 
 responses! {
@@ -46,7 +46,7 @@ responses! {
     }
 
     /// Totals for a subset of the loans.
-    struct SliceResponse of |slice: &Slice| {
+    struct SliceResponse of |slice: &LoanGroupTotals| {
         loans: u64,
         principal: MinorUnits,
         provision: MinorUnits,
@@ -79,12 +79,12 @@ responses! {
 
 fn loan_totals_by_name<'a>(
     names: impl Iterator<Item = &'a str>,
-    slices: &[Slice],
+    slices: &[LoanGroupTotals],
 ) -> BTreeMap<String, SliceResponse> {
     names.map(str::to_owned).zip(slices.iter().map(SliceResponse::from)).collect()
 }
 
-fn ageing_responses(slices: &[Slice]) -> Vec<AgeingResponse> {
+fn ageing_responses(slices: &[LoanGroupTotals]) -> Vec<AgeingResponse> {
     let names = AGEING_BUCKETS.iter().map(|(name, _)| (*name).to_owned());
     names
         .zip(slices)

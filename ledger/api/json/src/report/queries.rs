@@ -305,7 +305,7 @@ reports! {
 
     /// The performance of each credit model.
     "lookup_models" "/v1/models" CreditModel
-    Models(no_parameters: ()) -> ModelReport, MERGE_BY_DECISION_MODEL, |book| convert_to_results(&book.model_performance());
+    Models(no_parameters: ()) -> ModelReport, MERGE_BY_DECISION_MODEL, |book| convert_to_results(&book.credit_model_performance());
 
     /// Deposit products with their current terms.
     "lookup_deposit_products" "/v1/deposit-products" Product

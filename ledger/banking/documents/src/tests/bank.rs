@@ -6,7 +6,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::pricing::Repricing;
 use fen_book::loan::product::Product;
-use fen_book::loan::row::Row;
+use fen_book::loan::row::ScheduleRow;
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::LoanView;
 use fen_book::{
@@ -158,7 +158,7 @@ impl TestBank {
             return Some(days);
         }
         (step.kind == LoanStepKind::WaitUntilDue).then(|| {
-            let days = |row: &Row| self.today().days_until(row.due_on);
+            let days = |row: &ScheduleRow| self.today().days_until(row.due_on);
             self.loan_view().rows.iter().map(days).find(|days| *days > 0).unwrap_or(1).min(100).into()
         })
     }

@@ -8,7 +8,7 @@ use super::words::{parse_chinese_amount, parse_english_amount};
 use crate::{CustomerDocument, DocumentError, DocumentSettings, DocumentSource, Language};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::{Money, Parts};
-use fen_book::loan::row::Row;
+use fen_book::loan::row::ScheduleRow;
 use fen_book::loan::view::{LoanState, LoanView};
 use fen_terms::{Day, Percent};
 use fen_workflows::language::format_day;
@@ -44,8 +44,8 @@ fn column_amounts(document: &CustomerDocument, header: &str) -> Vec<i128> {
 }
 
 /// Checks that a document's table has exactly these instalments, and their totals.
-pub(super) fn check_instalments(document: &CustomerDocument, rows: &[&Row], log: &[String]) {
-    let amounts = |row: &Row| {
+pub(super) fn check_instalments(document: &CustomerDocument, rows: &[&ScheduleRow], log: &[String]) {
+    let amounts = |row: &ScheduleRow| {
         [
             row.due.principal,
             row.due.interest,
@@ -235,7 +235,7 @@ impl DocumentChecker {
 
     fn check_reminder(&mut self, bank: &TestBank, view: &LoanView, reminder: &CustomerDocument) {
         let (text, log) = (&reminder.opening_paragraphs[1], &bank.command_log);
-        let overdue: Vec<&Row> = view
+        let overdue: Vec<&ScheduleRow> = view
             .rows
             .iter()
             .filter(|row| row.due_on < view.as_of && row.outstanding().total().is_positive())

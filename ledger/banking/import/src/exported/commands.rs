@@ -6,7 +6,7 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::control_account_product_bits;
 use fen_book::loan::day_end::TIMESTAMPS_PER_CHUNK;
-use fen_book::non_money::{Applied, NonMoneyRecord};
+use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_book::{AccountId, BusinessDate, Code, LedgerCode, Timestamp};
 use fen_tabular::TextReader;
 use serde_json::Value;
@@ -28,7 +28,7 @@ pub(super) struct LoanExportReader {
 /// A command to replay.
 pub(super) struct ExportedCommand {
     pub(super) line: u64,
-    pub(super) command: Applied,
+    pub(super) command: NonMoneyCommand,
     /// Everything booked before this timestamp must be replayed first.
     pub(super) replay_after_timestamp: u64,
     /// The clock value at which the command is replayed.
@@ -104,23 +104,23 @@ impl LoanExportReader {
         }
         let record =
             parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
-        let command = record.applied().map_err(|reason| self.error_at_line(&reason))?;
+        let command = record.decode_command().map_err(|reason| self.error_at_line(&reason))?;
         let timestamp = record.stamp.get();
         let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();
         let (replay_after_timestamp, clock_timestamp) = match &command {
             // A day-end has the timestamp of the last posting before the new date.
-            Applied::Loans(LoanCommand::DayEnd { .. }) => (timestamp + 1, timestamp + chunk),
-            Applied::Loans(LoanCommand::Orders(_))
-            | Applied::Agreements(AgreementCommand::Orders(_) | AgreementCommand::Lend(_)) => {
+            NonMoneyCommand::Loans(LoanCommand::DayEnd { .. }) => (timestamp + 1, timestamp + chunk),
+            NonMoneyCommand::Loans(LoanCommand::Orders(_))
+            | NonMoneyCommand::Agreements(AgreementCommand::Orders(_) | AgreementCommand::Lend(_)) => {
                 (timestamp, timestamp + LOAN_EVENT_EXTRA_TIMESTAMPS)
             }
             // A limit set when an account is opened has the account's timestamp.
-            Applied::Limit(_) => (timestamp + 1, timestamp + 1),
-            Applied::Loans(LoanCommand::PutProduct(_))
-            | Applied::Agreements(AgreementCommand::PutProduct(_))
-            | Applied::File(_)
-            | Applied::Caller(_)
-            | Applied::Grants(_) => (timestamp, timestamp),
+            NonMoneyCommand::Limit(_) => (timestamp + 1, timestamp + 1),
+            NonMoneyCommand::Loans(LoanCommand::PutProduct(_))
+            | NonMoneyCommand::Agreements(AgreementCommand::PutProduct(_))
+            | NonMoneyCommand::File(_)
+            | NonMoneyCommand::Caller(_)
+            | NonMoneyCommand::Grants(_) => (timestamp, timestamp),
         };
         Ok(Some(LoanExportLine::Command(ExportedCommand {
             line: self.line,
@@ -156,9 +156,9 @@ impl ControlAccounts {
         let mut lines = LoanExportReader::open(path)?;
         while let Some(line) = lines.next()? {
             let LoanExportLine::Command(ExportedCommand { command, .. }) = line else { continue };
-            let product = if let Applied::Loans(LoanCommand::PutProduct(product)) = &command {
+            let product = if let NonMoneyCommand::Loans(LoanCommand::PutProduct(product)) = &command {
                 product.id
-            } else if let Applied::Agreements(AgreementCommand::PutProduct(product)) = &command {
+            } else if let NonMoneyCommand::Agreements(AgreementCommand::PutProduct(product)) = &command {
                 product.id
             } else {
                 continue;

@@ -18,7 +18,7 @@ use crate::target::ImportTarget;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::status::LoanStatus;
-use fen_book::non_money::Applied;
+use fen_book::non_money::NonMoneyCommand;
 use fen_book::receivables;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, CreateAccountStatus, CreateTransferStatus,
@@ -339,9 +339,9 @@ impl<'a> Replay<'a> {
         let ExportedCommand { line, command: applied, clock_timestamp, .. } = command;
         self.set_clock(clock_timestamp);
         match applied {
-            Applied::Limit(change) => self.set_limits(&[(line, change)]),
-            Applied::Loans(LoanCommand::DayEnd { through, .. }) => self.close_day(line, through),
-            Applied::Loans(command) => {
+            NonMoneyCommand::Limit(change) => self.set_limits(&[(line, change)]),
+            NonMoneyCommand::Loans(LoanCommand::DayEnd { through, .. }) => self.close_day(line, through),
+            NonMoneyCommand::Loans(command) => {
                 let statuses: Vec<&str> = match self.target.execute_loan_command(&command)? {
                     LoanReply::Product(outcome) => vec![outcome.status.name()],
                     LoanReply::Orders(outcomes) => {
@@ -358,17 +358,17 @@ impl<'a> Replay<'a> {
                 Ok(())
             }
             // Imported sales have no spare timestamps for repayments, so the result would differ silently.
-            Applied::Agreements(command) if AgreementCommand::has_microfinance(&command.encode()) => {
+            NonMoneyCommand::Agreements(command) if AgreementCommand::has_microfinance(&command.encode()) => {
                 self.summary.record_rejection(line, "takings_loans_and_security_are_not_imported");
                 Ok(())
             }
-            Applied::Agreements(command) => {
+            NonMoneyCommand::Agreements(command) => {
                 let statuses = self.target.submit_agreement_command(&command)?;
                 self.count_command_statuses(line, &statuses);
                 Ok(())
             }
             // Caller records stay with the original ledger.
-            Applied::File(_) | Applied::Caller(_) | Applied::Grants(_) => Ok(()),
+            NonMoneyCommand::File(_) | NonMoneyCommand::Caller(_) | NonMoneyCommand::Grants(_) => Ok(()),
         }
     }
 

@@ -14,7 +14,7 @@ use crate::submission::{FileInspection, Submission};
 use crate::throttle::ThrottledSource;
 use crate::uploads;
 use data_encoding::HEXLOWER;
-use fen_book::payment_files::{Acceptance, BatchFile, TEXT_BYTES_MAX};
+use fen_book::payment_files::{BatchAcceptanceMode, BatchFile, TEXT_BYTES_MAX};
 use fen_book::{Amount, BusinessDate, LedgerCode};
 use sha2::{Digest as _, Sha256};
 use std::cell::RefCell;
@@ -117,8 +117,8 @@ fn build_registry_record(
         None => HEXLOWER.encode(&content[..16]),
     };
     let acceptance = match head.acceptance_mode {
-        Acceptance::Items => Acceptance::Items,
-        Acceptance::Whole | Acceptance::Held => {
+        BatchAcceptanceMode::Items => BatchAcceptanceMode::Items,
+        BatchAcceptanceMode::Whole | BatchAcceptanceMode::Held => {
             check_all_or_nothing(checked, submission.linked_transfers_max)?
         }
     };
@@ -166,7 +166,7 @@ pub fn new_payments_content_hash(content: [u8; 32]) -> [u8; 32] {
 
 /// Validates an all-or-nothing file, which must contain only transfers for a single day. It runs as one
 /// linked command if it fits, and through reservations otherwise.
-fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Acceptance, FileError> {
+fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<BatchAcceptanceMode, FileError> {
     let rejected = |reason, message: String| Err(FileError::with_reason(reason, "group header", message));
     if let Some((position, id, error)) = checked.error_samples.first() {
         return rejected(
@@ -190,5 +190,5 @@ fn check_all_or_nothing(checked: &CheckedFile, chain_max: usize) -> Result<Accep
         return rejected(Reason::DateInvalid, message);
     }
     let is_linked = usize::try_from(checked.item_count).is_ok_and(|items| items <= chain_max);
-    Ok(if is_linked { Acceptance::Whole } else { Acceptance::Held })
+    Ok(if is_linked { BatchAcceptanceMode::Whole } else { BatchAcceptanceMode::Held })
 }

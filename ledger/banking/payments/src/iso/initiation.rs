@@ -22,7 +22,7 @@ use crate::item::{
 use crate::reason::{FileError, ItemError, Reason};
 use crate::rules::PaymentFileRules;
 use crate::values::{self, excerpt};
-use fen_book::payment_files::Acceptance;
+use fen_book::payment_files::BatchAcceptanceMode;
 use fen_messages::{LocalizableMessage, message};
 use fen_terms::{Currency, Day};
 use std::io::Read;
@@ -351,7 +351,7 @@ impl<'a, R: Read> PaymentInitiationParser<'a, R> {
                 text.clone_into(&mut self.header_mut().created_at);
             }
             ElementTag::Authorisation if text == ALL_OR_NOTHING => {
-                self.header_mut().acceptance_mode = Acceptance::Whole;
+                self.header_mut().acceptance_mode = BatchAcceptanceMode::Whole;
             }
             ElementTag::NumberOfTransactions => {
                 let count: u64 = text.parse().map_err(|_| {

@@ -1,6 +1,6 @@
 //! Tests the days on which instant and ordinary transfers are executed, and the version of the status report.
 
-use fen_book::payment_files::BatchOrder;
+use fen_book::payment_files::BatchOperation;
 use fen_book::{AccountId, Timestamp};
 use fen_connection::Connection;
 use fen_ledger::Ledger;
@@ -61,7 +61,7 @@ fn paid_by_day(text: &str, hour: u16, past: &str) -> [u128; 4] {
     let store = FileStore::new(directory.path().join("files"));
     let inspection =
         store.validate_and_store(&books, &path, (&rules, &rules_text), &submission, &mut |_| {}).unwrap();
-    books.registry(&BatchOrder::Enter(Box::new(inspection.registry_record))).unwrap();
+    books.registry(&BatchOperation::Enter(Box::new(inspection.registry_record))).unwrap();
     DAYS.map(|day| {
         let entry = books.batches(None).unwrap().remove(0);
         store

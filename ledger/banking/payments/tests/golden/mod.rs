@@ -7,11 +7,11 @@
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::product::{Product, SpecifiedTerms};
 use fen_book::payment_files::{
-    BatchEntry, BatchOrder, BatchReply, Instruction, InstructionFilter, Instructions,
+    BatchEntry, BatchOperation, BatchReply, Instruction, InstructionFilter, StandingInstructionListing,
 };
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Balances, Book, BusinessDate, Code, Command, LedgerCode,
-    Outcome, Prefetch, Reply, Timestamp, Transfer, TransferId,
+    Prefetch, Reply, Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_ledger::{Statement, StatementLine};
 use fen_payments::file_store::{FileStore, Submission};
@@ -50,9 +50,14 @@ impl InMemoryLedger {
     }
 }
 
-fn convert_outcomes<S>(outcomes: Vec<Outcome<S>>, status: impl Fn(S) -> ItemStatus) -> ItemOutcomes {
-    let convert_outcome =
-        |outcome: Outcome<S>| Outcome { timestamp: outcome.timestamp, status: status(outcome.status) };
+fn convert_outcomes<S>(
+    outcomes: Vec<TimestampedStatus<S>>,
+    status: impl Fn(S) -> ItemStatus,
+) -> ItemOutcomes {
+    let convert_outcome = |outcome: TimestampedStatus<S>| TimestampedStatus {
+        timestamp: outcome.timestamp,
+        status: status(outcome.status),
+    };
     outcomes.into_iter().map(convert_outcome).collect()
 }
 
@@ -61,7 +66,7 @@ impl PaymentLedger for InMemoryLedger {
         Ok(self.0.borrow().loans().business_date())
     }
 
-    fn registry(&self, order: &BatchOrder) -> Result<BatchReply, LedgerError> {
+    fn registry(&self, order: &BatchOperation) -> Result<BatchReply, LedgerError> {
         let Reply::Batch(reply) = self.apply(&Command::Batch(&order.encode())) else {
             unreachable!("{REPLY_MISMATCH_MESSAGE}")
         };
@@ -69,11 +74,14 @@ impl PaymentLedger for InMemoryLedger {
     }
 
     fn batches(&self, _message_id: Option<&str>) -> Result<Vec<BatchEntry>, LedgerError> {
-        Ok(self.0.borrow().batches().iter().cloned().collect())
+        Ok(self.0.borrow().payment_files().iter().cloned().collect())
     }
 
-    fn standing_instructions(&self, which: InstructionFilter) -> Result<Instructions, LedgerError> {
-        Ok(self.0.borrow().batches().standing_instructions().find(which))
+    fn standing_instructions(
+        &self,
+        which: InstructionFilter,
+    ) -> Result<StandingInstructionListing, LedgerError> {
+        Ok(self.0.borrow().payment_files().standing_instructions().find(which))
     }
 
     fn batch_limits(&self) -> BatchLimits {
@@ -108,8 +116,9 @@ impl PaymentLedger for InMemoryLedger {
 
     fn execution_timestamps(&self, ids: &[u128]) -> Result<Vec<Option<Timestamp>>, LedgerError> {
         let book = self.0.borrow();
-        let find_transfer =
-            |id: &u128| book.tail().find(TransferId::new(*id)).filter(|record| record.is_transfer());
+        let find_transfer = |id: &u128| {
+            book.journal_tail().find(TransferId::new(*id)).filter(|record| record.is_money_transfer())
+        };
         Ok(ids.iter().map(|id| find_transfer(id).map(|record| record.timestamp)).collect())
     }
 
@@ -194,7 +203,7 @@ fn file_responses_match_golden_files() {
         .validate_and_store(&bank, &golden_file_path("payments.xml"), (&rules, ""), &submission, &mut |_| {})
         .unwrap();
     let entry =
-        bank.registry(&BatchOrder::Enter(Box::new(inspected.registry_record))).unwrap().entry.unwrap();
+        bank.registry(&BatchOperation::Enter(Box::new(inspected.registry_record))).unwrap().entry.unwrap();
     let stored = store.open_entry(&entry).unwrap();
     stored.execute(&bank, &entry, today, &mut |_| {}).unwrap();
     let entry = bank.batches(None).unwrap().remove(0);
@@ -307,9 +316,9 @@ fn interrupted_standing_instruction_run_resumes_and_pays_once() {
         given_by: "anna".to_owned(),
         cancelled_by: String::new(),
     };
-    bank.registry(&BatchOrder::Instruct(Box::new(instruction))).unwrap();
+    bank.registry(&BatchOperation::Instruct(Box::new(instruction))).unwrap();
     // The run that started the first day ended before it registered that day's file.
-    bank.registry(&BatchOrder::Begin { day: day("2026-03-01") }).unwrap();
+    bank.registry(&BatchOperation::Begin { day: day("2026-03-01") }).unwrap();
     let today = Day::parse("2026-03-02").unwrap();
     // The second store is on another machine and recreates the last day's file.
     let stores = ["here", "there"].map(|name| FileStore::new(dir.path().join(name)));

@@ -6,13 +6,13 @@
 
 use super::case::CreditApplication;
 use crate::order::CommandError;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::decision::{
-    CreditDecision, DecisionCause, DecisionOutcome, Sandbox, Score, ScoreScale, SharedRecord,
+    CreditDecision, DecisionCause, DecisionOutcome, ModelTrialLimits, Score, ScoreScale, SignedFeatureSource,
 };
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening, OriginationData};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::loan::product::{ProductId, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Amount, BusinessDate, LedgerCode, Reply};
@@ -204,7 +204,7 @@ impl DecisionRecorder<'_> {
         let Some(order) = loan else {
             let account_id = AccountId::new(case.account.unwrap_or(entry.id));
             let act = AgreementAction::Decide(Box::new(entry));
-            let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
+            let order = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
             let status = self.execute_single_operation(&AgreementCommand::Orders(vec![order]))?;
             return Ok(RecordedDecision { recording_status: Some(status), disbursement: None });
         };
@@ -257,13 +257,16 @@ impl DecisionRecorder<'_> {
             annual_rate: decision.annual_rate,
             periods: decision.repayment_periods,
             shared: shared
-                .map(|shared| SharedRecord { consent: shared.consent_id, record: shared.record_hash.get() })
+                .map(|shared| SignedFeatureSource {
+                    consent: shared.consent_id,
+                    record: shared.record_hash.get(),
+                })
                 .collect(),
             sandbox: policy.trial_limits.map(|sandbox| {
                 // Each shard counts the approvals of its own customers against an equal share of the sandbox.
                 let shards =
                     u32::try_from(self.connection.shard_count().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
-                Sandbox {
+                ModelTrialLimits {
                     approvals: sandbox.approval_count_max / shards,
                     amount: Amount::new(sandbox.total_amount_max.get() / u128::from(shards)),
                     last_day: sandbox.last_day,
@@ -278,7 +281,7 @@ fn build_disbursement_command(
     (case, id): (&CreditApplication, &str),
     decision: &Decision,
     product_id: ProductId,
-) -> Option<LoanOrder> {
+) -> Option<LoanOperation> {
     let (PolicyOutcome::Approve, Some(account), Some(amount)) = (decision.outcome, case.account, case.amount)
     else {
         return None;
@@ -304,7 +307,7 @@ fn build_disbursement_command(
         },
     };
     let act = LoanAction::Disburse(Box::new(opening));
-    Some(LoanOrder { id: event_id, loan_id, effective_on: BusinessDate::default(), act })
+    Some(LoanOperation { id: event_id, loan_id, effective_on: BusinessDate::default(), act })
 }
 
 impl StoredDecision {

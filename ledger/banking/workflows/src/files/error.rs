@@ -17,7 +17,7 @@ pub enum PaymentFilesError {
     /// The file repeats payments of earlier files, and that has not been confirmed.
     #[error("{} items were paid by an earlier file", .0.count)]
     DuplicatePayments(DuplicateReport),
-    /// The registry rejected the command.
+    /// The payment file registry rejected the command.
     #[error("{0}")]
     Rejected(BatchStatus),
     /// No such file was submitted.

@@ -1,6 +1,6 @@
 //! Determines a payment file's remaining work from its state.
 
-use fen_book::payment_files::{Acceptance, BatchEntry, BatchState};
+use fen_book::payment_files::{BatchAcceptanceMode, BatchEntry, BatchState};
 use fen_payments::file_store::{FileStore, FileStoreError};
 
 /// Returns whether the file has work to execute once its date arrives.
@@ -19,7 +19,7 @@ pub fn is_runnable(entry: &BatchEntry) -> bool {
 /// Returns an error if the file is not stored locally.
 pub(super) fn needs_outcome_fetch(store: &FileStore, entry: &BatchEntry) -> Result<bool, FileStoreError> {
     match entry.state {
-        BatchState::Cancelled => Ok(entry.file.acceptance != Acceptance::Held),
+        BatchState::Cancelled => Ok(entry.file.acceptance != BatchAcceptanceMode::Held),
         BatchState::Done => Ok(!store.open_entry(entry)?.has_outcomes(entry)?),
         BatchState::AwaitsRelease
         | BatchState::GoesOn

@@ -1,7 +1,7 @@
 //! Standing instructions: creation, cancellation, execution on their due dates, and their remittance texts.
 
-use super::{EraseRemittanceTextsResult, LoadedRules, PaymentFiles, PaymentFilesError};
-use fen_book::payment_files::{BatchOrder, BatchStatus, InstructionFilter, Instructions};
+use super::{EraseRemittanceTextsResult, LoadedPaymentFileRules, PaymentFiles, PaymentFilesError};
+use fen_book::payment_files::{BatchOperation, BatchStatus, InstructionFilter, StandingInstructionListing};
 use fen_payments::file_store::FileStoreError;
 use fen_payments::ledger::PaymentLedger as _;
 use fen_payments::run::RunError;
@@ -18,7 +18,7 @@ impl PaymentFiles<'_> {
     pub fn create_standing_instructions(
         &self,
         path: &Path,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
         recurring: &Recurrence,
     ) -> Result<RegistrationSummary, PaymentFilesError> {
         let today = self.business_date()?.unwrap_or_else(|| loaded_rules.local_day_and_minute().0);
@@ -46,7 +46,7 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the ledger request fails.
-    pub fn list_standing_instructions(&self) -> Result<Instructions, PaymentFilesError> {
+    pub fn list_standing_instructions(&self) -> Result<StandingInstructionListing, PaymentFilesError> {
         Ok(self.ledger.standing_instructions(InstructionFilter::All)?)
     }
 
@@ -59,7 +59,7 @@ impl PaymentFiles<'_> {
         name: &str,
         cancelled_by: &str,
     ) -> Result<BatchStatus, PaymentFilesError> {
-        let command = BatchOrder::Withdraw { name: name.to_owned(), by: cancelled_by.to_owned() };
+        let command = BatchOperation::Withdraw { name: name.to_owned(), by: cancelled_by.to_owned() };
         let status = self.ledger.registry(&command)?.outcome.status;
         let is_done = matches!(status, BatchStatus::Created | BatchStatus::Exists);
         if is_done { Ok(status) } else { Err(PaymentFilesError::Rejected(status)) }
@@ -70,7 +70,7 @@ impl PaymentFiles<'_> {
     ///
     /// # Errors
     /// Returns an error if the disk fails or no node is reachable.
-    pub fn erase_instruction_texts(
+    pub fn erase_standing_instruction_texts(
         &self,
         name: &str,
     ) -> Result<EraseRemittanceTextsResult, PaymentFilesError> {
@@ -86,7 +86,7 @@ impl PaymentFiles<'_> {
     /// After an error, a retry resumes.
     pub fn register_instruction_files(
         &self,
-        loaded_rules: &LoadedRules,
+        loaded_rules: &LoadedPaymentFileRules,
     ) -> Result<Option<Day>, PaymentFilesError> {
         let Some(today) = self.business_date()? else { return Ok(None) };
         let rules = (&loaded_rules.rules, loaded_rules.source_text.as_str());

@@ -8,9 +8,9 @@ use crate::purpose::rule::{PAYEES_MAX, SpendingRule};
 use crate::quantity::{AccountId, Amount, Code, LedgerCode};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding,
-    DepositDayCount, DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, InterestRounding,
-    IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy, Overdraft, Posting, PostingEvery, RateChange,
-    RoundedEach, RoundingUnit, Term, Tier, TierRule, Withholding,
+    DepositDayCount, DepositTerms, EarlyWay, EarlyWithdrawalTerms, HoldingPeriodRate,
+    InterestPostingSchedule, InterestRounding, IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy,
+    Overdraft, PostingEvery, RateChange, RoundedEach, RoundingUnit, Term, Tier, TierRule, Withholding,
 };
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 
@@ -34,7 +34,7 @@ impl FieldWriter {
         self.u128(rate.parts().cast_unsigned());
     }
 
-    fn deposit_money(&mut self, money: Money) {
+    fn unsigned_money(&mut self, money: Money) {
         self.u128(money.get());
     }
 
@@ -47,7 +47,7 @@ impl FieldWriter {
 
     fn tiers(&mut self, tiers: &[Tier]) {
         self.list(tiers, |writer, tier| {
-            writer.deposit_money(tier.above);
+            writer.unsigned_money(tier.above);
             writer.annual_rate(tier.annual_rate);
         });
     }
@@ -74,7 +74,7 @@ impl FieldWriter {
         self.change_rule(terms.change_rule);
         self.balance_rule(terms.balance);
         self.optional(terms.minimum, |writer, minimum| {
-            writer.deposit_money(minimum.amount);
+            writer.unsigned_money(minimum.amount);
             writer.minimum_by(minimum.by);
         });
         self.day_count_rule(terms.day_count);
@@ -84,10 +84,10 @@ impl FieldWriter {
         self.optional(terms.posting.booked, Self::booked);
         self.rounding_unit((terms.rounding.mode, terms.rounding.to));
         self.rounded_each(terms.rounding.each);
-        self.optional(terms.whole_units, Self::deposit_money);
+        self.optional(terms.whole_units, Self::unsigned_money);
         self.optional(terms.overdraft, |writer, overdraft| {
             writer.annual_rate(overdraft.annual_rate);
-            writer.deposit_money(overdraft.free);
+            writer.unsigned_money(overdraft.free);
         });
         self.optional(terms.withholding, Self::withholding);
         self.optional(terms.term, |writer, term| match term {
@@ -105,7 +105,7 @@ impl FieldWriter {
             writer.optional(early.annual_rate, Self::annual_rate);
             writer.annual_rate(early.less);
             writer.u16(early.days);
-            writer.optional(early.part, Self::deposit_money);
+            writer.optional(early.part, Self::unsigned_money);
         });
         self.optional(terms.after_maturity, |writer, after| {
             writer.annual_rate(after.annual_rate);
@@ -173,7 +173,7 @@ impl FieldReader<'_> {
         AnnualRate::from_parts(self.u128()?.cast_signed())
     }
 
-    fn deposit_money(&mut self) -> Option<Money> {
+    fn unsigned_money(&mut self) -> Option<Money> {
         Some(Money::new(self.u128()?))
     }
 
@@ -184,7 +184,7 @@ impl FieldReader<'_> {
 
     fn rate_tiers(&mut self) -> Option<Vec<Tier>> {
         self.list(TIERS_MAX, |reader| {
-            Some(Tier { above: reader.deposit_money()?, annual_rate: reader.annual_rate()? })
+            Some(Tier { above: reader.unsigned_money()?, annual_rate: reader.annual_rate()? })
         })
     }
 
@@ -195,8 +195,8 @@ impl FieldReader<'_> {
         }
     }
 
-    fn interest_posting_rule(&mut self) -> Option<Posting> {
-        Some(Posting {
+    fn interest_posting_rule(&mut self) -> Option<InterestPostingSchedule> {
+        Some(InterestPostingSchedule {
             every: self.posting_every()?,
             last_day: self.optional(Self::u8)?,
             booked: self.optional(Self::booked)?,
@@ -219,7 +219,7 @@ impl FieldReader<'_> {
             annual_rate: self.optional(Self::annual_rate)?,
             less: self.annual_rate()?,
             days: self.u16()?,
-            part: self.optional(Self::deposit_money)?,
+            part: self.optional(Self::unsigned_money)?,
         })
     }
 
@@ -233,7 +233,7 @@ impl FieldReader<'_> {
             change_rule: self.change_rule()?,
             balance: self.balance_rule()?,
             minimum: self.optional(|reader| {
-                Some(MinimumBalance { amount: reader.deposit_money()?, by: reader.minimum_by()? })
+                Some(MinimumBalance { amount: reader.unsigned_money()?, by: reader.minimum_by()? })
             })?,
             day_count: self.day_count_rule()?,
             compounding: self.compounding()?,
@@ -242,9 +242,9 @@ impl FieldReader<'_> {
                 let (mode, to) = self.rounding_unit()?;
                 InterestRounding { mode, to, each: self.rounded_each()? }
             },
-            whole_units: self.optional(Self::deposit_money)?,
+            whole_units: self.optional(Self::unsigned_money)?,
             overdraft: self.optional(|reader| {
-                Some(Overdraft { annual_rate: reader.annual_rate()?, free: reader.deposit_money()? })
+                Some(Overdraft { annual_rate: reader.annual_rate()?, free: reader.unsigned_money()? })
             })?,
             withholding: self.optional(Self::withholding)?,
             term: self.optional(Self::deposit_term)?,
@@ -263,7 +263,7 @@ impl FieldReader<'_> {
         terms.charged_overdraft = self.charged_overdraft()?;
         terms.year_ends_in = self.optional(Self::u8)?;
         terms.held_rates = self.list(TIERS_MAX, |reader| {
-            Some(HeldRate { months: reader.u16()?, annual_rate: reader.annual_rate()? })
+            Some(HoldingPeriodRate { months: reader.u16()?, annual_rate: reader.annual_rate()? })
         })?;
         if self.flag()? {
             terms.introductory = Some(IntroductoryRates { months: self.u16()?, tiers: self.rate_tiers()? });

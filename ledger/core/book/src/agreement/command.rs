@@ -20,7 +20,7 @@ use crate::microfinance::{MicrofinanceAction, TIMESTAMPS_PER_MICROFINANCE_ACTION
 use crate::purpose::register::PARTIES_MAX;
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, Amount, BusinessDate, TransferId};
-use crate::receivables::order::{ReceivableAction, ReceivableOrder};
+use crate::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_terms::Day;
 
 /// Maximum number of operations in one command.
@@ -89,14 +89,14 @@ pub enum AgreementCommand {
     /// Registers a product, as its first version or as a new version.
     PutProduct(Box<DepositProduct>),
     /// Operations, applied in order.
-    Orders(Vec<AgreementOrder>),
+    Orders(Vec<AgreementOperation>),
     /// Loans, each disbursed on the accompanying credit decision, applied in order.
     Lend(Vec<DecidedLoan>),
 }
 
 /// An operation on one account.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct AgreementOrder {
+pub struct AgreementOperation {
     /// The account.
     pub account_id: AccountId,
     /// The business date; zero means the current one.
@@ -105,7 +105,7 @@ pub struct AgreementOrder {
     pub act: AgreementAction,
 }
 
-/// The action of an [`AgreementOrder`].
+/// The action of an [`AgreementOperation`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum AgreementAction {
     /// Opens a deposit: the account earns interest from today.
@@ -141,7 +141,7 @@ pub enum AgreementAction {
         by: Option<AccountId>,
     },
     /// An operation on a receivable owed by the account.
-    Receivable(ReceivableOrder),
+    Receivable(ReceivableOperation),
     /// An operation on a takings loan or on security.
     Microfinance(MicrofinanceAction),
     /// Records a credit decision about the account holder; see [`decision`](crate::decision).
@@ -190,7 +190,7 @@ impl AgreementAction {
     }
 
     /// Returns the operation on a receivable, if the action is one.
-    pub const fn receivable(&self) -> Option<&ReceivableOrder> {
+    pub const fn receivable(&self) -> Option<&ReceivableOperation> {
         if let Self::Receivable(order) = self { Some(order) } else { None }
     }
 
@@ -220,7 +220,7 @@ impl AgreementAction {
 }
 
 /// Returns the kind byte of a command with these operations.
-fn command_kind_byte(operations: &[AgreementOrder]) -> u8 {
+fn command_kind_byte(operations: &[AgreementOperation]) -> u8 {
     let has_microfinance = operations.iter().any(|operation| operation.act.as_microfinance().is_some());
     if has_microfinance { KIND_MICROFINANCE } else { KIND_AGREEMENT_OPERATIONS }
 }
@@ -328,7 +328,8 @@ impl AgreementCommand {
             }
             (kind @ (KIND_AGREEMENT_OPERATIONS | KIND_MICROFINANCE), count) => {
                 let count = usize::try_from(count).ok().filter(|count| *count <= AGREEMENT_OPERATIONS_MAX)?;
-                let operations = (0..count).map(|_| reader.agreement()).collect::<Option<Vec<_>>>();
+                let operations =
+                    (0..count).map(|_| reader.read_agreement_operation()).collect::<Option<Vec<_>>>();
                 Self::Orders(operations.filter(|operations| command_kind_byte(operations) == kind)?)
             }
             (KIND_LOANS_WITH_DECISIONS, count) => {
@@ -376,7 +377,7 @@ impl AgreementCommand {
         let steps: Vec<TransferId> = steps.collect();
         let referenced = operations.iter().filter_map(|operation| match &operation.act {
             AgreementAction::ValueTransfer { transfer_id, .. } => Some(*transfer_id),
-            AgreementAction::Receivable(operation) => operation.act.sale().map(TransferId::new),
+            AgreementAction::Receivable(operation) => operation.act.sale_id().map(TransferId::new),
             AgreementAction::OpenDeposit { .. }
             | AgreementAction::CloseDeposit
             | AgreementAction::SetRule(_)
@@ -413,7 +414,7 @@ impl AgreementCommand {
 }
 
 impl FieldWriter {
-    pub(crate) fn write_agreement_operation(&mut self, operation: &AgreementOrder) {
+    pub(crate) fn write_agreement_operation(&mut self, operation: &AgreementOperation) {
         self.u128(operation.account_id.get());
         self.date(operation.effective_on);
         match &operation.act {
@@ -492,7 +493,7 @@ impl FieldWriter {
 }
 
 impl FieldReader<'_> {
-    pub(crate) fn agreement(&mut self) -> Option<AgreementOrder> {
+    pub(crate) fn read_agreement_operation(&mut self) -> Option<AgreementOperation> {
         let (account_id, effective_on) = (AccountId::new(self.u128()?), BusinessDate::new(self.i32()?));
         let action = match self.u8()? {
             TAG_OPEN_DEPOSIT => {
@@ -537,13 +538,16 @@ impl FieldReader<'_> {
             TAG_RECEIVABLE_OPERATION => AgreementAction::Receivable(self.read_receivable_operation()?),
             _ => return None,
         };
-        Some(AgreementOrder { account_id, effective_on, act: action })
+        Some(AgreementOperation { account_id, effective_on, act: action })
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{AGREEMENT_OPERATIONS_MAX as AGREEMENT_ORDERS_MAX, AgreementAction as AgreementAct};
+pub use self::{
+    AGREEMENT_OPERATIONS_MAX as AGREEMENT_ORDERS_MAX, AgreementAction as AgreementAct,
+    AgreementOperation as AgreementOrder,
+};
 
 impl DecidedLoan {
     /// Returns the borrower's account.
@@ -552,8 +556,8 @@ impl DecidedLoan {
     }
 
     /// Returns the operation that records only the decision.
-    pub fn recorded(&self) -> AgreementOrder {
-        AgreementOrder {
+    pub fn to_decision_operation(&self) -> AgreementOperation {
+        AgreementOperation {
             account_id: self.account_id(),
             effective_on: BusinessDate::default(),
             act: AgreementAction::Decide(Box::new(self.decision.clone())),

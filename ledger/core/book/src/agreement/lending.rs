@@ -5,7 +5,7 @@
 
 use crate::codec::{FieldReader, FieldWriter};
 use crate::decision::CreditDecision;
-use crate::loan::order::LoanOrder;
+use crate::loan::order::LoanOperation;
 
 /// A loan with the credit decision that approves it.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -13,7 +13,7 @@ pub struct DecidedLoan {
     /// The decision, which must be an approval.
     pub decision: CreditDecision,
     /// The disbursement of the approved amount. Its facts refer to the decision.
-    pub order: LoanOrder,
+    pub order: LoanOperation,
 }
 
 impl FieldWriter {

@@ -3,7 +3,7 @@
 use crate::agreement::command::{AgreementAction, AgreementCommand};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
 use crate::receivables::status::ReceivableStatus;
@@ -20,11 +20,11 @@ impl Book {
         body: &[u8],
         last: Timestamp,
         prefetch: &Prefetch,
-    ) -> Vec<Outcome<Status>> {
+    ) -> Vec<TimestampedStatus<Status>> {
         let operations = match AgreementCommand::decode(body).expect(UNDECODABLE_COMMAND_MESSAGE) {
             AgreementCommand::PutProduct(product) => {
                 let status = self.put_deposit_product(*product, last, prefetch);
-                return vec![Outcome { timestamp: last, status }];
+                return vec![TimestampedStatus { timestamp: last, status }];
             }
             AgreementCommand::Orders(operations) => operations,
             AgreementCommand::Lend(loans) => {
@@ -84,7 +84,7 @@ impl Book {
             if matches!(status, Status::Created | Status::Receivable(ReceivableStatus::Created)) {
                 self.record_agreement(operation, timestamp);
             }
-            outcomes.push(Outcome { timestamp, status });
+            outcomes.push(TimestampedStatus { timestamp, status });
         }
         outcomes
     }

@@ -3,7 +3,7 @@
 use crate::book::Book;
 use crate::command_batch::TransferBatch;
 use crate::opening::ChainEnd;
-use crate::outcome::{ChainOutcome, EVENTS_MAX, Outcome};
+use crate::outcome::{ChainOutcome, EVENTS_MAX, TimestampedStatus};
 use crate::pendings::Pending;
 use crate::plan::{PlanningView, reject};
 use crate::prefetch::Prefetch;
@@ -93,7 +93,7 @@ fn precheck_chain_resolution(
     view: PlanningView<'_>,
     event: &ChainEnd,
     timestamp: Timestamp,
-) -> Option<Outcome<CreateTransferStatus>> {
+) -> Option<TimestampedStatus<CreateTransferStatus>> {
     let flags = event.flags;
     if flags != TransferFlags::POST_PENDING_TRANSFER && flags != TransferFlags::VOID_PENDING_TRANSFER {
         return Some(reject(CreateTransferStatus::FlagsAreMutuallyExclusive, timestamp));
@@ -114,5 +114,5 @@ fn precheck_chain_resolution(
     if !is_resolved_by_event {
         return reject_with(CreateTransferStatus::ExistsWithDifferentPendingId);
     }
-    Some(Outcome { timestamp: existing.timestamp, status: CreateTransferStatus::Exists })
+    Some(TimestampedStatus { timestamp: existing.timestamp, status: CreateTransferStatus::Exists })
 }

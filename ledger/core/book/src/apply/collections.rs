@@ -57,7 +57,7 @@ impl Book {
             return true;
         }
         if let Some(first) =
-            self.collections.pending_month_end_as_of().filter(|first| *first > self.loans.today())
+            self.collections.day_after_pending_month_end().filter(|first| *first > self.loans.today())
         {
             self.loans.business_date = Some(first);
             self.begin_business_date(first, now);

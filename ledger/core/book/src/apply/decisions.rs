@@ -8,7 +8,7 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::decision::order::CreditDecision;
 use crate::decision::register::is_within_sandbox_limits;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
 
@@ -23,7 +23,7 @@ impl Book {
         loans: Vec<DecidedLoan>,
         last: Timestamp,
         prefetch: &Prefetch,
-    ) -> Vec<Outcome<Status>> {
+    ) -> Vec<TimestampedStatus<Status>> {
         let count = u64::try_from(loans.len()).unwrap_or(u64::MAX);
         let mut timestamp =
             Timestamp::new(last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_DECIDED_LOAN)));
@@ -35,14 +35,14 @@ impl Book {
                 self.record_decision(loan.account_id(), &loan.decision, decision_timestamp)
             });
             if decision_status == Status::Created {
-                self.record_agreement(&loan.recorded(), decision_timestamp);
+                self.record_agreement(&loan.to_decision_operation(), decision_timestamp);
             }
             outcomes.push(if matches!(decision_status, Status::Created | Status::Exists) {
-                let Outcome { timestamp, status } =
+                let TimestampedStatus { timestamp, status } =
                     self.apply_loan_operation(&mut loan.order, Originator::Client, timestamp, prefetch);
-                Outcome { timestamp, status: Status::Loan(status) }
+                TimestampedStatus { timestamp, status: Status::Loan(status) }
             } else {
-                Outcome { timestamp: decision_timestamp, status: decision_status }
+                TimestampedStatus { timestamp: decision_timestamp, status: decision_status }
             });
         }
         outcomes
@@ -84,7 +84,7 @@ impl Book {
             let is_same = self.credit_decisions.is_duplicate(account, decision);
             return Err(if is_same { Status::Exists } else { Status::ExistsWithDifferentDecision });
         }
-        if decision.shared.iter().any(|shared| self.credit_decisions.is_withdrawn(shared.consent)) {
+        if decision.shared.iter().any(|shared| self.credit_decisions.is_consent_withdrawn(shared.consent)) {
             return Err(Status::ConsentWithdrawn);
         }
         if !decision.shared.is_empty() && self.disallows_data_sharing(account) {
@@ -116,7 +116,7 @@ impl Book {
         if consent == 0 {
             return Status::IdMustNotBeZero;
         }
-        if self.credit_decisions.is_withdrawn(consent) {
+        if self.credit_decisions.is_consent_withdrawn(consent) {
             return Status::Exists;
         }
         let day = self.business_day_number(timestamp);

@@ -3,7 +3,7 @@
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
 use crate::opening::LimitChange;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::plan::can_have_limit;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::SetLimitStatus;
@@ -13,7 +13,7 @@ impl Book {
         &mut self,
         events: &[LimitChange],
         last: Timestamp,
-    ) -> Vec<Outcome<SetLimitStatus>> {
+    ) -> Vec<TimestampedStatus<SetLimitStatus>> {
         let preceding = u64::try_from(events.len()).unwrap_or(u64::MAX).saturating_sub(1);
         let first = last.get().saturating_sub(preceding);
         let mut outcomes = Vec::with_capacity(events.len());
@@ -26,7 +26,7 @@ impl Book {
                 }
                 Err(status) => status,
             };
-            outcomes.push(Outcome { timestamp, status });
+            outcomes.push(TimestampedStatus { timestamp, status });
         }
         outcomes
     }

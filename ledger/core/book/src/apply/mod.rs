@@ -22,7 +22,7 @@ mod receivables;
 use crate::book::Book;
 use crate::command::{Command, Reply};
 use crate::command_batch::{AccountBatch, AccountOpeningBatch, TransferBatch, TransferWithReceiptBatch, run};
-use crate::payment_files::{BatchOrder, BatchReply, BatchStatus};
+use crate::payment_files::{BatchOperation, BatchReply, BatchStatus};
 use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
 use crate::quantity::Timestamp;
@@ -99,7 +99,7 @@ impl Book {
         self.is_cross_shard_command = false;
         self.has_client_posts = false;
         self.posts_to_closed_payees.clear();
-        self.free_unpacked_records();
+        self.free_temporary_record_copies();
         reply
     }
 
@@ -113,7 +113,8 @@ impl Book {
 
     /// Applies a command to the payment file registry.
     fn apply_payment_file_command(&mut self, body: &[u8], timestamp: Timestamp) -> BatchReply {
-        let command = BatchOrder::decode(body).expect("the log accepts only registry commands that decode");
+        let command =
+            BatchOperation::decode(body).expect("the log accepts only registry commands that decode");
         let version = self.behaviour();
         let reply = self.payment_files.apply_with_behaviour(version, &command, timestamp);
         if reply.outcome.status == BatchStatus::Created {

@@ -38,7 +38,7 @@ pub(crate) struct AllLoans<'a> {
 
 impl AllLoans<'_> {
     fn serves_takings_loan(self, key: TakingsLoanKey) -> bool {
-        self.accounts.serves(self.accounts.read(key.0).id)
+        self.accounts.serves(self.accounts.get_copy(key.0).id)
     }
 
     /// Finds a loan that this book serves.

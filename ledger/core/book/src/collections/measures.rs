@@ -135,7 +135,7 @@ impl CollectionCaseRecord {
     }
 
     fn with_month_end_state(&self, loan: &LoanPerformance, month: &ReportingMonth) -> Self {
-        let stored = |money: Money| u64::try_from(money.or_zero().get()).unwrap_or(u64::MAX);
+        let stored = |money: Money| u64::try_from(money.clamp_to_non_negative().get()).unwrap_or(u64::MAX);
         let roll_rate_state = match (loan.portfolio_status, loan.days_past_due(month.end_day_exclusive)) {
             (LoanPortfolioStatus::Open, 0) => 0,
             (LoanPortfolioStatus::Open, 1..=30) => 1,

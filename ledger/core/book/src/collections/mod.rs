@@ -31,6 +31,6 @@ pub use order::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_v
 pub(crate) use register::CollectionTables;
 pub use register::{CollectionCaseRegister, PromiseState, PromiseToPay};
 pub use view::{
-    CasePage, CollectionsReportTotal, CollectionsView, GroupBy, ListCursor, LoanCollectionCase, LoanFilter,
-    OverdueLoanSelection, ParseCursorError, WorkListSortOrder,
+    CollectionCasePage, CollectionsReportTotal, CollectionsView, GroupBy, ListCursor, LoanCollectionCase,
+    LoanFilter, OverdueLoanSelection, ParseCursorError, WorkListSortOrder,
 };

@@ -40,7 +40,7 @@ impl MonthEndPass {
 
 impl CollectionCaseRegister {
     /// Returns the day after the month-end that is being recorded, if there is one.
-    pub(crate) fn pending_month_end_as_of(&self) -> Option<Day> {
+    pub(crate) fn day_after_pending_month_end(&self) -> Option<Day> {
         self.month_end_in_progress.as_ref().map(|pass| pass.month.end_day_exclusive)
     }
 

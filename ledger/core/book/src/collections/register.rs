@@ -67,7 +67,7 @@ pub struct PromiseToPay {
 impl PromiseToPay {
     /// Updates the amount paid, from everything that the borrower has paid on the loan.
     pub(super) fn update_amount_paid(&mut self, paid_in_total: Money) {
-        self.paid = (paid_in_total - self.total_paid_before_promise).or_zero();
+        self.paid = (paid_in_total - self.total_paid_before_promise).clamp_to_non_negative();
     }
 }
 
@@ -328,7 +328,7 @@ impl CollectionCaseRegister {
     }
 
     /// Passes the complete state to a callback as bytes. Equal books produce equal bytes on every replica.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
         self.records.visit_content_bytes(first_hashed_page(Behaviour::NEWEST), sink);
         self.month_end_totals.values().for_each(|total| sink(total.as_bytes()));

@@ -169,7 +169,7 @@ pub struct LoanCollectionCase {
 
 /// One page of a list of collection cases.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct CasePage {
+pub struct CollectionCasePage {
     /// The number of loans on all pages.
     pub total: u64,
     /// The loans on this page.
@@ -288,7 +288,7 @@ impl<'a> CollectionsView<'a> {
         filter: &LoanFilter,
         overdue: OverdueLoanSelection,
         (after, limit): (Option<ListCursor>, usize),
-    ) -> CasePage {
+    ) -> CollectionCasePage {
         let today = self.loans.loans.today();
         let days = i64::from(overdue.days_past_due_min.max(1))..=i64::from(overdue.days_past_due_max);
         self.select_case_page(filter, (after, limit), |loan| {
@@ -309,7 +309,7 @@ impl<'a> CollectionsView<'a> {
         filter: &LoanFilter,
         days: u32,
         (after, limit): (Option<ListCursor>, usize),
-    ) -> CasePage {
+    ) -> CollectionCasePage {
         let today = self.loans.loans.today();
         let last = today.plus_days(days.into()).unwrap_or(Day::MAX);
         self.select_case_page(filter, (after, limit), |loan| {
@@ -328,7 +328,7 @@ impl<'a> CollectionsView<'a> {
         filter: &LoanFilter,
         (after, limit): (Option<ListCursor>, usize),
         position: impl Fn(OpenLoanListEntry) -> Option<ListCursor>,
-    ) -> CasePage {
+    ) -> CollectionCasePage {
         let selection = self.prepare_scan_filter(filter);
         let (mut total, mut remaining) = (0_u64, 0_usize);
         // Whenever there are more than two pages of candidates, keep the best page. The first cursor that was
@@ -354,7 +354,7 @@ impl<'a> CollectionsView<'a> {
         });
         candidates.sort_unstable();
         candidates.truncate(limit);
-        CasePage {
+        CollectionCasePage {
             total,
             cases: candidates.iter().filter_map(|(_, loan)| self.collection_case_at(*loan)).collect(),
             next: candidates.last().map(|(cursor, _)| *cursor).filter(|_| remaining > limit),

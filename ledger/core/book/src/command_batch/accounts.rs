@@ -4,7 +4,7 @@ use super::envelope::{ImportCheckStatuses, ImportFlagsAndTimestamp};
 use super::{BatchProcessor, BatchTimestamps, EventPosition};
 use crate::account::{Account, AccountFlags};
 use crate::book::Book;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::plan::{AccountPlan, AccountRequest, PlannedChainChanges, PlanningView, reject};
 use crate::quantity::Timestamp;
 use crate::status::CreateAccountStatus as Status;
@@ -38,7 +38,7 @@ impl BatchProcessor for AccountBatch {
     type Event = Account;
     type Plan = AccountPlan;
     type Status = Status;
-    type Output = Outcome<Status>;
+    type Output = TimestampedStatus<Status>;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -51,7 +51,7 @@ impl BatchProcessor for AccountBatch {
         view: PlanningView<'_>,
         events: &[Account],
         position: EventPosition,
-    ) -> Result<AccountPlan, Outcome<Status>> {
+    ) -> Result<AccountPlan, TimestampedStatus<Status>> {
         let account = &events[position.index];
         let timestamp = position.timestamp();
         match check_import_flag_and_timestamp(&events[0], account, position.timestamps) {
@@ -68,14 +68,14 @@ impl BatchProcessor for AccountBatch {
         plan.account.timestamp
     }
 
-    fn post(book: &mut Book, plan: &AccountPlan) -> Outcome<Status> {
-        book.open(plan);
-        Outcome { timestamp: plan.account.timestamp, status: Status::Created }
+    fn post(book: &mut Book, plan: &AccountPlan) -> TimestampedStatus<Status> {
+        book.open_planned_account(plan);
+        TimestampedStatus { timestamp: plan.account.timestamp, status: Status::Created }
     }
 
     fn record_rejection(_book: &mut Book, _event: &Account, _status: Status) {}
 
-    fn rejected(outcome: Outcome<Status>) -> Outcome<Status> {
+    fn rejected(outcome: TimestampedStatus<Status>) -> TimestampedStatus<Status> {
         outcome
     }
 }

@@ -9,7 +9,7 @@ mod openings;
 mod transfers;
 
 use crate::book::Book;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::plan::{PlannedChainChanges, PlanningView, reject};
 use crate::prefetch::Prefetch;
 use crate::quantity::Timestamp;
@@ -74,7 +74,7 @@ pub(crate) trait BatchProcessor {
         view: PlanningView<'_>,
         events: &[Self::Event],
         position: EventPosition,
-    ) -> Result<Self::Plan, Outcome<Self::Status>>;
+    ) -> Result<Self::Plan, TimestampedStatus<Self::Status>>;
     /// Makes a plan visible to later members of its chain.
     fn preview(overlay: &mut PlannedChainChanges, book: &Book, plan: &Self::Plan);
     /// Returns the timestamp that the planned record will have.
@@ -83,7 +83,7 @@ pub(crate) trait BatchProcessor {
     fn post(book: &mut Book, plan: &Self::Plan) -> Self::Output;
     /// Records the side effects of a rejection, if any.
     fn record_rejection(book: &mut Book, event: &Self::Event, status: Self::Status);
-    fn rejected(outcome: Outcome<Self::Status>) -> Self::Output;
+    fn rejected(outcome: TimestampedStatus<Self::Status>) -> Self::Output;
     /// Prefetches data for the events from `next` on. Returns the number of events to process before the next call.
     fn look_ahead(_book: &Book, events: &[Self::Event], _next: usize) -> usize {
         events.len()
@@ -174,7 +174,7 @@ fn run_linked_chain<B: BatchProcessor>(
 /// The member that failed a chain, and the timestamps planned for the members before it.
 struct ChainFailure<S> {
     failed_event_index: usize,
-    rejection: Outcome<S>,
+    rejection: TimestampedStatus<S>,
     planned_timestamps: Vec<Timestamp>,
 }
 
@@ -186,7 +186,7 @@ impl<S: Copy> ChainFailure<S> {
         index: usize,
         start: EventPosition,
         chain: &LinkedChainExtent,
-    ) -> Outcome<S> {
+    ) -> TimestampedStatus<S> {
         if index == self.failed_event_index {
             return self.rejection;
         }

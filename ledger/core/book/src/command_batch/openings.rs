@@ -6,7 +6,7 @@ use crate::account::AccountFlags;
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::opening::{AccountOpening, opening_transfer_timestamp};
-use crate::outcome::{OpeningStatus, Outcome};
+use crate::outcome::{OpeningStatus, TimestampedStatus};
 use crate::plan::{
     AccountPlan, AccountRequest, PlannedChainChanges, PlanningView, TransferPlan, TransferRequest, reject,
 };
@@ -22,7 +22,7 @@ pub(crate) struct AccountOpeningPlan {
 /// The [`BatchProcessor`] for `open_accounts`.
 pub(crate) struct AccountOpeningBatch;
 
-const fn status_of_account_only(account: CreateAccountStatus) -> OpeningStatus {
+const fn opening_status_without_transfer(account: CreateAccountStatus) -> OpeningStatus {
     OpeningStatus { account, transfer: None }
 }
 
@@ -30,12 +30,13 @@ impl BatchProcessor for AccountOpeningBatch {
     type Event = AccountOpening;
     type Plan = AccountOpeningPlan;
     type Status = OpeningStatus;
-    type Output = Outcome<OpeningStatus>;
+    type Output = TimestampedStatus<OpeningStatus>;
 
     const TIMESTAMPS_PER_EVENT: u64 = 2;
-    const LINKED_EVENT_FAILED: OpeningStatus = status_of_account_only(CreateAccountStatus::LinkedEventFailed);
+    const LINKED_EVENT_FAILED: OpeningStatus =
+        opening_status_without_transfer(CreateAccountStatus::LinkedEventFailed);
     const LINKED_EVENT_CHAIN_OPEN: OpeningStatus =
-        status_of_account_only(CreateAccountStatus::LinkedEventChainOpen);
+        opening_status_without_transfer(CreateAccountStatus::LinkedEventChainOpen);
 
     fn is_linked(event: &AccountOpening) -> bool {
         event.account.flags.contains(AccountFlags::LINKED)
@@ -45,18 +46,18 @@ impl BatchProcessor for AccountOpeningBatch {
         view: PlanningView<'_>,
         events: &[AccountOpening],
         position: EventPosition,
-    ) -> Result<AccountOpeningPlan, Outcome<OpeningStatus>> {
+    ) -> Result<AccountOpeningPlan, TimestampedStatus<OpeningStatus>> {
         let event = &events[position.index];
         let timestamp = position.timestamp();
         if let Some(status) =
             check_import_flag_and_timestamp(&events[0].account, &event.account, position.timestamps)
         {
-            return Err(reject(status_of_account_only(status), timestamp));
+            return Err(reject(opening_status_without_transfer(status), timestamp));
         }
         let request = AccountRequest { account: &event.account, opening: Some(event), timestamp };
-        let account = view.plan_account(request).map_err(|rejection| Outcome {
+        let account = view.plan_account(request).map_err(|rejection| TimestampedStatus {
             timestamp: rejection.timestamp,
-            status: status_of_account_only(rejection.status),
+            status: opening_status_without_transfer(rejection.status),
         })?;
         if !event.has_balance() {
             return Ok(AccountOpeningPlan { account, transfer: None });
@@ -75,14 +76,14 @@ impl BatchProcessor for AccountOpeningBatch {
         plan.account.account.timestamp
     }
 
-    fn post(book: &mut Book, plan: &AccountOpeningPlan) -> Outcome<OpeningStatus> {
-        book.open(&plan.account);
+    fn post(book: &mut Book, plan: &AccountOpeningPlan) -> TimestampedStatus<OpeningStatus> {
+        book.open_planned_account(&plan.account);
         if let Some(transfer) = &plan.transfer {
             book.post_client_transfer(transfer);
         }
-        Outcome {
+        TimestampedStatus {
             timestamp: plan.account.account.timestamp,
-            status: status_of_account_only(CreateAccountStatus::Created),
+            status: opening_status_without_transfer(CreateAccountStatus::Created),
         }
     }
 
@@ -92,7 +93,7 @@ impl BatchProcessor for AccountOpeningBatch {
         }
     }
 
-    fn rejected(outcome: Outcome<OpeningStatus>) -> Outcome<OpeningStatus> {
+    fn rejected(outcome: TimestampedStatus<OpeningStatus>) -> TimestampedStatus<OpeningStatus> {
         outcome
     }
 }
@@ -103,7 +104,7 @@ fn plan_opening_balance(
     event: &AccountOpening,
     account: AccountPlan,
     timestamp: Timestamp,
-) -> Result<AccountOpeningPlan, Outcome<OpeningStatus>> {
+) -> Result<AccountOpeningPlan, TimestampedStatus<OpeningStatus>> {
     let transfer = event.opening_balance_transfer(&account.account);
     let mut overlay = view.planned_chain_changes.cloned().unwrap_or_default();
     overlay.add_planned_account(view.book, &account);

@@ -5,7 +5,7 @@ use super::{BatchProcessor, EventPosition};
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::debits_clearing_account;
-use crate::outcome::{Outcome, Receipt};
+use crate::outcome::{TimestampedStatus, TransferOutcomeWithBalances};
 use crate::plan::{PlannedChainChanges, PlanningView, TransferPlan, TransferRequest, reject};
 use crate::quantity::Timestamp;
 use crate::status::CreateTransferStatus as Status;
@@ -25,7 +25,7 @@ fn plan_batch_transfer(
     events: &[Transfer],
     position: EventPosition,
     originator: Originator,
-) -> Result<TransferPlan, Outcome<Status>> {
+) -> Result<TransferPlan, TimestampedStatus<Status>> {
     let transfer = &events[position.index];
     let origin = ImportFlagsAndTimestamp {
         batch_imported: events[0].flags.contains(TransferFlags::IMPORTED),
@@ -54,7 +54,7 @@ impl BatchProcessor for TransferBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
-    type Output = Outcome<Status>;
+    type Output = TimestampedStatus<Status>;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -69,7 +69,7 @@ impl BatchProcessor for TransferBatch {
         view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
-    ) -> Result<TransferPlan, Outcome<Status>> {
+    ) -> Result<TransferPlan, TimestampedStatus<Status>> {
         plan_batch_transfer(view, events, position, Originator::Client)
     }
 
@@ -82,9 +82,9 @@ impl BatchProcessor for TransferBatch {
     }
 
     #[inline]
-    fn post(book: &mut Book, plan: &TransferPlan) -> Outcome<Status> {
+    fn post(book: &mut Book, plan: &TransferPlan) -> TimestampedStatus<Status> {
         book.post_client_transfer(plan);
-        Outcome { timestamp: plan.record.timestamp, status: Status::Created }
+        TimestampedStatus { timestamp: plan.record.timestamp, status: Status::Created }
     }
 
     fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
@@ -98,7 +98,7 @@ impl BatchProcessor for TransferBatch {
         }
     }
 
-    fn rejected(outcome: Outcome<Status>) -> Outcome<Status> {
+    fn rejected(outcome: TimestampedStatus<Status>) -> TimestampedStatus<Status> {
         outcome
     }
 
@@ -115,7 +115,7 @@ impl BatchProcessor for TransferWithReceiptBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
-    type Output = Receipt;
+    type Output = TransferOutcomeWithBalances;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -128,7 +128,7 @@ impl BatchProcessor for TransferWithReceiptBatch {
         view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
-    ) -> Result<TransferPlan, Outcome<Status>> {
+    ) -> Result<TransferPlan, TimestampedStatus<Status>> {
         TransferBatch::plan(view, events, position)
     }
 
@@ -140,9 +140,9 @@ impl BatchProcessor for TransferWithReceiptBatch {
         TransferBatch::timestamp(plan)
     }
 
-    fn post(book: &mut Book, plan: &TransferPlan) -> Receipt {
+    fn post(book: &mut Book, plan: &TransferPlan) -> TransferOutcomeWithBalances {
         let outcome = TransferBatch::post(book, plan);
-        Receipt {
+        TransferOutcomeWithBalances {
             outcome,
             debit: Some(book.accounts.get(plan.debit).balances()),
             credit: Some(book.accounts.get(plan.credit).balances()),
@@ -153,8 +153,8 @@ impl BatchProcessor for TransferWithReceiptBatch {
         TransferBatch::record_rejection(book, event, status);
     }
 
-    fn rejected(outcome: Outcome<Status>) -> Receipt {
-        Receipt { outcome, debit: None, credit: None }
+    fn rejected(outcome: TimestampedStatus<Status>) -> TransferOutcomeWithBalances {
+        TransferOutcomeWithBalances { outcome, debit: None, credit: None }
     }
 
     fn look_ahead(book: &Book, events: &[Transfer], next: usize) -> usize {
@@ -170,7 +170,7 @@ impl BatchProcessor for InternalTransferBatch {
     type Event = Transfer;
     type Plan = TransferPlan;
     type Status = Status;
-    type Output = Outcome<Status>;
+    type Output = TimestampedStatus<Status>;
 
     const LINKED_EVENT_FAILED: Status = Status::LinkedEventFailed;
     const LINKED_EVENT_CHAIN_OPEN: Status = Status::LinkedEventChainOpen;
@@ -183,7 +183,7 @@ impl BatchProcessor for InternalTransferBatch {
         view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
-    ) -> Result<TransferPlan, Outcome<Status>> {
+    ) -> Result<TransferPlan, TimestampedStatus<Status>> {
         plan_batch_transfer(view, events, position, Originator::Bank)
     }
 
@@ -195,16 +195,16 @@ impl BatchProcessor for InternalTransferBatch {
         TransferBatch::timestamp(plan)
     }
 
-    fn post(book: &mut Book, plan: &TransferPlan) -> Outcome<Status> {
+    fn post(book: &mut Book, plan: &TransferPlan) -> TimestampedStatus<Status> {
         book.post_transfer(plan);
-        Outcome { timestamp: plan.record.timestamp, status: Status::Created }
+        TimestampedStatus { timestamp: plan.record.timestamp, status: Status::Created }
     }
 
     fn record_rejection(book: &mut Book, event: &Transfer, status: Status) {
         TransferBatch::record_rejection(book, event, status);
     }
 
-    fn rejected(outcome: Outcome<Status>) -> Outcome<Status> {
+    fn rejected(outcome: TimestampedStatus<Status>) -> TimestampedStatus<Status> {
         outcome
     }
 }

@@ -1,8 +1,8 @@
 //! Binary encoding of a credit decision: sequential fields, as for agreements.
 
-use super::order::{CreditDecision, DecisionCause, DecisionOutcome, Sandbox, SharedRecord};
+use super::order::{CreditDecision, DecisionCause, DecisionOutcome, ModelTrialLimits, SignedFeatureSource};
 use super::score::{Score, ScoreScale};
-use super::{Hash, SHARED_RECORDS_MAX};
+use super::{Hash, SIGNED_FEATURE_SOURCES_MAX};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{Amount, LedgerCode};
 
@@ -67,11 +67,11 @@ impl FieldReader<'_> {
             limit: Amount::new(self.u128()?),
             annual_rate: self.optional(Self::percent)?,
             periods: self.optional(Self::u32)?,
-            shared: self.list(SHARED_RECORDS_MAX, |reader| {
-                Some(SharedRecord { consent: reader.u128()?, record: reader.read_hash()? })
+            shared: self.list(SIGNED_FEATURE_SOURCES_MAX, |reader| {
+                Some(SignedFeatureSource { consent: reader.u128()?, record: reader.read_hash()? })
             })?,
             sandbox: self.optional(|reader| {
-                Some(Sandbox {
+                Some(ModelTrialLimits {
                     approvals: reader.u32()?,
                     amount: Amount::new(reader.u128()?),
                     last_day: reader.optional(Self::day)?,

@@ -5,7 +5,7 @@
 //! hashes. Models, policies and features are defined in `fen-credit`; to the book each is 32 bytes.
 //!
 //! **Invariants.** A case is decided once: its id returns `exists` from then on. A withdrawn consent covers
-//! no later decision. A model on trial approves no more than its [`Sandbox`] allows. **Limits.**
+//! no later decision. A model on trial approves no more than its [`ModelTrialLimits`] allows. **Limits.**
 //! [`MODELS_OR_POLICIES_MAX`] models and as many policies. A decision uses 128 bytes of memory and about a kilobyte of
 //! history.
 
@@ -15,7 +15,7 @@ pub mod performance;
 pub mod register;
 pub mod score;
 
-pub use order::{CreditDecision, DecisionCause, DecisionOutcome, Sandbox, SharedRecord};
+pub use order::{CreditDecision, DecisionCause, DecisionOutcome, ModelTrialLimits, SignedFeatureSource};
 pub use score::{Score, ScoreScale};
 
 /// SHA-256 of a file or a record, or BLAKE3 of features or a decision.
@@ -24,8 +24,12 @@ pub type Hash = [u8; 32];
 /// The maximum number of models, and of policies, in one book.
 pub const MODELS_OR_POLICIES_MAX: usize = 65_536;
 /// The maximum number of signed records used in one decision.
-pub const SHARED_RECORDS_MAX: usize = 32;
+pub const SIGNED_FEATURE_SOURCES_MAX: usize = 32;
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{MODELS_OR_POLICIES_MAX as FILES_MAX, SHARED_RECORDS_MAX as SHARED_MAX};
+pub use self::{
+    MODELS_OR_POLICIES_MAX as FILES_MAX, ModelTrialLimits as Sandbox,
+    SIGNED_FEATURE_SOURCES_MAX as SHARED_RECORDS_MAX, SIGNED_FEATURE_SOURCES_MAX as SHARED_MAX,
+    SignedFeatureSource as SharedRecord,
+};

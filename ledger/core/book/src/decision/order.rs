@@ -37,7 +37,7 @@ named! {
 
 /// A signed record that supplied features.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct SharedRecord {
+pub struct SignedFeatureSource {
     /// The id of the customer's consent.
     pub consent: u128,
     /// The SHA-256 hash of the record.
@@ -46,7 +46,7 @@ pub struct SharedRecord {
 
 /// The approval limits of a model on trial, over all its decisions in one currency.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Sandbox {
+pub struct ModelTrialLimits {
     /// The maximum number of approvals.
     pub approvals: u32,
     /// The maximum total amount approved.
@@ -87,9 +87,9 @@ pub struct CreditDecision {
     /// The number of repayment periods.
     pub periods: Option<u32>,
     /// The signed records that supplied features.
-    pub shared: Vec<SharedRecord>,
+    pub shared: Vec<SignedFeatureSource>,
     /// The approval limits, while the model is on trial.
-    pub sandbox: Option<Sandbox>,
+    pub sandbox: Option<ModelTrialLimits>,
 }
 
 impl CreditDecision {
@@ -100,7 +100,11 @@ impl CreditDecision {
 
     /// Returns the amount that an approval counts against a sandbox: the requested amount, or the limit if
     /// none was specified.
-    pub fn approved(&self) -> Amount {
+    pub fn approved_amount(&self) -> Amount {
         if self.amount.is_zero() { self.limit } else { self.amount }
     }
 }
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{ModelTrialLimits as Sandbox, SignedFeatureSource as SharedRecord};

@@ -9,7 +9,7 @@ use super::score::ScoreScale;
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
-use crate::loan::portfolio::LoanOutcome;
+use crate::loan::portfolio::LoanCreditOutcome;
 use crate::quantity::LedgerCode;
 use fen_terms::Day;
 use std::collections::BTreeMap;
@@ -58,7 +58,7 @@ pub struct ModelPerformance {
 }
 
 impl ModelLoanTotals {
-    fn add_loan(&mut self, loan: &LoanOutcome) {
+    fn add_loan(&mut self, loan: &LoanCreditOutcome) {
         self.loans = self.loans.saturating_add(1);
         self.drawn += loan.drawn;
         if let Some(bad) = loan.defaulted_principal {
@@ -82,7 +82,7 @@ impl Decisions {
                 first_time: ModelLoanTotals::default(),
             })
             .collect();
-        for record in self.records.values().filter(DecisionRecord::is_served) {
+        for record in self.records.values().filter(DecisionRecord::is_on_this_shard) {
             let (Some(outcome), Some(model)) = (record.outcome(), models.get_mut(record.model_index()))
             else {
                 continue;
@@ -101,7 +101,7 @@ impl Decisions {
         if models.is_empty() {
             return models;
         }
-        for loan in loans.loan_outcomes(accounts) {
+        for loan in loans.loan_credit_outcomes(accounts) {
             let Some(record) = self.find(loan.decision_id) else { continue };
             let Some(model) = models.get_mut(record.model_index()) else { continue };
             model.bands.entry(model.scale.band(record.score())).or_default().add_loan(&loan);

@@ -11,7 +11,7 @@ use super::{Hash, MODELS_OR_POLICIES_MAX};
 use crate::behaviour::Behaviour;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
-use crate::home::{Side, Slots};
+use crate::home::{ShardSplitSide, Slots};
 use crate::pages::{TieredTable, per_page};
 use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp};
 use crate::retirement::first_hashed_page;
@@ -122,7 +122,7 @@ impl DecisionRecord {
         DecisionOutcome::from_number(self.outcome)
     }
 
-    pub(crate) fn is_served(&self) -> bool {
+    pub(crate) fn is_on_this_shard(&self) -> bool {
         self.has_moved_to_other_shard == 0
     }
 
@@ -164,7 +164,7 @@ impl Decisions {
     pub fn referred(&self, limit: usize) -> Vec<u128> {
         let mut seen_accounts = BTreeSet::new();
         let latest = self.records.values().rev().take(RECENT_DECISIONS_MAX);
-        let latest = latest.filter(|record| record.is_served() && record.outcome().is_some());
+        let latest = latest.filter(|record| record.is_on_this_shard() && record.outcome().is_some());
         let open = latest.filter(|record| {
             seen_accounts.insert(record.account) && record.outcome() == Some(DecisionOutcome::Refer)
         });
@@ -172,7 +172,7 @@ impl Decisions {
     }
 
     /// Returns whether a consent was withdrawn.
-    pub fn is_withdrawn(&self, consent: u128) -> bool {
+    pub fn is_consent_withdrawn(&self, consent: u128) -> bool {
         self.withdrawals_by_consent_id.contains_key(&consent)
     }
 
@@ -273,7 +273,8 @@ impl Decisions {
         if decision.is_approval() {
             let registered = &mut self.models[to_usize(model_index)];
             registered.approval_count = registered.approval_count.saturating_add(1);
-            registered.approved_amount = registered.approved_amount.saturating_add(decision.approved().get());
+            registered.approved_amount =
+                registered.approved_amount.saturating_add(decision.approved_amount().get());
         }
         let position = self.records.push(DecisionRecord {
             id: decision.id,
@@ -323,21 +324,21 @@ impl Decisions {
     }
 
     /// Applies a shard split. Decisions move between shards with their customers.
-    pub(crate) fn apply_shard_split(&mut self, moving: &Slots, side: Side) {
+    pub(crate) fn apply_shard_split(&mut self, moving: &Slots, side: ShardSplitSide) {
         for position in 0..self.records.len() {
             let record = self.records.read(position);
-            let moves = moving.holds(AccountId::new(record.account));
+            let moves = moving.contains_account(AccountId::new(record.account));
             let leaves = match side {
-                Side::Parent => moves || !record.is_served(),
-                Side::Child => !moves,
+                ShardSplitSide::Parent => moves || !record.is_on_this_shard(),
+                ShardSplitSide::Child => !moves,
             };
-            if leaves == record.is_served() {
+            if leaves == record.is_on_this_shard() {
                 self.records.get_mut(position).has_moved_to_other_shard = u8::from(leaves);
             }
         }
     }
 
-    pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
+    pub(crate) fn take_frozen_pages(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         self.records.take_frozen_pages(Table::DecisionRecords, pages_max, pages);
     }
 
@@ -415,11 +416,11 @@ impl Decisions {
     }
 
     /// Passes the complete decision state to a callback as bytes. Equal books produce equal bytes.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
         self.write_digest_input(Behaviour::V1, sink);
     }
 
-    /// Like [`Decisions::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
+    /// Like [`Decisions::visit_state_bytes`], in the form of a behaviour version. From version 6 on, retired pages are not read.
     pub fn write_digest_input(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.records.is_empty() {
             return;
@@ -438,7 +439,7 @@ pub(crate) fn is_within_sandbox_limits(
     let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
     let (approvals, approved) =
         registered.map_or((0, 0), |registered| (registered.approval_count, registered.approved_amount));
-    let amount: Amount = decision.approved();
+    let amount: Amount = decision.approved_amount();
     approvals < u64::from(sandbox.approvals)
         && approved.checked_add(amount.get()).is_some_and(|sum| sum <= sandbox.amount.get())
         && sandbox.last_day.is_none_or(|last| today <= last.number())

@@ -105,7 +105,7 @@ impl ScoreScale {
     }
 
     /// Returns the inclusive lower bound and the exclusive upper bound of a band.
-    pub fn ends(self, band: i64) -> (Option<Score>, Option<Score>) {
+    pub fn band_bounds(self, band: i64) -> (Option<Score>, Option<Score>) {
         let Some(width) = self.band_width() else {
             let end =
                 |index: i64| PROBABILITY_BAND_BOUNDS.get(usize::try_from(index).ok()?).copied().map(Score);
@@ -141,7 +141,7 @@ mod tests {
             (ScoreScale::Points, "-1", Some("-20"), Some("0")),
             (ScoreScale::Sum, "-1.2", Some("-1.5"), Some("-1")),
         ] {
-            let bounds = scale.ends(scale.band(text.parse().unwrap()));
+            let bounds = scale.band_bounds(scale.band(text.parse().unwrap()));
             let actual = [bounds.0, bounds.1].map(|end| end.map(|end| end.to_string()));
             assert_eq!(actual, [from, to].map(|end| end.map(str::to_owned)), "{text}");
         }

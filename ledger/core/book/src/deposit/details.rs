@@ -6,7 +6,7 @@
 //! checkpoints contain no bytes for it.
 
 use super::overdrafts::PastOverdrafts;
-use super::product::{DepositProduct, OverdrawnDays};
+use super::product::{ChargedOverdraftDays, DepositProduct};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::{Timestamp, TransferId};
 use fen_deposits::ReversedPayment;
@@ -28,7 +28,7 @@ pub(crate) struct DepositDetails {
     /// The future-valued transfers, ordered by value date.
     future_valued_by_date: BTreeSet<(Day, u32, u128)>,
     /// The overdrawn days charged for the month in which the last period ended, by deposit index.
-    charged_overdrawn_days: BTreeMap<u32, OverdrawnDays>,
+    charged_overdrawn_days: BTreeMap<u32, ChargedOverdraftDays>,
     /// The number of outgoing payments, by deposit and month, for months that exceeded the free allowance.
     payment_counts: BTreeMap<(u32, i32), u16>,
     /// Reversed payments, by deposit and payment, for deposits whose withdrawals use non-earning interest
@@ -83,13 +83,13 @@ impl DepositDetails {
     }
 
     /// Returns the overdrawn days of the month for which a deposit was last charged.
-    pub(crate) fn overdrawn_days(&self, index: u32) -> OverdrawnDays {
+    pub(crate) fn overdrawn_days(&self, index: u32) -> ChargedOverdraftDays {
         self.charged_overdrawn_days.get(&index).copied().unwrap_or_default()
     }
 
     /// Records the overdrawn days charged, unless there were none.
-    pub(crate) fn record_overdrawn_days(&mut self, index: u32, charged: OverdrawnDays) {
-        if charged != OverdrawnDays::default() {
+    pub(crate) fn record_overdrawn_days(&mut self, index: u32, charged: ChargedOverdraftDays) {
+        if charged != ChargedOverdraftDays::default() {
             self.charged_overdrawn_days.insert(index, charged);
         }
     }
@@ -192,7 +192,7 @@ impl DepositDetails {
             writer.u128(amount.cast_unsigned());
         }
         writer.u32(u32::try_from(self.charged_overdrawn_days.len()).unwrap_or(u32::MAX));
-        for (index, OverdrawnDays { month, days }) in &self.charged_overdrawn_days {
+        for (index, ChargedOverdraftDays { month, days }) in &self.charged_overdrawn_days {
             writer.u32(*index);
             writer.u32(month.cast_unsigned());
             writer.u32(*days);
@@ -255,7 +255,7 @@ impl DepositDetails {
         }
         for _ in 0..reader.u32()? {
             let (index, month) = (reader.u32()?, reader.u32()?.cast_signed());
-            details.charged_overdrawn_days.insert(index, OverdrawnDays { month, days: reader.u32()? });
+            details.charged_overdrawn_days.insert(index, ChargedOverdraftDays { month, days: reader.u32()? });
         }
         for _ in 0..reader.u32()? {
             let key = (reader.u32()?, reader.u32()?.cast_signed());

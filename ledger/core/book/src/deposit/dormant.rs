@@ -23,9 +23,9 @@ impl Deposits {
     }
 
     /// Returns the day on which a deposit becomes dormant if it has no further activity.
-    pub(crate) fn would_be_dormant_on(&self, index: u32) -> Option<Day> {
+    pub(crate) fn projected_dormancy_date(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
-        let product = self.product_version_at(record.product_version_index);
+        let product = self.product_version_by_index(record.product_version_index);
         let can_become_dormant =
             product.dormant_after > 0 && product.terms.term.is_none() && record.is_open();
         let last_activity_on = day_from_number(record.last_activity_on.max(record.opened_on));
@@ -35,7 +35,7 @@ impl Deposits {
     /// Schedules a deposit's next dormancy check.
     pub(crate) fn schedule_dormancy_check(&mut self, index: u32) {
         if self.record(index).flags & FLAG_DORMANT == 0 {
-            let on = self.would_be_dormant_on(index);
+            let on = self.projected_dormancy_date(index);
             self.set_dormancy_check(index, on);
         }
     }

@@ -80,11 +80,11 @@ fn interest_drawn_before_reversals(
     days: &[DailyNetMovement],
     reversals: &[(u128, ReversedPayment)],
 ) -> Vec<(Day, i128)> {
-    let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.since()).collect();
+    let ends: BTreeSet<Day> = reversals.iter().map(|(_, reversal)| reversal.disregarded_from()).collect();
     let (mut sums, mut from) = (Vec::new(), Day::MIN);
     for end in ends.into_iter().chain([Day::MAX]) {
         let mut days_as_known = days.to_vec();
-        for (_, reversal) in reversals.iter().filter(|(_, reversal)| reversal.since() >= end) {
+        for (_, reversal) in reversals.iter().filter(|(_, reversal)| reversal.disregarded_from() >= end) {
             adjust_daily_movement(&mut days_as_known, reversal.paid_on, reversal.amount, 0);
             adjust_daily_movement(&mut days_as_known, reversal.back_on, reversal.amount.saturating_neg(), 0);
         }

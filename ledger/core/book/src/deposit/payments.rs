@@ -35,7 +35,7 @@ impl DepositRecord {
 
 impl Deposits {
     /// Returns whether a deposit's payments incur a charge and are therefore counted.
-    pub(crate) fn charges_for_payments(&self, index: u32) -> bool {
+    pub(crate) fn has_payment_charge(&self, index: u32) -> bool {
         !self.newest_product_version(index).charges.payment.is_zero()
     }
 
@@ -45,7 +45,7 @@ impl Deposits {
     }
 
     fn newest_product_version(&self, index: u32) -> &DepositProduct {
-        let agreed = self.product_version_at(self.record(index).product_version_index);
+        let agreed = self.product_version_by_index(self.record(index).product_version_index);
         self.current_product_version(agreed.id).map_or(agreed, |(_, newest)| newest)
     }
 

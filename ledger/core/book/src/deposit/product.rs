@@ -34,7 +34,7 @@ pub struct Charges {
 /// The number of days in a month that were charged for because they ended with an overdraft above the free
 /// amount.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub(crate) struct OverdrawnDays {
+pub(crate) struct ChargedOverdraftDays {
     /// The year and month as a single number.
     pub(crate) month: i32,
     pub(crate) days: u32,
@@ -69,7 +69,7 @@ impl Charges {
         free: Money,
         balances: &[(Day, i128)],
         (from, to): (Day, Day),
-        charged: &mut OverdrawnDays,
+        charged: &mut ChargedOverdraftDays,
     ) -> Amount {
         if self.overdraft_day.is_zero() {
             return Amount::ZERO;
@@ -93,7 +93,7 @@ impl Charges {
             let before = if charged.month == month { charged.days } else { 0 };
             let days = days.saturating_add(before);
             costs = costs.saturating_add(cost(days).saturating_sub(cost(before)));
-            *charged = OverdrawnDays { month, days };
+            *charged = ChargedOverdraftDays { month, days };
         }
         Amount::new(costs)
     }

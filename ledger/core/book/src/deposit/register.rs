@@ -1,7 +1,7 @@
 //! The book's register of interest-bearing accounts: one record per deposit, and the closing balances of its
 //! open period.
 //!
-//! **Invariants.** The closing balances of a deposit (its `Step`s) form a linked list in date order. The current
+//! **Invariants.** The closing balances of a deposit (its `ClosingBalanceEntry`s) form a linked list in date order. The current
 //! balance has applied since `since` and is stored in the account itself. Every index is derived from the tables,
 //! so a checkpoint holds only the tables.
 
@@ -13,7 +13,7 @@ use super::index::{to_u32, to_usize};
 use super::product::DepositProduct;
 use super::sweep::Sweeps;
 use super::up_to_date_cache::UpToDateDepositCache;
-use super::value_days::ValueDays;
+use super::value_days::NonEarningInterestStore;
 use crate::account::Account;
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountSlot, Amount, TransferId};
@@ -87,7 +87,7 @@ impl DepositRecord {
 /// A balance that applies from a day until the next step.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub struct Step {
+pub struct ClosingBalanceEntry {
     balance: i128,
     effective_on: i32,
     /// The index of the next step, plus one.
@@ -98,7 +98,7 @@ pub struct Step {
 /// The deposit records, by index.
 pub(crate) type DepositTable = PagedTable<DepositRecord, { per_page::<DepositRecord>() }>;
 /// Closing balances.
-pub(crate) type ClosingBalanceTable = PagedTable<Step, { per_page::<Step>() }>;
+pub(crate) type ClosingBalanceTable = PagedTable<ClosingBalanceEntry, { per_page::<ClosingBalanceEntry>() }>;
 
 /// The register of deposits. See the module documentation.
 #[derive(Default)]
@@ -120,7 +120,7 @@ pub struct Deposits {
     /// Sparse data that only a few deposits have.
     pub(crate) sparse_details: DepositDetails,
     /// Movements by value date, for deposits whose interest does not itself earn interest.
-    pub(crate) value_date_movements: ValueDays,
+    pub(crate) value_date_movements: NonEarningInterestStore,
     /// Interest that has accrued but has not been posted.
     pub(crate) accruals: DepositAccruals,
     up_to_date_cache: UpToDateDepositCache,
@@ -146,13 +146,13 @@ impl Deposits {
         found.map(|(position, product)| (to_u32(position), product))
     }
 
-    pub(crate) fn product_version_at(&self, position: u32) -> &DepositProduct {
+    pub(crate) fn product_version_by_index(&self, position: u32) -> &DepositProduct {
         &self.product_versions[to_usize(position)]
     }
 
     /// Returns the 1-based version number within the version's product.
     pub(crate) fn version_number(&self, position: u32) -> u32 {
-        let id = self.product_version_at(position).id;
+        let id = self.product_version_by_index(position).id;
         to_u32(
             self.product_versions
                 .iter()
@@ -206,9 +206,9 @@ impl Deposits {
             && record.last_activity_on == today.number()
             && record.non_earning_interest <= 0;
         if is_current
-            && !self.tracks_paid_interest(index)
+            && !self.tracks_non_earning_interest(index)
             && !self.is_term_deposit(index)
-            && !self.charges_for_payments(index)
+            && !self.has_payment_charge(index)
         {
             self.up_to_date_cache.insert(record.account, today);
         }
@@ -216,13 +216,13 @@ impl Deposits {
 
     /// Returns whether a deposit has a fixed term.
     pub(crate) fn is_term_deposit(&self, index: u32) -> bool {
-        self.product_version_at(self.record(index).product_version_index).terms.term.is_some()
+        self.product_version_by_index(self.record(index).product_version_index).terms.term.is_some()
     }
 
     /// Returns the maturity date of a term deposit.
     pub(crate) fn maturity_date(&self, index: u32) -> Option<Day> {
         let record = self.record(index);
-        match self.product_version_at(record.product_version_index).terms.term? {
+        match self.product_version_by_index(record.product_version_index).terms.term? {
             Term::Months(months) => day_from_number(record.opened_on).plus_months(i32::from(months)),
             Term::MaturesOn(matures_on) => Some(matures_on),
         }
@@ -230,7 +230,7 @@ impl Deposits {
 
     /// Migrates payment counts from the older rule, which pools all months of a period, by subtracting the
     /// free allowance.
-    pub(crate) fn count_payments_by_month(&mut self) {
+    pub(crate) fn migrate_pooled_payment_counts(&mut self) {
         for index in 0..to_u32(self.records.len()) {
             let payments = self.record(index).uncharged_payment_count;
             if payments > 0 {
@@ -273,7 +273,7 @@ impl Deposits {
 
     /// Takes the first deposit whose dormancy check is due by the given day. It is not checked again until
     /// [`Deposits::set_dormancy_check`] reschedules it.
-    pub(crate) fn next_dormancy_check(&mut self, by: Day) -> Option<u32> {
+    pub(crate) fn pop_due_dormancy_check(&mut self, by: Day) -> Option<u32> {
         let (_, index) = *self.dormancy_checks.first().filter(|(on, _)| *on <= by.number())?;
         self.set_dormancy_check(index, None);
         Some(index)
@@ -349,7 +349,7 @@ impl Deposits {
     /// Returns the open savings accounts of a product.
     pub(crate) fn open_savings_accounts_of(&self, id: u128) -> Vec<u32> {
         let is_match = |index: &u32| {
-            let product = self.product_version_at(self.record(*index).product_version_index);
+            let product = self.product_version_by_index(self.record(*index).product_version_index);
             self.record(*index).is_open() && product.id == id && product.terms.term.is_none()
         };
         (0..to_u32(self.records.len())).filter(is_match).collect()
@@ -358,7 +358,7 @@ impl Deposits {
     /// Appends the newest closing balance.
     fn push_closing_balance(&mut self, index: u32, effective_on: i32, balance: i128) {
         let last_balance_link = self.record(index).last_balance_link;
-        let step = Step { balance, effective_on, next_step_link: 0, padding: 0 };
+        let step = ClosingBalanceEntry { balance, effective_on, next_step_link: 0, padding: 0 };
         let number = if let Some(free) = self.free_list_head.checked_sub(1) {
             let slot = self.closing_balances.get_mut(to_usize(free));
             self.free_list_head = slot.next_step_link;
@@ -422,7 +422,7 @@ impl Deposits {
     }
 
     /// Returns the interest-earning balance before the last change.
-    pub(crate) fn last_closing_balance(&self, index: u32) -> i128 {
+    pub(crate) fn previous_earning_balance(&self, index: u32) -> i128 {
         let last = self.record(index).last_balance_link.checked_sub(1);
         last.map_or(0, |last| self.closing_balances.get(to_usize(last)).balance)
     }
@@ -472,7 +472,7 @@ impl Deposits {
                 return;
             }
             *self.closing_balances.get_mut(to_usize(first)) =
-                Step { next_step_link: self.free_list_head, ..Step::default() };
+                ClosingBalanceEntry { next_step_link: self.free_list_head, ..ClosingBalanceEntry::default() };
             self.free_list_head = first.saturating_add(1);
             let record = self.record_mut(index);
             record.first_balance_link = next;
@@ -482,3 +482,7 @@ impl Deposits {
         }
     }
 }
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::ClosingBalanceEntry as Step;

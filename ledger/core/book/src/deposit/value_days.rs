@@ -17,12 +17,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 
 /// Bytes available for one deposit's days.
-const PACKED_VALUE_DAYS_BYTES_MAX: usize = 598;
+const ENCODED_MOVEMENTS_BYTES_MAX: usize = 598;
 
 /// A deposit's value days in packed form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub(crate) struct PackedValueDays {
+pub(crate) struct PackedNonEarningInterest {
     /// The opening balance of the current day, including interest posted since.
     opening_balance: i128,
     /// The part of the opening balance that does not earn interest.
@@ -33,24 +33,27 @@ pub(crate) struct PackedValueDays {
     current_day: i32,
     /// Number of bytes used in `encoded_movements`.
     encoded_len: u16,
-    encoded_movements: [u8; PACKED_VALUE_DAYS_BYTES_MAX],
+    encoded_movements: [u8; ENCODED_MOVEMENTS_BYTES_MAX],
 }
 
-const _: () =
-    assert!(size_of::<PackedValueDays>() == 640, "a record has no padding and fills whole cache lines");
+const _: () = assert!(
+    size_of::<PackedNonEarningInterest>() == 640,
+    "a record has no padding and fills whole cache lines"
+);
 
-impl Default for PackedValueDays {
+impl Default for PackedNonEarningInterest {
     fn default() -> Self {
         Self::new_zeroed()
     }
 }
 
-/// The paged table of [`PackedValueDays`] records.
-pub(crate) type PackedValueDaysTable = PagedTable<PackedValueDays, { per_page::<PackedValueDays>() }>;
+/// The paged table of [`PackedNonEarningInterest`] records.
+pub(crate) type PackedValueDaysTable =
+    PagedTable<PackedNonEarningInterest, { per_page::<PackedNonEarningInterest>() }>;
 
 /// The value days of all deposits. See the module documentation.
 #[derive(Default)]
-pub(crate) struct ValueDays {
+pub(crate) struct NonEarningInterestStore {
     pub(crate) table: PackedValueDaysTable,
     /// Record numbers by deposit index.
     by_deposit: BTreeMap<u32, u32>,
@@ -94,7 +97,7 @@ fn zigzag_decode(number: u128) -> i128 {
 /// Encodes each day as the delta from the previous day, with two bits that indicate which of its amounts
 /// follow.
 fn encode_days(days: &[DailyNetMovement]) -> Vec<u8> {
-    let (mut bytes, mut previous) = (Vec::with_capacity(PACKED_VALUE_DAYS_BYTES_MAX), 0_i32);
+    let (mut bytes, mut previous) = (Vec::with_capacity(ENCODED_MOVEMENTS_BYTES_MAX), 0_i32);
     for day in days {
         let delta = day.value_date.number().wrapping_sub(previous).cast_unsigned();
         previous = day.value_date.number();
@@ -125,11 +128,11 @@ fn decode_days(mut bytes: &[u8]) -> Option<Vec<DailyNetMovement>> {
     Some(days)
 }
 
-impl PackedValueDays {
-    fn from_paid_interest(index: u32, paid: &NonEarningInterestState) -> Self {
+impl PackedNonEarningInterest {
+    fn from_state(index: u32, paid: &NonEarningInterestState) -> Self {
         let mut days = paid.daily_movements.clone();
         let mut bytes = encode_days(&days);
-        while bytes.len() > PACKED_VALUE_DAYS_BYTES_MAX {
+        while bytes.len() > ENCODED_MOVEMENTS_BYTES_MAX {
             merge_two_oldest_days(&mut days);
             bytes = encode_days(&days);
         }
@@ -139,7 +142,7 @@ impl PackedValueDays {
             deposit_link: index.saturating_add(1),
             current_day: paid.current_day.number(),
             encoded_len: u16::try_from(bytes.len()).unwrap_or(u16::MAX),
-            encoded_movements: [0; PACKED_VALUE_DAYS_BYTES_MAX],
+            encoded_movements: [0; ENCODED_MOVEMENTS_BYTES_MAX],
         };
         packed.encoded_movements[..bytes.len()].copy_from_slice(&bytes);
         packed
@@ -158,7 +161,7 @@ impl PackedValueDays {
     }
 }
 
-impl ValueDays {
+impl NonEarningInterestStore {
     /// Restores from a checkpoint's table and rebuilds the derived indexes. Returns `None` if a record is
     /// invalid.
     pub(crate) fn restore(table: PackedValueDaysTable) -> Option<Self> {
@@ -192,13 +195,14 @@ impl ValueDays {
         self.by_deposit.last_key_value().is_none_or(|(index, _)| to_usize(*index) < deposits)
     }
 
-    fn packed_days(&self, index: u32) -> Option<&PackedValueDays> {
+    fn packed_record(&self, index: u32) -> Option<&PackedNonEarningInterest> {
         self.by_deposit.get(&index).map(|number| self.table.get(to_usize(*number)))
     }
 
     /// Returns the part of a deposit's balance that earns no interest, or `None` if its days are not tracked.
     pub(crate) fn non_earning_amount(&self, index: u32, balance: i128) -> Option<i128> {
-        let PackedValueDays { opening_balance, non_earning_interest, .. } = self.packed_days(index)?;
+        let PackedNonEarningInterest { opening_balance, non_earning_interest, .. } =
+            self.packed_record(index)?;
         Some(non_earning_interest.saturating_sub(non_earning_interest_drawn(
             *non_earning_interest,
             balance.saturating_sub(*opening_balance),
@@ -207,11 +211,11 @@ impl ValueDays {
 
     /// Returns whether the deposit's current day is earlier than `today`.
     pub(crate) fn has_day_ended(&self, index: u32, today: Day) -> bool {
-        self.packed_days(index).is_some_and(|record| record.current_day < today.number())
+        self.packed_record(index).is_some_and(|record| record.current_day < today.number())
     }
 
     pub(crate) fn get(&self, index: u32) -> Option<NonEarningInterestState> {
-        self.packed_days(index)?.read()
+        self.packed_record(index)?.read()
     }
 
     /// Returns the first retained day of a deposit.
@@ -221,7 +225,7 @@ impl ValueDays {
 
     /// Stores a deposit's state.
     pub(crate) fn insert(&mut self, index: u32, paid: &NonEarningInterestState) {
-        let record = PackedValueDays::from_paid_interest(index, paid);
+        let record = PackedNonEarningInterest::from_state(index, paid);
         if let Some(number) = self.by_deposit.get(&index).copied().or_else(|| self.free_records.pop_first()) {
             *self.table.get_mut(to_usize(number)) = record;
             self.by_deposit.insert(index, number);
@@ -233,7 +237,7 @@ impl ValueDays {
 
     pub(crate) fn remove(&mut self, index: u32) {
         if let Some(number) = self.by_deposit.remove(&index) {
-            *self.table.get_mut(to_usize(number)) = PackedValueDays::default();
+            *self.table.get_mut(to_usize(number)) = PackedNonEarningInterest::default();
             self.free_records.insert(number);
         }
     }
@@ -269,7 +273,7 @@ mod tests {
     #[test]
     fn oldest_days_are_merged_when_record_is_full() {
         let mut paid = NonEarningInterestState::new(day_from_number(20_000), 1_000_000, 0);
-        let mut all = ValueDays::default();
+        let mut all = NonEarningInterestStore::default();
         for number in 20_001..22_000 {
             // Withdraws the interest that was posted the day before.
             paid.advance_to_day(day_from_number(number), 1_000_000);
@@ -295,7 +299,7 @@ mod tests {
     #[test]
     fn records_of_closed_deposits_are_reused() {
         let paid = |amount| NonEarningInterestState::new(day_from_number(20_000), amount, 0);
-        let mut all = ValueDays::default();
+        let mut all = NonEarningInterestStore::default();
         for index in 0..300 {
             all.insert(index, &paid(i128::from(index)));
         }
@@ -307,7 +311,7 @@ mod tests {
         for record in all.table.iter() {
             table.push(*record);
         }
-        let restored = ValueDays::restore(table).unwrap();
+        let restored = NonEarningInterestStore::restore(table).unwrap();
         assert_eq!((&restored.by_deposit, &restored.free_records), (&all.by_deposit, &all.free_records));
         assert_eq!(restored.get(400), Some(paid(400)));
         assert!(!restored.contains(5) && !restored.indexes_in_bounds(400) && restored.indexes_in_bounds(401));

@@ -6,7 +6,7 @@ use crate::book::Book;
 use crate::callers::{
     CALLER_NAME_BYTES_MAX, CALLER_RECORD_INTERVAL, CallerTrackingState, RecordedCallers, caller_before,
 };
-use crate::non_money::CALLER_CODE;
+use crate::non_money::CALLER_RECORD_CODE;
 use crate::quantity::{RecordNumber, Timestamp};
 
 /// The first behaviour version that records callers.
@@ -57,22 +57,22 @@ impl Book {
             }
         }
         let name = current_caller.clone();
-        self.write_text_record(CALLER_CODE, &name);
+        self.write_text_record(CALLER_RECORD_CODE, &name);
         (self.callers.recorded.name, self.callers.recorded.told_at) = (name, self.journal_tail.next_number());
     }
 
     /// Returns the caller of a record in the tail, from the last non-money record before it. Returns `None`
     /// if the tail has none.
     pub fn tail_caller_before(&self, number: RecordNumber) -> Option<String> {
-        self.tail_caller_named(number, Timestamp::MAX)
+        self.tail_caller_before_timestamp(number, Timestamp::MAX)
     }
 
     /// Returns the caller of a record in the tail, considering only callers recorded before `timestamp`. See
     /// [`caller_before`].
-    pub fn tail_caller_named(&self, number: RecordNumber, timestamp: Timestamp) -> Option<String> {
+    pub fn tail_caller_before_timestamp(&self, number: RecordNumber, timestamp: Timestamp) -> Option<String> {
         let tail = self.journal_tail.chunks().rev().flat_map(|chunk| {
-            let below =
-                usize::try_from(number.get().saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
+            let below = usize::try_from(number.get().saturating_sub(chunk.first_record_number().get()))
+                .unwrap_or(usize::MAX);
             chunk.records.iter().take(below.min(chunk.records.len())).rev()
         });
         caller_before(tail.copied(), timestamp)

@@ -3,20 +3,20 @@
 
 mod callers;
 
-use crate::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use crate::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use crate::book::Book;
 use crate::deposit::product::DepositProduct;
 use crate::journal::NO_SLOT;
 use crate::loan::codes::EVENT_CODE;
 use crate::loan::command::LoanCommand;
-use crate::loan::order::LoanOrder;
+use crate::loan::order::LoanOperation;
 use crate::loan::product::{Product, ProductId};
 use crate::non_money::{
-    AGREEMENT_CODE, BODY_MAX, BUSINESS_DATE_CODE, DEPOSIT_PRODUCT_CODE, FILE_CODE, GRANTS_CODE, LIMIT_CODE,
-    NonMoneyRecord, PRODUCT_CODE,
+    AGREEMENT_CODE, BODY_MAX, BUSINESS_DATE_CODE, DEPOSIT_PRODUCT_CODE, GRANTS_CODE, LIMIT_CODE,
+    NonMoneyRecord, PAYMENT_FILE_RECORD_CODE, PRODUCT_CODE,
 };
 use crate::opening::LimitChange;
-use crate::payment_files::BatchOrder;
+use crate::payment_files::BatchOperation;
 use crate::quantity::{AccountId, Amount, BusinessDate, Code, LedgerCode, Timestamp};
 use fen_terms::Day;
 use zerocopy::IntoBytes;
@@ -61,7 +61,7 @@ impl Book {
     /// Records an accepted loan event.
     pub(crate) fn record_loan_event(
         &mut self,
-        order: &LoanOrder,
+        order: &LoanOperation,
         product_id: ProductId,
         timestamp: Timestamp,
     ) {
@@ -91,7 +91,7 @@ impl Book {
     }
 
     /// Records an agreement on an account.
-    pub(crate) fn record_agreement(&mut self, order: &AgreementOrder, timestamp: Timestamp) {
+    pub(crate) fn record_agreement(&mut self, order: &AgreementOperation, timestamp: Timestamp) {
         if let AgreementAction::Receivable(receivable) = &order.act {
             return self.record_receivable_event(order, receivable.receivable_id, timestamp);
         }
@@ -112,10 +112,10 @@ impl Book {
     }
 
     /// Records an event on a receivable, under the receivable's id and with its debtor.
-    fn record_receivable_event(&mut self, order: &AgreementOrder, id: u128, timestamp: Timestamp) {
+    fn record_receivable_event(&mut self, order: &AgreementOperation, id: u128, timestamp: Timestamp) {
         let found = self.receivables.find_claim_index(id).map(|at| self.receivables.claim_at(at));
         let (account_id, ledger) = found.map(|claim| (claim.debtor, claim.ledger)).unwrap_or_default();
-        let order = AgreementOrder { account_id, ..order.clone() };
+        let order = AgreementOperation { account_id, ..order.clone() };
         self.write_non_money_record(&NonMoneyRecord {
             code: Code::new(AGREEMENT_CODE),
             ledger,
@@ -146,9 +146,9 @@ impl Book {
     }
 
     /// Records a command that the payment file registry accepted.
-    pub(crate) fn record_file_command(&mut self, order: &BatchOrder, timestamp: Timestamp) {
+    pub(crate) fn record_file_command(&mut self, order: &BatchOperation, timestamp: Timestamp) {
         self.write_non_money_record(&NonMoneyRecord {
-            code: Code::new(FILE_CODE),
+            code: Code::new(PAYMENT_FILE_RECORD_CODE),
             ledger: LedgerCode::default(),
             about: order.key(),
             product_id: 0,
@@ -189,7 +189,7 @@ mod tests {
         let day = |number| Day::from_number(number).unwrap();
         book.begin_business_date(day(20_001), Timestamp::new(7));
         book.begin_business_date(day(20_001), Timestamp::new(9));
-        let record = trailing_non_money_record(&book.tail().open_chunk().records).unwrap();
+        let record = trailing_non_money_record(&book.journal_tail().open_chunk().records).unwrap();
         assert_eq!((record.day, record.stamp), (BusinessDate::new(20_001), Timestamp::new(7)));
         let closed = LoanCommand::DayEnd { through: BusinessDate::new(20_000), loans_max: 0 };
         assert_eq!(LoanCommand::decode(&record.body), Ok(closed));

@@ -6,14 +6,14 @@
 
 use super::allocation::{Age, InAdvance};
 use super::contract::{InterestOn, SettlementDay};
-use super::lifecycle::{Effect, LoanLifecycle};
+use super::lifecycle::{LoanEventEffect, LoanLifecycle};
 use super::money::{Component, Money, Parts};
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use fen_terms::Day;
 
 /// Money withdrawn from future instalments.
 #[derive(Default)]
-pub(super) struct AdvancePayments {
+pub(super) struct UnallocatedAdvancePayments {
     /// The principal and interest of each instalment, by row key.
     paid_by_row_key: Vec<(u32, Parts)>,
     /// `NextInstalments` if the instalments were paid in order from the next one, `LastInstalments` if in order
@@ -21,7 +21,7 @@ pub(super) struct AdvancePayments {
     instalment_order: Option<InAdvance>,
 }
 
-impl AdvancePayments {
+impl UnallocatedAdvancePayments {
     /// Returns the keys of the instalments that were paid.
     pub(super) fn paid_instalment_keys(&self) -> impl Iterator<Item = u32> {
         self.paid_by_row_key.iter().map(|(key, _)| *key)
@@ -38,23 +38,27 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the principal and interest that were paid on a row since the last early settlement.
-    fn paid_in_advance(&self, row: &Row) -> Parts {
+    fn paid_in_advance(&self, row: &ScheduleRow) -> Parts {
         let paid = row.paid - self.paid_by_settlement.get(&row.key).copied().unwrap_or(Parts::ZERO);
-        Parts { principal: paid.principal.or_zero(), interest: paid.interest.or_zero(), ..Parts::ZERO }
+        Parts {
+            principal: paid.principal.clamp_to_non_negative(),
+            interest: paid.interest.clamp_to_non_negative(),
+            ..Parts::ZERO
+        }
     }
 
     /// Returns whether every row after the first unsettled one is unpaid.
-    fn is_paid_in_order<'r>(&self, rows: impl Iterator<Item = &'r Row>) -> bool {
+    fn is_paid_in_order<'r>(&self, rows: impl Iterator<Item = &'r ScheduleRow>) -> bool {
         rows.skip_while(|row| row.is_settled()).skip(1).all(|row| self.paid_in_advance(row) == Parts::ZERO)
     }
 
     /// Withdraws the principal and interest paid on instalments that are due after a day.
-    pub(super) fn unallocate_advance_payments(&mut self, on: Day) -> AdvancePayments {
+    pub(super) fn unallocate_advance_payments(&mut self, on: Day) -> UnallocatedAdvancePayments {
         if !self.event_behaviour.reallocates_advance_payments()
             || self.contract.interest_on != InterestOn::Schedule
             || self.is_settled_early
         {
-            return AdvancePayments::default();
+            return UnallocatedAdvancePayments::default();
         }
         let future = || self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
         let instalment_order = if self.is_paid_in_order(future()) {
@@ -77,14 +81,14 @@ impl LoanLifecycle<'_> {
             let counts_from = on.plus_days(1).filter(|_| is_day_charged).unwrap_or(on);
             self.principal_movements.push((counts_from, -principal));
         }
-        AdvancePayments { paid_by_row_key, instalment_order }
+        UnallocatedAdvancePayments { paid_by_row_key, instalment_order }
     }
 
     /// Allocates withdrawn money to the current schedule. Returns the excess over the amount owed.
     pub(super) fn reallocate_advance_payments(
         &mut self,
-        advance: &AdvancePayments,
-        effect: &mut Effect,
+        advance: &UnallocatedAdvancePayments,
+        effect: &mut LoanEventEffect,
     ) -> Money {
         if advance.paid_by_row_key.is_empty() {
             return Money::ZERO;
@@ -95,7 +99,8 @@ impl LoanLifecycle<'_> {
         effect.parts = effect.parts - withdrawn;
         let mut rest = withdrawn.total();
         for (key, parts) in &advance.paid_by_row_key {
-            let is_due = self.rows.iter().any(|row| row.key == *key && row.age(on) != Age::InAdvance);
+            let is_due =
+                self.rows.iter().any(|row| row.key == *key && row.due_status_on(on) != Age::InAdvance);
             if is_due || advance.instalment_order.is_none() {
                 for component in [Component::Interest, Component::Principal] {
                     let paid = self.pay_row(*key, component, parts[component], on);
@@ -122,9 +127,9 @@ impl LoanLifecycle<'_> {
         let mut rest = Money::ZERO;
         for (key, unearned) in self.unearned_interest_by_row(on) {
             if let Some(row) = self.rows.iter_mut().find(|row| row.key == key) {
-                let part = unearned.min(unallocated).or_zero();
+                let part = unearned.min(unallocated).clamp_to_non_negative();
                 row.paid.interest -= part;
-                row.paid_early.interest = (row.paid_early.interest - part).or_zero();
+                row.paid_early.interest = (row.paid_early.interest - part).clamp_to_non_negative();
                 unallocated -= part;
                 rest += part;
             }
@@ -151,7 +156,7 @@ impl LoanLifecycle<'_> {
         }
         let mut rest = self.unearned_interest_paid(on);
         for component in [Component::Interest, Component::Fee, Component::Penalty] {
-            let part = rest.min(owed[component]).or_zero();
+            let part = rest.min(owed[component]).clamp_to_non_negative();
             owed[component] -= part;
             rest -= part;
         }

@@ -28,7 +28,7 @@ impl Age {
 
 /// One entry of an allocation order.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct Target {
+pub struct AllocationTarget {
     /// The age of the rows to pay.
     pub age: Age,
     /// The component to pay.
@@ -36,9 +36,9 @@ pub struct Target {
 }
 
 /// Number of entries in an allocation order.
-pub const TARGETS: usize = 12;
+pub const ALLOCATION_TARGET_COUNT: usize = 12;
 
-impl Target {
+impl AllocationTarget {
     /// Returns the name used in products, such as `past_due.penalty`.
     pub const fn name(self) -> &'static str {
         match (self.age, self.component) {
@@ -99,15 +99,16 @@ named! {
 /// A complete allocation order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Allocation {
-    order: [Target; TARGETS],
+    order: [AllocationTarget; ALLOCATION_TARGET_COUNT],
     /// How the order is traversed.
     pub direction: Direction,
 }
 
 impl Default for Allocation {
     fn default() -> Self {
-        let mut order = [Target { age: Age::PastDue, component: Component::Penalty }; TARGETS];
-        for (entry, target) in order.iter_mut().zip(Target::all()) {
+        let mut order =
+            [AllocationTarget { age: Age::PastDue, component: Component::Penalty }; ALLOCATION_TARGET_COUNT];
+        for (entry, target) in order.iter_mut().zip(AllocationTarget::all()) {
             *entry = target;
         }
         Self { order, direction: Direction::Horizontal }
@@ -116,14 +117,14 @@ impl Default for Allocation {
 
 impl Allocation {
     /// Creates an allocation order. Returns `None` unless each entry is listed exactly once.
-    pub fn new(listed: &[Target], direction: Direction) -> Option<Self> {
-        let order: [Target; TARGETS] = listed.try_into().ok()?;
-        let complete = Target::all().all(|target| order.contains(&target));
+    pub fn new(listed: &[AllocationTarget], direction: Direction) -> Option<Self> {
+        let order: [AllocationTarget; ALLOCATION_TARGET_COUNT] = listed.try_into().ok()?;
+        let complete = AllocationTarget::all().all(|target| order.contains(&target));
         complete.then_some(Self { order, direction })
     }
 
     /// Returns the entries in listed order.
-    pub const fn order(&self) -> &[Target; TARGETS] {
+    pub const fn order(&self) -> &[AllocationTarget; ALLOCATION_TARGET_COUNT] {
         &self.order
     }
 
@@ -144,27 +145,31 @@ impl Allocation {
     }
 }
 
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::{ALLOCATION_TARGET_COUNT as TARGETS, AllocationTarget as Target};
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn allocation_order_must_list_each_target_once() {
-        let all: Vec<Target> = Target::all().collect();
-        assert_eq!(all.len(), TARGETS);
+        let all: Vec<AllocationTarget> = AllocationTarget::all().collect();
+        assert_eq!(all.len(), ALLOCATION_TARGET_COUNT);
         assert!(Allocation::new(&all, Direction::Vertical).is_some());
         assert!(Allocation::new(&all[1..], Direction::Vertical).is_none());
         let mut with_duplicate = all.clone();
         with_duplicate[0] = with_duplicate[1];
         assert!(Allocation::new(&with_duplicate, Direction::Vertical).is_none());
         for target in all {
-            assert_eq!(Target::from_name(target.name()), Some(target));
+            assert_eq!(AllocationTarget::from_name(target.name()), Some(target));
         }
     }
 
     #[test]
     fn instalment_ages_are_ordered_by_first_allocation_target() {
-        let mut listed: Vec<Target> = Target::all().collect();
+        let mut listed: Vec<AllocationTarget> = AllocationTarget::all().collect();
         listed.rotate_left(4);
         let order = Allocation::new(&listed, Direction::Horizontal).unwrap();
         assert_eq!(order.ages().collect::<Vec<_>>(), [Age::Due, Age::InAdvance, Age::PastDue]);

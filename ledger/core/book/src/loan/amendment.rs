@@ -1,7 +1,7 @@
 //! Rules shared by all changes to a schedule: advance payments are reallocated to the new schedule, a concession to an
 //! overdue borrower starts the watch period, a period of irregular length is prorated, and due dates stay distinct.
 
-use super::lifecycle::{Effect, LoanLifecycle};
+use super::lifecycle::{LoanEventEffect, LoanLifecycle};
 use super::product::percent_exceeds;
 use super::row::RowKind;
 use super::status::LoanStatus;
@@ -11,7 +11,7 @@ impl LoanLifecycle<'_> {
     /// Applies a change of due dates, rate or number of instalments.
     pub(super) fn amend_schedule(
         &mut self,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
         change: impl FnOnce(&mut Self) -> Result<(), LoanStatus>,
     ) -> Result<(), LoanStatus> {
         let on = effect.on;

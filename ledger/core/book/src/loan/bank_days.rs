@@ -12,7 +12,7 @@
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
 use crate::transfer::{
-    CLAIM_DUE_PAYMENT_CODE, LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE, RECOURSE_CODE, Transfer,
+    BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, Transfer,
     VALUE_DATE_USER_DATA_MARKER,
 };
 use fen_terms::Day;
@@ -43,7 +43,8 @@ fn end_of_calendar_day(day: Day) -> Timestamp {
 pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
     use super::codes::{DAY_END_CODE, EVENT_CODE};
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
-    let is_late = record.code.get() == LATE_ENTRY_CODE && record.user_data_128 == LATE_ENTRY_REFERENCE;
+    let is_late =
+        record.code.get() == BACKDATED_ENTRY_CODE && record.user_data_128 == BACKDATED_ENTRY_USER_DATA_MARKER;
     let is_due = matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE)
         && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER;
     let is_explicit = (is_loan_transfer || is_late || is_due) && record.user_data_32 != 0;
@@ -82,7 +83,7 @@ impl BankDays {
     }
 
     /// Returns the entries, oldest first: each day with the last timestamp before it.
-    pub fn lines(&self) -> &[(Day, Timestamp)] {
+    pub fn day_start_timestamps(&self) -> &[(Day, Timestamp)] {
         &self.day_start_timestamps
     }
 

@@ -3,7 +3,7 @@
 use super::event::{ChargeKind, EventId};
 use super::lifecycle::{AppliedCharge, LoanLifecycle};
 use super::money::{Component, Money, Parts};
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use super::status::LoanStatus;
 use fen_terms::Day;
 
@@ -69,7 +69,7 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment due on or after a day. After the last instalment, returns
     /// the extra row, moved to that day.
     fn row_for_charge(&mut self, due_on: Day) -> usize {
-        let accepts_charges = |row: &Row| matches!(row.kind, RowKind::Instalment | RowKind::Extra);
+        let accepts_charges = |row: &ScheduleRow| matches!(row.kind, RowKind::Instalment | RowKind::Extra);
         if let Some(index) = self.rows.iter().position(|row| accepts_charges(row) && row.due_on >= due_on) {
             return index;
         }
@@ -83,7 +83,7 @@ impl LoanLifecycle<'_> {
             row.due_on = row.due_on.max(due_on);
         } else {
             let from = self.rows.last().map_or(due_on, |row| row.due_on);
-            let row = Row::new(self.allocate_row_key(), RowKind::Extra, from, due_on);
+            let row = ScheduleRow::new(self.allocate_row_key(), RowKind::Extra, from, due_on);
             self.rows.push(row);
         }
         self.sort_rows();
@@ -114,7 +114,7 @@ impl LoanLifecycle<'_> {
         let component = component_of(charged.kind);
         let row = self.rows.iter_mut().find(|row| row.key == charged.row_key);
         let row = row.ok_or(LoanStatus::ChargeNotFound)?;
-        let waived = unpaid.min(row.outstanding()[component].or_zero());
+        let waived = unpaid.min(row.outstanding()[component].clamp_to_non_negative());
         charged.waived += waived;
         let parts = Parts::of(component, waived);
         row.waived += parts;
@@ -132,7 +132,7 @@ impl LoanLifecycle<'_> {
         let mut rest = amount;
         for index in 0..self.rows.len() {
             let Some(row) = self.rows.get_mut(index) else { continue };
-            let part = row.outstanding()[component].or_zero().min(rest);
+            let part = row.outstanding()[component].clamp_to_non_negative().min(rest);
             row.waived[component] += part;
             rest -= part;
             let key = row.key;
@@ -146,7 +146,7 @@ impl LoanLifecycle<'_> {
         let target = self.charges.iter().find(|charged| charged.event == event)?;
         let row = self.rows.iter().find(|row| row.key == target.row_key)?;
         let scheduled_fee = if target.kind == ChargeKind::Fee { row.fee_planned } else { Money::ZERO };
-        let mut paid = (row.paid[component_of(target.kind)] - scheduled_fee).or_zero();
+        let mut paid = (row.paid[component_of(target.kind)] - scheduled_fee).clamp_to_non_negative();
         let mut peers: Vec<&AppliedCharge> = self
             .charges
             .iter()

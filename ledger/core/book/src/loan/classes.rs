@@ -63,7 +63,7 @@ impl Class {
 /// restructured asset is under observation for at least a year, and is special mention at best) and IFRS 9
 /// (stage 2 until then).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Watch {
+pub struct ProbationPolicy {
     /// Number of months without arrears that end the observation period. Zero disables it.
     pub months: u16,
     /// The best class allowed during observation. The loan also cannot improve on its previous class.
@@ -72,7 +72,7 @@ pub struct Watch {
     pub stage: u8,
 }
 
-impl Default for Watch {
+impl Default for ProbationPolicy {
     fn default() -> Self {
         Self { months: 12, class: Class::SpecialMention, stage: 2 }
     }
@@ -134,7 +134,7 @@ impl Classes {
     }
 
     /// Returns the provision rate of a class.
-    pub fn provision_of(&self, class: Class) -> Percent {
+    pub fn provision_rate(&self, class: Class) -> Percent {
         self.provision[class.index()]
     }
 
@@ -146,6 +146,10 @@ impl Classes {
         later.chain(stages).chain(accrual).filter(|days| *days > days_past_due).min()
     }
 }
+
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::ProbationPolicy as Watch;
 
 #[cfg(test)]
 mod tests {

@@ -7,7 +7,7 @@ use super::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use super::event::{ChargeKind, WaivedDebtKind};
 use super::holidays::Roll;
 use super::money::{MONEY_MAX, Money};
-use super::order::{LoanAction, LoanOrder, Opening, OriginationData, TAG_DISBURSE, TAG_OPEN_CREDIT_LINE};
+use super::order::{LoanAction, LoanOperation, Opening, OriginationData, TAG_DISBURSE, TAG_OPEN_CREDIT_LINE};
 use super::product::{LineKind, SpecifiedTerms};
 use crate::codec::{FieldReader, FieldWriter, choices};
 use crate::quantity::Amount;
@@ -61,7 +61,7 @@ indexed_choices! {
 
 impl FieldWriter {
     pub(crate) fn money(&mut self, value: Money) {
-        self.u128(value.or_zero().to_amount().get());
+        self.u128(value.clamp_to_non_negative().to_amount().get());
     }
 
     pub(super) fn write_rate(&mut self, value: Rate) {
@@ -185,10 +185,10 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn read_loan_operation(&mut self) -> Option<LoanOrder> {
+    pub(crate) fn read_loan_operation(&mut self) -> Option<LoanOperation> {
         let (id, loan_id, effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let number = self.u16()?;
-        Some(LoanOrder { id, loan_id, effective_on, act: self.read_loan_action(number)? })
+        Some(LoanOperation { id, loan_id, effective_on, act: self.read_loan_action(number)? })
     }
 
     /// Returns a command's id and the id of the event that it reverses, if any. The other fields are parsed

@@ -4,14 +4,14 @@
 //! is preceded by a presence byte. The encoding is canonical, with no unused bits and no trailing bytes.
 
 use super::day_end::{DayEndReply, TIMESTAMPS_PER_CHUNK};
-use super::order::LoanOrder;
+use super::order::LoanOperation;
 use super::product::Product;
 use super::product_status::ProductStatus;
 use super::status::LoanStatus;
 pub use super::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::DecodeError;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::quantity::{BusinessDate, TransferId};
 
 /// Maximum number of loan events in one command. A product or a day-end step counts as one.
@@ -41,7 +41,7 @@ pub enum LoanCommand {
     /// Registers a product.
     PutProduct(Box<Product>),
     /// Loan events.
-    Orders(Vec<LoanOrder>),
+    Orders(Vec<LoanOperation>),
     /// One chunk of day-end processing.
     DayEnd {
         /// The last day to close.
@@ -55,9 +55,9 @@ pub enum LoanCommand {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LoanReply {
     /// The result of registering a product.
-    Product(Outcome<ProductStatus>),
+    Product(TimestampedStatus<ProductStatus>),
     /// The results of loan events, in request order.
-    Orders(Vec<Outcome<LoanStatus>>),
+    Orders(Vec<TimestampedStatus<LoanStatus>>),
     /// The result of a day-end step.
     DayEnd(DayEndReply),
 }
@@ -199,10 +199,10 @@ impl<'a> LoanOperationDecoder<'a> {
 }
 
 impl Iterator for LoanOperationDecoder<'_> {
-    type Item = LoanOrder;
+    type Item = LoanOperation;
 
     /// Also returns `None` if an event is malformed. See [`LoanOperationDecoder::is_at_end`].
-    fn next(&mut self) -> Option<LoanOrder> {
+    fn next(&mut self) -> Option<LoanOperation> {
         let remaining = self.remaining.checked_sub(1)?;
         let order = self.reader.read_loan_operation()?;
         self.remaining = remaining;

@@ -11,12 +11,12 @@ use super::event_behaviours::EventBehaviourVersions;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::record::Loan;
-use super::row::Row;
+use super::row::ScheduleRow;
 use fen_terms::Day;
 
 /// Returns the borrower's dated cash flows: amounts received (negative) and paid. Empty without a draw,
 /// except that an undrawn credit line is treated as fully drawn on its opening date.
-pub(super) fn contractual_cash_flows(loan: &Loan, actual_rows: &[Row]) -> Vec<(Day, Money)> {
+pub(super) fn contractual_cash_flows(loan: &Loan, actual_rows: &[ScheduleRow]) -> Vec<(Day, Money)> {
     let events = match loan.line {
         Some(amount) if loan.events.is_empty() => {
             let kind = EventKind::Disburse { amount };
@@ -31,8 +31,8 @@ pub(super) fn contractual_cash_flows(loan: &Loan, actual_rows: &[Row]) -> Vec<(D
 }
 
 /// Returns the amount that the borrower owes for a row, excluding penalties and waived fees.
-fn owed_by_borrower(row: &Row, actual_rows: &[Row]) -> Money {
-    let has_waiver = |actual: &&Row| {
+fn owed_by_borrower(row: &ScheduleRow, actual_rows: &[ScheduleRow]) -> Money {
+    let has_waiver = |actual: &&ScheduleRow| {
         actual.waived.fees.is_positive() && (actual.kind, actual.due_on) == (row.kind, row.due_on)
     };
     let remaining = actual_rows.iter().find(has_waiver).map(|actual| actual.due.fees - actual.waived.fees);
@@ -66,7 +66,7 @@ fn pay_amounts_due_through(lifecycle: &mut LoanLifecycle<'_>, until: Day) -> Opt
         let due = lifecycle.rows.iter().filter(|row| !row.is_settled()).map(|row| row.due_on).min();
         let Some(on) = due.filter(|on| *on <= until) else { return Some(()) };
         let due_that_day = lifecycle.rows.iter().filter(|row| row.due_on == on);
-        let amount = due_that_day.map(|row| row.outstanding().total().or_zero()).sum();
+        let amount = due_that_day.map(|row| row.outstanding().total().clamp_to_non_negative()).sum();
         let kind = EventKind::Repay { amount, in_advance: None };
         lifecycle
             .apply(&Event { id: 0, effective_on: on, sequence: 0, kind }, &EventBehaviourVersions::default())

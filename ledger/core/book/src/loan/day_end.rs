@@ -4,7 +4,7 @@ use super::control::ROLES;
 use super::product::PRODUCTS_MAX;
 use super::status::LoanStatus;
 use super::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::quantity::BusinessDate;
 
 /// Maximum number of loans in a day-end chunk. This is the chunk's budget in units: each loan uses one unit,
@@ -45,7 +45,7 @@ pub const DAYS_PER_DAY_END_MAX: i64 = 3_660;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DayEndReply {
     /// Whether the day is closed, or why it cannot be.
-    pub outcome: Outcome<LoanStatus>,
+    pub outcome: TimestampedStatus<LoanStatus>,
     /// Whether the requested day-end is complete. If not, sending the same command again resumes it.
     pub is_done: bool,
     /// The business date after the chunk.

@@ -9,7 +9,7 @@ use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::{LoanLifecycle, ScheduleStart};
 use super::money::Money;
 use super::reprice::{planned_constant_amount, prorated_planned_interest};
-use super::row::{ConstantAmount, Row, RowKind};
+use super::row::{ConstantAmount, RowKind, ScheduleRow};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
 use fen_terms::{Amortisation, Day, Draw, Instalment, LaterDraws, Terms, Timing, schedule};
@@ -144,7 +144,7 @@ impl LoanLifecycle<'_> {
             return;
         }
         let is_past =
-            |row: &&mut Row| row.kind == RowKind::Instalment && (row.due_on < on || starts_schedule);
+            |row: &&mut ScheduleRow| row.kind == RowKind::Instalment && (row.due_on < on || starts_schedule);
         for row in self.rows.iter_mut().filter(is_past) {
             row.level = match row.level {
                 ConstantAmount::Total(total) => {
@@ -271,7 +271,7 @@ impl LoanLifecycle<'_> {
         let ordinal = self.schedule_start().prior_instalment_count.saturating_add(ordinal);
         let index = self.instalment_row_indices().nth(ordinal).unwrap_or(self.rows.len());
         if index == self.rows.len() {
-            let row = Row::new(self.allocate_row_key(), RowKind::Instalment, after.from, after.due);
+            let row = ScheduleRow::new(self.allocate_row_key(), RowKind::Instalment, after.from, after.due);
             self.rows.push(row);
         }
         let Some(row) = self.rows.get_mut(index) else { return };
@@ -299,7 +299,8 @@ impl LoanLifecycle<'_> {
         let is_down_payment = |row: &&Instalment| row.kind == fen_terms::RowKind::DownPayment;
         let known = before.iter().filter(is_down_payment).count();
         for planned in after.iter().filter(is_down_payment).skip(known) {
-            let mut row = Row::new(self.allocate_row_key(), RowKind::DownPayment, planned.due, planned.due);
+            let mut row =
+                ScheduleRow::new(self.allocate_row_key(), RowKind::DownPayment, planned.due, planned.due);
             row.due.principal = from_schedule_money(planned.principal);
             row.level = ConstantAmount::Principal(row.due.principal);
             self.rows.push(row);

@@ -37,8 +37,8 @@ impl FeeRule {
     /// Returns the fee on a base amount. The percentage part is rounded once, by the product's rule.
     pub fn of(&self, base: Money, rounding: &Rounding) -> Money {
         let percent = super::rational::ratio(self.percent.numerator(), self.percent.denominator());
-        let share =
-            super::rational::money_to_rational(base.or_zero()) * percent / super::rational::ratio(100, 1);
+        let share = super::rational::money_to_rational(base.clamp_to_non_negative()) * percent
+            / super::rational::ratio(100, 1);
         let rounded = rounding
             .mode
             .round(&share, rounding.to)

@@ -10,11 +10,11 @@ use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::{Money, Parts};
 use super::order::LoanId;
-use super::position::position;
+use super::position::compute_loan_position;
 use super::product::Product;
 use super::record::Loan;
 use super::register::to_usize;
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use super::share::bank_share;
 use super::status::LoanStatus;
 use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
@@ -75,17 +75,17 @@ impl fmt::Display for LoanFinding {
 
 impl Loans {
     /// Reviews up to `count` loans, starting at `first` in creation order.
-    pub fn review_loans(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
+    pub fn find_loans_needing_review(&self, accounts: &Accounts, first: u32, count: u32) -> Vec<LoanFinding> {
         let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
         let slots = slots.filter(|slot| !self.register.has_moved_to_other_shard(*slot));
         let review = |slot| {
             let as_of = self.today().max(self.register.record(slot).position_date());
-            self.review_loan(&self.loan_at(slot, accounts), as_of)
+            self.find_loan_discrepancies(&self.loan_at(slot, accounts), as_of)
         };
         slots.filter_map(review).collect()
     }
 
-    fn review_loan(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
+    fn find_loan_discrepancies(&self, loan: &Loan, as_of: Day) -> Option<LoanFinding> {
         let product = self.product_of(loan);
         // The audit reports a loan whose events cannot be folded.
         let mut state = loan.replay_events(&loan.events, as_of).ok()?.with_event_behaviour(self.behaviour);
@@ -133,7 +133,7 @@ fn ledger_differences(
     if state.sold.is_some() || state.charged_off.is_some() {
         return Vec::new();
     }
-    let owed = state.owed_today(as_of);
+    let owed = state.ledger_amounts_owed_on(as_of);
     let difference = |name, posted, correct| LoanAmountDiscrepancy { name, posted, correct };
     let mut differences = vec![
         difference("principal", posted[Role::Principal], bank_share(owed.principal, &product.funders)),
@@ -160,7 +160,7 @@ fn ledger_differences(
         let unpaid = state.outstanding().interest;
         let allowed =
             state.early_settlements.last().map_or(Money::ZERO, |settlement| settlement.interest_unpaid);
-        let correct = unpaid.min(allowed).or_zero();
+        let correct = unpaid.min(allowed).clamp_to_non_negative();
         differences.push(difference("interest owed after settlement", unpaid, correct));
     }
     if let Some(income_max) = non_accrual_income_max(state, product, as_of) {
@@ -170,8 +170,8 @@ fn ledger_differences(
     differences
 }
 
-fn sum_outstanding(state: &LoanLifecycle<'_>, is_in_accrual_totals: impl Fn(&&Row) -> bool) -> Parts {
-    state.rows.iter().filter(is_in_accrual_totals).map(Row::outstanding).sum()
+fn sum_outstanding(state: &LoanLifecycle<'_>, is_in_accrual_totals: impl Fn(&&ScheduleRow) -> bool) -> Parts {
+    state.rows.iter().filter(is_in_accrual_totals).map(ScheduleRow::outstanding).sum()
 }
 
 /// Returns the highest income from interest and penalties that invariant L4 in `docs/loans.md` allows, if the
@@ -190,7 +190,7 @@ fn non_accrual_income_max(state: &LoanLifecycle<'_>, product: &Product, as_of: D
 
 /// Returns the amounts that a corrected rule can change.
 fn compared_amounts(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> [(&'static str, Money); 9] {
-    let position = position(state, product, as_of);
+    let position = compute_loan_position(state, product, as_of);
     let mut accruals = ProductUnbilledInterest::default();
     accruals.replace_accrual(&UnbilledAccrual::default(), &state.unbilled_accrual(product, as_of));
     [

@@ -25,12 +25,12 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns whether the period of an instalment is free of interest.
-    pub(super) fn is_interest_free(&self, ordinal: usize) -> bool {
+    pub(super) fn is_interest_free_instalment(&self, ordinal: usize) -> bool {
         self.position_in_schedule(ordinal) < usize::from(self.grace_in_instalments().interest_free)
     }
 
     /// Returns whether a later instalment bills the interest of this one.
-    pub(super) fn defers_interest(&self, ordinal: usize) -> bool {
+    pub(super) fn instalment_defers_interest(&self, ordinal: usize) -> bool {
         self.position_in_schedule(ordinal) < usize::from(self.grace_in_instalments().interest)
             && !(self.event_behaviour.honours_interest_grace()
                 && self.instalment_row_indices().nth(ordinal.saturating_add(1)).is_none())
@@ -38,14 +38,15 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether the row with this index accrues interest that a later instalment bills.
     pub(super) fn row_defers_interest(&self, index: usize) -> bool {
-        self.event_behaviour.honours_interest_grace() && self.defers_interest(self.instalment_ordinal(index))
+        self.event_behaviour.honours_interest_grace()
+            && self.instalment_defers_interest(self.instalment_ordinal(index))
     }
 
     /// Returns whether the row with this index accrues nothing between its due dates.
     pub(super) fn is_interest_free_row(&self, index: usize) -> bool {
         self.terms.grace.interest_free > 0
             && self.event_behaviour.honours_interest_grace()
-            && self.is_interest_free(self.instalment_ordinal(index))
+            && self.is_interest_free_instalment(self.instalment_ordinal(index))
     }
 
     /// Returns the indices of the earlier rows whose interest is still deferred when an instalment starts.
@@ -94,7 +95,7 @@ impl LoanLifecycle<'_> {
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_settled += deferred;
             }
-            if self.defers_interest(self.instalment_ordinal(index)) {
+            if self.instalment_defers_interest(self.instalment_ordinal(index)) {
                 self.move_paid_interest_to_current(index);
             }
         }
@@ -151,7 +152,7 @@ impl LoanLifecycle<'_> {
         for index in deferring {
             let interest = self.whole_period_interest(index);
             if let Some(row) = self.rows.get_mut(index) {
-                row.interest_planned += (row.paid.interest - interest).or_zero();
+                row.interest_planned += (row.paid.interest - interest).clamp_to_non_negative();
             }
         }
     }
@@ -188,9 +189,9 @@ impl LoanLifecycle<'_> {
         for (index, days) in days.into_iter().filter(|(index, _)| *index < billing) {
             let part = accrual::round_interest(
                 self.contract,
-                &(money_to_rational(amount.or_zero()) * ratio(days, total)),
+                &(money_to_rational(amount.clamp_to_non_negative()) * ratio(days, total)),
             );
-            let part = part.min(amount - moved).or_zero();
+            let part = part.min(amount - moved).clamp_to_non_negative();
             if let Some(row) = self.rows.get_mut(index) {
                 row.interest_planned += part;
                 moved += part;

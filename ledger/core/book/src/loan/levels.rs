@@ -11,7 +11,7 @@ use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::reprice::planned_constant_amount;
-use super::row::{ConstantAmount, Row};
+use super::row::{ConstantAmount, ScheduleRow};
 use super::status::LoanStatus;
 use fen_terms::{Amortisation, Day, Factor, Grace, Rate, Terms, Timing, level, schedule};
 use num_traits::Signed;
@@ -27,14 +27,14 @@ impl LoanLifecycle<'_> {
         let indices: Vec<usize> = self.instalment_row_indices().skip(first).collect();
         let before: Money = (self.instalment_row_indices().take(first))
             .filter_map(|index| self.rows.get(index))
-            .map(Row::principal_scheduled)
+            .map(ScheduleRow::principal_scheduled)
             .sum();
         let rows = indices.iter().filter_map(|index| self.rows.get(*index));
         let settled: Vec<Money> = rows.map(|row| self.principal_settled_before_draw(row)).collect();
         let principal =
             self.drawn() - self.non_instalment_principal() - before - settled.iter().copied().sum::<Money>();
         let Some(start) = indices.first().and_then(|index| self.rows.get(*index)) else { return Ok(()) };
-        self.changed_periods.rescheduled_principal = principal.or_zero();
+        self.changed_periods.rescheduled_principal = principal.clamp_to_non_negative();
         self.changed_periods.included_draw_count = self.draws.len();
         if !principal.is_positive() {
             return Ok(());
@@ -99,7 +99,7 @@ impl LoanLifecycle<'_> {
     /// Returns the start date of a schedule that begins with this instalment. The schedule spans at least one
     /// day, even if a prepayment has covered the interest up to the due date; earlier behaviour versions
     /// reject that case.
-    fn schedule_start_from_row(&self, first: &Row) -> Day {
+    fn schedule_start_from_row(&self, first: &ScheduleRow) -> Day {
         let day_before_due = first
             .due_on
             .plus_days(-1)
@@ -118,9 +118,10 @@ impl LoanLifecycle<'_> {
     ) -> Option<Money> {
         let as_of = self.actual_balance_cutoff();
         let rows = || indices.iter().filter_map(|index| Some((*index, self.rows.get(*index)?)));
-        let is_unchanged = |(_, row): &(usize, &Row)| self.keeps_instalment_amount(row, new_level);
-        let unsettled =
-            |(_, row): (usize, &Row)| row.principal_scheduled() - self.principal_settled_before_draw(row);
+        let is_unchanged = |(_, row): &(usize, &ScheduleRow)| self.keeps_instalment_amount(row, new_level);
+        let unsettled = |(_, row): (usize, &ScheduleRow)| {
+            row.principal_scheduled() - self.principal_settled_before_draw(row)
+        };
         let unchanged_principal: Money = rows().filter(is_unchanged).map(unsettled).sum();
         let carried = rows().next().map_or(Money::ZERO, |(_, row)| row.interest_carried);
         let mut owed = super::rational::money_to_rational(principal - unchanged_principal + carried);
@@ -144,7 +145,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the principal of an instalment that an early settlement paid before the loan was drawn again.
-    pub(super) fn principal_settled_before_draw(&self, row: &Row) -> Money {
+    pub(super) fn principal_settled_before_draw(&self, row: &ScheduleRow) -> Money {
         let is_excluded_from_levels = self.event_behaviour.keeps_settlement_final()
             && (self.contract.interest_on == InterestOn::Schedule || self.is_interest_fixed());
         let settled = self.paid_by_settlement.get(&row.key).filter(|_| is_excluded_from_levels);
@@ -153,7 +154,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether an instalment stays unchanged when a new level is solved, because it was paid in advance,
     /// either in full or beyond that level.
-    fn keeps_instalment_amount(&self, row: &Row, new_level: Option<Money>) -> bool {
+    fn keeps_instalment_amount(&self, row: &ScheduleRow, new_level: Option<Money>) -> bool {
         let principal = row.paid.principal - self.principal_settled_before_draw(row);
         let exceeds_level = new_level.is_some_and(|level| principal + row.paid.interest >= level);
         principal.is_positive() && (exceeds_level || row.is_settled())

@@ -29,7 +29,7 @@ use super::event::{ChargeKind, Event, EventId, EventKind};
 use super::event_behaviours::EventBehaviourVersions;
 use super::money::{Component, Money, Parts};
 use super::rate_reversal::PlanBeforeRateChange;
-use super::row::{ConstantAmount, Row, RowKind};
+use super::row::{ConstantAmount, RowKind, ScheduleRow};
 use super::sale::SalePriceAndGain;
 use super::status::LoanStatus;
 use crate::bank_ids::is_bank_generated_id;
@@ -40,7 +40,7 @@ use std::collections::BTreeMap;
 
 /// The effect of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Effect {
+pub struct LoanEventEffect {
     /// The event.
     pub event: EventId,
     /// The effective date.
@@ -140,7 +140,7 @@ pub struct LoanLifecycle<'a> {
     /// The current schedule terms: the draws so far, and the due dates and rate as last changed.
     pub(super) terms: Terms,
     /// The rows, sorted by due date.
-    pub rows: Vec<Row>,
+    pub rows: Vec<ScheduleRow>,
     /// The disbursements, in date order.
     pub draws: Vec<Draw>,
     /// The schedules after the first. A credit line can outlive several schedules.
@@ -159,7 +159,7 @@ pub struct LoanLifecycle<'a> {
     /// The repayments from which the overpaid balance came, oldest first: index in `effects`, date and amount.
     pub(super) overpayment_sources: Vec<(usize, Day, Money)>,
     /// The effect of each event, in the order applied.
-    pub effects: Vec<Effect>,
+    pub effects: Vec<LoanEventEffect>,
     /// The balances at charge-off, if the loan was charged off.
     pub charged_off: Option<ChargedOff>,
     /// The write-off date.
@@ -326,7 +326,7 @@ impl<'a> LoanLifecycle<'a> {
         if !matches!(event.kind, EventKind::ChangeRate { .. }) {
             self.plan_before_rate_change = None;
         }
-        let mut effect = Effect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
+        let mut effect = LoanEventEffect { event: event.id, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         let overpaid_before = self.overpaid;
         let is_repayment = matches!(event.kind, EventKind::Repay { .. } | EventKind::Prepay { .. });
         if is_repayment
@@ -409,7 +409,7 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     /// Applies a new rate. A product-wide repricing is not a concession to this borrower, so it starts no watch period.
-    fn apply_rate(&mut self, rate: Percent, effect: &mut Effect) -> Result<(), LoanStatus> {
+    fn apply_rate(&mut self, rate: Percent, effect: &mut LoanEventEffect) -> Result<(), LoanStatus> {
         let (on, watched) = (effect.on, self.watched);
         self.amend_schedule(effect, |state| state.change_rate(rate, on))?;
         if is_bank_generated_id(effect.event) {
@@ -428,7 +428,7 @@ impl<'a> LoanLifecycle<'a> {
 
     /// Returns the outstanding amounts over all rows.
     pub fn outstanding(&self) -> Parts {
-        self.rows.iter().map(Row::outstanding).sum()
+        self.rows.iter().map(ScheduleRow::outstanding).sum()
     }
 
     /// Returns the total amount disbursed.
@@ -496,7 +496,7 @@ impl<'a> LoanLifecycle<'a> {
     /// billed its interest. The interest up to the end of the day is then certain and already payable.
     pub(super) fn actual_balance_until(&self, day: Day) -> Day {
         let latest = self.principal_movements.iter().map(|(day, _)| *day).fold(day, Day::max);
-        let ends_period = |row: &Row| row.kind == RowKind::Instalment && row.due_on == latest;
+        let ends_period = |row: &ScheduleRow| row.kind == RowKind::Instalment && row.due_on == latest;
         let is_last_day = latest > day
             && self.event_behaviour.keeps_settlement_final()
             && (self.outstanding().principal.is_zero()
@@ -522,7 +522,7 @@ impl<'a> LoanLifecycle<'a> {
         let withheld = self.contract.kept_back(drawn);
         let fee = withheld.fees;
         if withheld.principal.is_positive() {
-            let is_down_payment_row = |row: &Row| {
+            let is_down_payment_row = |row: &ScheduleRow| {
                 row.kind == RowKind::DownPayment && row.due_on == on && row.paid.principal.is_zero()
             };
             let row = self.rows.iter_mut().rev().find(|row| is_down_payment_row(row));
@@ -534,7 +534,7 @@ impl<'a> LoanLifecycle<'a> {
             self.principal_movements.push((on, paid));
         }
         if fee.is_positive() {
-            let mut row = Row::new(self.allocate_row_key(), RowKind::DrawFee, on, on);
+            let mut row = ScheduleRow::new(self.allocate_row_key(), RowKind::DrawFee, on, on);
             row.due.fees = fee;
             row.paid.fees = fee;
             self.rows.push(row);
@@ -557,5 +557,6 @@ impl<'a> LoanLifecycle<'a> {
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    AppliedCharge as Charged, LoanLifecycle as Life, LoanSaleState as Sold, WatchPeriodState as Watched,
+    AppliedCharge as Charged, LoanEventEffect as Effect, LoanLifecycle as Life, LoanSaleState as Sold,
+    WatchPeriodState as Watched,
 };

@@ -9,8 +9,8 @@ use super::control::{
 use super::event::{Event, EventId};
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
-use super::order::{LoanAction, LoanId, LoanOrder, Opening};
-use super::position::{next_change, position};
+use super::order::{LoanAction, LoanId, LoanOperation, Opening};
+use super::position::{compute_loan_position, next_position_change_date};
 use super::product::{PRODUCTS_MAX, Product, ProductId};
 use super::product_status::ProductStatus;
 pub use super::record::Loan;
@@ -107,7 +107,7 @@ impl Loans {
 
     /// Returns whether an account is a control account of any product.
     #[inline]
-    pub fn controls(&self, account: AccountId) -> bool {
+    pub fn is_control_account(&self, account: AccountId) -> bool {
         control_product_bits(account).is_some_and(|bits| self.control_account_product_bits.contains(&bits))
     }
 
@@ -119,7 +119,7 @@ impl Loans {
             self.behaviour.settles_counterparties_by_transfer()
                 && counterparty_product_and_role(account).is_some()
         };
-        self.controls(account) && (is_reservation || !is_settled())
+        self.is_control_account(account) && (is_reservation || !is_settled())
     }
 
     /// Records a payment from (negative) or to an external party, if the account is such a party's settlement
@@ -148,7 +148,7 @@ impl Loans {
     }
 
     /// Returns the number of loans that have no compact state and are folded from their events on each use.
-    pub fn folded_count(&self) -> usize {
+    pub fn expanded_loan_count(&self) -> usize {
         self.register.expanded_loans.len()
     }
 
@@ -262,7 +262,7 @@ impl Loans {
     }
 
     /// Returns an applied operation and its timestamp.
-    pub fn applied_operation(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOrder, Timestamp)> {
+    pub fn applied_operation(&self, id: EventId, accounts: &Accounts) -> Option<(LoanOperation, Timestamp)> {
         let event = self.register.events.find_slot(id)?;
         Some((self.register.operation_at(event, accounts), self.register.events.record(event).timestamp))
     }
@@ -277,11 +277,11 @@ impl Loans {
     /// Fills in the fields that an operation omits. A retry takes them from the original operation. Otherwise
     /// the loan comes from the event being waived or reversed, the date from the business date, and a
     /// charge's due date from the event's date. Without a business date, the date is that of the timestamp.
-    pub(crate) fn fill_defaults(&self, operation: &mut LoanOrder, timestamp: Timestamp) {
+    pub(crate) fn fill_defaults(&self, operation: &mut LoanOperation, timestamp: Timestamp) {
         let find_event =
             |id: EventId| self.register.events.find_slot(id).map(|event| self.register.events.record(event));
         if operation.loan_id == 0 {
-            let referenced_event = operation.act.event().and_then(find_event);
+            let referenced_event = operation.act.referenced_event_id().and_then(find_event);
             let event = find_event(operation.id).or(referenced_event);
             operation.loan_id = event.map_or(0, |event| self.register.record(event.loan_slot).id);
         }
@@ -403,9 +403,9 @@ impl Loans {
         let compact_terms =
             if loan.line.is_none() { CompactLoanTerms::from_contract(&loan.contract, product) } else { None };
         Ok(LoanEvaluation {
-            position: position(&state_of, product, as_of),
+            position: compute_loan_position(&state_of, product, as_of),
             exposure: if is_derecognised { Money::ZERO } else { state_of.outstanding().principal },
-            next_processing_day: next_change(&state_of, product, as_of),
+            next_processing_day: next_position_change_date(&state_of, product, as_of),
             compact_state: compact_terms
                 .and_then(|compact_terms| CompactLoanState::from_lifecycle(&state_of, &compact_terms, as_of)),
             unbilled_interest: state_of.unbilled_accrual(product, as_of),
@@ -440,7 +440,7 @@ impl Loans {
         let entry = self.products.get(&loan.product_id);
         let held =
             entry.and_then(|entry| entry.subsidy_used_by_borrower.get(&customer_id_of(loan.account_id)));
-        loan.subsidy_cap_used + (cap - held.copied().unwrap_or_default()).or_zero()
+        loan.subsidy_cap_used + (cap - held.copied().unwrap_or_default()).clamp_to_non_negative()
     }
 
     /// Returns the subsidy that a loan may claim after its last event, a further draw or a reschedule. This
@@ -502,7 +502,7 @@ impl Loans {
     }
 
     /// Creates the record for the loan that an operation opens.
-    pub(crate) fn open(&mut self, operation: &LoanOrder, accounts: &Accounts) -> LoanSlot {
+    pub(crate) fn open(&mut self, operation: &LoanOperation, accounts: &Accounts) -> LoanSlot {
         let opening = loan_opening_of(operation);
         let account =
             accounts.slot_of(opening.account_id).expect("a planned event's borrower account exists");
@@ -516,7 +516,7 @@ impl Loans {
     /// Creates the record for a new loan whose agreement is already stored.
     pub(crate) fn open_with_agreement(
         &mut self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         agreement: u32,
         account: AccountSlot,
     ) -> LoanSlot {
@@ -612,7 +612,7 @@ impl Loans {
     }
 }
 
-fn loan_opening_of(operation: &LoanOrder) -> &Opening {
+fn loan_opening_of(operation: &LoanOperation) -> &Opening {
     let (LoanAction::OpenLine(opening) | LoanAction::Disburse(opening)) = &operation.act else {
         panic!("only a line opening or a disbursement creates a loan")
     };

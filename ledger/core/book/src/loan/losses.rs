@@ -12,7 +12,7 @@ impl LoanLifecycle<'_> {
         if self.event_behaviour.charges_off_net_of_advance_interest() {
             let unearned: Money =
                 self.unearned_interest_by_row(on).into_iter().map(|(_, amount)| amount).sum();
-            let applied = unearned.min(outstanding.principal).or_zero();
+            let applied = unearned.min(outstanding.principal).clamp_to_non_negative();
             paid.interest -= applied;
             paid.principal += applied;
             outstanding.principal -= applied;

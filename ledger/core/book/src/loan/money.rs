@@ -68,7 +68,7 @@ impl Money {
 
     /// Returns the amount, or zero if it is negative.
     #[must_use]
-    pub fn or_zero(self) -> Self {
+    pub fn clamp_to_non_negative(self) -> Self {
         self.max(Self::ZERO)
     }
 }

@@ -58,7 +58,7 @@ pub struct Opening {
 
 /// A loan operation.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct LoanOrder {
+pub struct LoanOperation {
     /// The event id. It shares a namespace with transfer ids, because the event's first transfer uses it.
     pub id: EventId,
     /// The loan. May be zero in a waiver or reversal, where the referenced event identifies the loan.
@@ -215,7 +215,7 @@ impl LoanAction {
     /// what its oldest replica can read.
     pub fn required_behaviour(&self) -> Behaviour {
         if matches!(self, Self::SellAt { .. } | Self::WaiveDebt { .. } | Self::Settle { .. }) {
-            return Behaviour::since(Behaviour::supports_waivers_and_sale_prices);
+            return Behaviour::first_with_rule(Behaviour::supports_waivers_and_sale_prices);
         }
         self.opening().map_or(Behaviour::V1, |opening| opening.terms.needs())
     }
@@ -268,7 +268,7 @@ impl LoanAction {
     }
 }
 
-impl LoanOrder {
+impl LoanOperation {
     /// Returns the first difference from another operation with the same id, in the order of [`LoanStatus`],
     /// or `None` if they are identical.
     pub fn first_difference(&self, other: &Self) -> Option<LoanStatus> {
@@ -291,7 +291,7 @@ impl LoanOrder {
 
 impl LoanAction {
     /// Returns the event that a waiver or reversal refers to. It is zero for a waiver by amount.
-    pub const fn event(&self) -> Option<EventId> {
+    pub const fn referenced_event_id(&self) -> Option<EventId> {
         match self {
             Self::Waive { event_id, .. } | Self::Reverse { event_id } => Some(*event_id),
             Self::OpenLine(_)
@@ -400,7 +400,7 @@ fn reschedule_event(change: &Reschedule) -> Option<EventKind> {
 }
 
 impl FieldWriter {
-    pub(crate) fn write_loan_operation(&mut self, order: &LoanOrder) {
+    pub(crate) fn write_loan_operation(&mut self, order: &LoanOperation) {
         self.u128(order.id);
         self.u128(order.loan_id);
         self.date(order.effective_on);
@@ -505,4 +505,6 @@ impl FieldReader<'_> {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{ALL_AMOUNTS_DUE as DUE, LoanAction as LoanAct, OriginationData as Facts};
+pub use self::{
+    ALL_AMOUNTS_DUE as DUE, LoanAction as LoanAct, LoanOperation as LoanOrder, OriginationData as Facts,
+};

@@ -1,8 +1,8 @@
 //! The overpaid balance, and money that returns to the borrower as a refund or a chargeback.
 
-use super::lifecycle::{Effect, LoanLifecycle};
+use super::lifecycle::{LoanEventEffect, LoanLifecycle};
 use super::money::{Component, Money, Parts};
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
@@ -16,7 +16,7 @@ impl LoanLifecycle<'_> {
 
     /// Uses the overpaid balance to pay newly owed amounts on a day.
     pub(super) fn apply_overpaid_balance(&mut self, on: Day) -> Parts {
-        let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
+        let mut used = LoanEventEffect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         if self.overpaid.is_positive() {
             self.overpaid = self.repay(self.overpaid, on, self.contract.in_advance, &mut used);
         }
@@ -29,7 +29,7 @@ impl LoanLifecycle<'_> {
         let origins = core::mem::take(&mut self.overpayment_sources);
         for (index, on, amount) in origins {
             let available = amount.min(self.overpaid);
-            let mut used = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
+            let mut used = LoanEventEffect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
             let rest = self.allocate_payment(available, on, self.contract.in_advance, &mut used);
             self.overpaid -= available - rest;
             if let Some(effect) = self.effects.get_mut(index) {
@@ -66,7 +66,7 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment due after a day, or of the last one if it is due on that
     /// day, or else of the extra row.
     fn row_for_credited_principal(&mut self, on: Day) -> usize {
-        let instalment = |row: &Row| row.kind == RowKind::Instalment;
+        let instalment = |row: &ScheduleRow| row.kind == RowKind::Instalment;
         if let Some(index) = self.rows.iter().position(|row| instalment(row) && row.due_on > on) {
             return index;
         }

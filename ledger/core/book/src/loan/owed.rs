@@ -9,7 +9,7 @@ use super::contract::InterestOn;
 use super::conversion::from_schedule_money;
 use super::lifecycle::{EarlySettlement, LoanLifecycle};
 use super::money::Money;
-use super::row::Row;
+use super::row::ScheduleRow;
 use fen_terms::Day;
 
 /// The maximum number of rows for which debug builds check results against the reference definition.
@@ -75,7 +75,7 @@ impl LoanBalanceByDay {
             ),
             due_dates: rows().map(|row| row.due_on).collect(),
             due_date_index_by_row,
-            scheduled_principal: FenwickTree::new(rows().map(Row::principal_scheduled)),
+            scheduled_principal: FenwickTree::new(rows().map(ScheduleRow::principal_scheduled)),
             paid_in_advance: FenwickTree::new(
                 rows().map(|row| principal_paid_in_advance(row, state.is_schedule_frozen)),
             ),
@@ -84,7 +84,7 @@ impl LoanBalanceByDay {
     }
 
     /// Updates the sums after a row's principal has changed.
-    pub(super) fn update(&mut self, index: usize, row: &Row) {
+    pub(super) fn update(&mut self, index: usize, row: &ScheduleRow) {
         if let Some(position) = self.due_date_index_by_row.get(index) {
             self.scheduled_principal.set(*position, row.principal_scheduled());
             self.paid_in_advance.set(*position, principal_paid_in_advance(row, self.is_schedule_frozen));
@@ -153,9 +153,10 @@ impl LoanBalanceByDay {
 
 /// Returns the principal that leaves the planned balance before a row's due date: what was paid, less any amount
 /// credited back. A frozen schedule uses planned balances for past days too, so there only early payments count.
-pub(super) fn principal_paid_in_advance(row: &Row, is_schedule_frozen: bool) -> Money {
+pub(super) fn principal_paid_in_advance(row: &ScheduleRow, is_schedule_frozen: bool) -> Money {
     let paid = row.principal_scheduled_paid();
-    let paid = if is_schedule_frozen { paid.min(row.paid_early.principal).or_zero() } else { paid };
+    let paid =
+        if is_schedule_frozen { paid.min(row.paid_early.principal).clamp_to_non_negative() } else { paid };
     paid - row.unpaid_credited_principal()
 }
 

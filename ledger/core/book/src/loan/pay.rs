@@ -2,10 +2,10 @@
 
 use super::allocation::{Age, Direction, InAdvance};
 use super::contract::{InterestOn, Prepayment, SettlementDay};
-use super::lifecycle::{Effect, LoanLifecycle};
+use super::lifecycle::{LoanEventEffect, LoanLifecycle};
 use super::money::{Component, Money, Parts};
 use super::rational::{money_to_rational, round_down};
-use super::row::{ConstantAmount, Row, RowKind};
+use super::row::{ConstantAmount, RowKind, ScheduleRow};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
 use fen_terms::Day;
@@ -27,7 +27,7 @@ impl LoanLifecycle<'_> {
         amount: Money,
         on: Day,
         in_advance: InAdvance,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Money {
         if self.is_settled_by(amount, on) {
             self.settle_early(amount, on, effect)
@@ -42,7 +42,7 @@ impl LoanLifecycle<'_> {
         amount: Money,
         on: Day,
         in_advance: InAdvance,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Money {
         let rest = self.allocate_payment(amount, on, in_advance, effect);
         match self.contract.interest_on {
@@ -57,7 +57,7 @@ impl LoanLifecycle<'_> {
         amount: Money,
         payment_date: Day,
         advance_payment_rule: InAdvance,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Money {
         let allocation = self.contract.allocation;
         let mut remaining = amount;
@@ -104,7 +104,7 @@ impl LoanLifecycle<'_> {
         &mut self,
         amount: Money,
         advance_payment_rule: InAdvance,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Money {
         let arrears_category = Age::InAdvance;
         let components: Vec<Component> = self.contract.allocation.components(arrears_category).collect();
@@ -126,7 +126,7 @@ impl LoanLifecycle<'_> {
         &mut self,
         amount: Money,
         pass: &AllocationPass<'_>,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Money {
         let mut remaining = amount;
         let mut exhausted: Vec<u32> = Vec::new();
@@ -155,9 +155,9 @@ impl LoanLifecycle<'_> {
     /// Returns the rows that a pass pays next: one row, or all of them if the payment is spread. Excludes
     /// rows that have already accepted nothing.
     fn rows_to_pay(&self, pass: &AllocationPass<'_>, exhausted: &[u32]) -> Vec<u32> {
-        let owes = |row: &&Row| {
+        let owes = |row: &&ScheduleRow| {
             let outstanding = row.outstanding();
-            row.age(pass.payment_date) == pass.arrears_category
+            row.due_status_on(pass.payment_date) == pass.arrears_category
                 && !exhausted.contains(&row.key)
                 && pass.components.iter().any(|component| outstanding[*component].is_positive())
         };
@@ -179,7 +179,7 @@ impl LoanLifecycle<'_> {
         on: Day,
         component: Component,
         keys: &[u32],
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Money {
         let Ok(count) = u128::try_from(keys.len()) else { return amount };
         if count == 0 || !amount.is_positive() {
@@ -212,7 +212,7 @@ impl LoanLifecycle<'_> {
         let Some(row) = self.rows.iter_mut().find(|row| row.key == key) else { return Money::ZERO };
         let paid = row.pay(component, limit, on);
         if component == Component::Principal && paid.is_positive() {
-            let is_early = row.age(on) == Age::InAdvance;
+            let is_early = row.due_status_on(on) == Age::InAdvance;
             let counts_from =
                 if is_early && includes_payment_day { on.plus_days(1).unwrap_or(on) } else { on };
             self.principal_movements.push((counts_from, paid));
@@ -228,7 +228,7 @@ impl LoanLifecycle<'_> {
     fn bill_in_advance(&mut self, key: u32, component: Component, on: Day) {
         let Some(index) = self.rows.iter().position(|row| row.key == key) else { return };
         let Some(row) = self.rows.get(index) else { return };
-        if row.kind != RowKind::Instalment || row.age(on) != Age::InAdvance {
+        if row.kind != RowKind::Instalment || row.due_status_on(on) != Age::InAdvance {
             return;
         }
         let interest = self.instalment_interest_to(index, on).max(row.paid.interest);
@@ -266,7 +266,7 @@ impl LoanLifecycle<'_> {
         let credited: Money =
             self.rows.iter().map(|row| row.credited - row.unpaid_credited_principal()).sum();
         let settled: Money = self.rows.iter().map(|row| row.paid.principal + row.written_off.principal).sum();
-        let waived = |row: &Row| row.principal_paid_or_waived() - row.principal_scheduled_paid();
+        let waived = |row: &ScheduleRow| row.principal_paid_or_waived() - row.principal_scheduled_paid();
         self.drawn() + credited - settled - self.rows.iter().map(waived).sum::<Money>()
     }
 
@@ -309,7 +309,7 @@ impl LoanLifecycle<'_> {
         if row.due_on <= on && self.event_behaviour.settles_past_instalments_as_billed() {
             return Money::ZERO;
         }
-        (self.instalment_interest_to(before, on) - row.due.interest).or_zero()
+        (self.instalment_interest_to(before, on) - row.due.interest).clamp_to_non_negative()
     }
 
     /// Applies a prepayment. Amounts due are paid first. Depending on the product, the rest pays instalments
@@ -318,7 +318,7 @@ impl LoanLifecycle<'_> {
         &mut self,
         amount: Money,
         on: Day,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Result<Money, LoanStatus> {
         let payoff = self.payoff(on);
         let is_full = amount >= payoff;
@@ -351,7 +351,12 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    pub(super) fn pay_amounts_due(&mut self, amount: Money, payment_date: Day, effect: &mut Effect) -> Money {
+    pub(super) fn pay_amounts_due(
+        &mut self,
+        amount: Money,
+        payment_date: Day,
+        effect: &mut LoanEventEffect,
+    ) -> Money {
         let mut remaining = amount;
         for arrears_category in [Age::PastDue, Age::Due] {
             let components: Vec<Component> = self.contract.allocation.components(arrears_category).collect();
@@ -372,7 +377,12 @@ impl LoanLifecycle<'_> {
 
     /// Pays interest to date and principal in a separate row, then adjusts the schedule. Any amount left
     /// after the principal is repaid goes to other outstanding amounts.
-    fn prepay_principal(&mut self, amount: Money, on: Day, effect: &mut Effect) -> Result<Money, LoanStatus> {
+    fn prepay_principal(
+        &mut self,
+        amount: Money,
+        on: Day,
+        effect: &mut LoanEventEffect,
+    ) -> Result<Money, LoanStatus> {
         let (Some(current), interest) = self.interest_to_date(on) else {
             // After the last instalment, a charge or a chargeback can still be due in the future.
             let pays = self.allocates_whole_advance_payment();
@@ -390,8 +400,8 @@ impl LoanLifecycle<'_> {
         // The interest of earlier periods stays with the instalments.
         let period_accrued = (self.instalment_interest_to(current, on)
             - self.interest_from_earlier_periods(current))
-        .or_zero();
-        let interest = (interest - self.subsidy_of_paid_interest(current, on)).or_zero();
+        .clamp_to_non_negative();
+        let interest = (interest - self.subsidy_of_paid_interest(current, on)).clamp_to_non_negative();
         let interest = if keeps_accrued { interest.min(period_accrued) } else { interest };
         let counts_from = match self.contract.settlement_day {
             SettlementDay::Free | SettlementDay::BearsToNextDueDay => on,
@@ -399,10 +409,10 @@ impl LoanLifecycle<'_> {
         };
         let subsidy = self.subsidy_on_prepaid_interest(interest, current, counts_from);
         let interest = interest - subsidy;
-        let principal = (amount - interest).or_zero().min(self.prepayable_principal(on));
+        let principal = (amount - interest).clamp_to_non_negative().min(self.prepayable_principal(on));
         let paid = Parts { interest: interest.min(amount), principal, ..Parts::ZERO };
         let from = self.rows.get(current).map_or(on, |row| row.from);
-        let mut row = Row::new(self.allocate_row_key(), RowKind::Prepayment, from, on);
+        let mut row = ScheduleRow::new(self.allocate_row_key(), RowKind::Prepayment, from, on);
         row.due = paid;
         row.paid = paid;
         if paid.interest == interest {
@@ -438,12 +448,13 @@ impl LoanLifecycle<'_> {
 
     /// Returns the unpaid principal of future instalments that a prepayment can replace.
     pub(super) fn prepayable_principal(&self, on: Day) -> Money {
-        let future = |row: &&Row| row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance;
+        let future =
+            |row: &&ScheduleRow| row.kind == RowKind::Instalment && row.due_status_on(on) == Age::InAdvance;
         let is_scheduled_only = self.event_behaviour.prepays_only_scheduled_principal();
-        let unpaid = |row: &Row| {
+        let unpaid = |row: &ScheduleRow| {
             row.outstanding().principal
                 - if is_scheduled_only { row.unpaid_credited_principal() } else { Money::ZERO }
         };
-        self.rows.iter().filter(future).map(unpaid).sum::<Money>().or_zero()
+        self.rows.iter().filter(future).map(unpaid).sum::<Money>().clamp_to_non_negative()
     }
 }

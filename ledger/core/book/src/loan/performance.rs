@@ -6,7 +6,7 @@ use super::money::{Money, Parts};
 use super::order::LoanId;
 use super::position::watch_period_end;
 use super::register::LoanSlot;
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use crate::accounts::Accounts;
 use crate::quantity::Timestamp;
 use fen_terms::Day;
@@ -88,7 +88,8 @@ impl LoanLifecycle<'_> {
     /// Returns the principal and interest that the borrower was to pay from `first` up to, but excluding,
     /// `end`. Rescheduled arrears have been due before, so they do not count again.
     fn originally_due_between(&self, first: Day, end: Day) -> Money {
-        let is_counted = |row: &&Row| row.kind != RowKind::Arrears && (first..end).contains(&row.due_on);
+        let is_counted =
+            |row: &&ScheduleRow| row.kind != RowKind::Arrears && (first..end).contains(&row.due_on);
         self.rows.iter().filter(is_counted).map(|row| principal_and_interest(&row.due) - row.subsidised).sum()
     }
 

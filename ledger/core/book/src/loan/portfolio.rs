@@ -11,7 +11,7 @@ use super::lifecycle::LoanLifecycle;
 use super::loans::Loans;
 use super::money::Money;
 use super::order::{LoanId, OriginationData};
-use super::position::{Classification, classify, position};
+use super::position::{Classification, classify, compute_loan_position};
 use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
 use crate::accounts::Accounts;
@@ -34,7 +34,7 @@ pub const AGEING_BUCKETS: [(&str, u32); 8] = [
 
 /// The totals of a group of loans.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct Slice {
+pub struct LoanGroupTotals {
     /// The number of loans.
     pub loans: u64,
     /// The outstanding principal.
@@ -43,7 +43,7 @@ pub struct Slice {
     pub provision: Money,
 }
 
-impl Slice {
+impl LoanGroupTotals {
     fn count_loan(&mut self, principal: Money, provision: Money) {
         self.loans = self.loans.saturating_add(1);
         self.principal += principal;
@@ -78,17 +78,17 @@ pub struct ProductPortfolio {
     /// The number of undrawn credit lines and approvals.
     pub approved: u64,
     /// The loans with an outstanding balance owed to the bank.
-    pub open: Slice,
+    pub open: LoanGroupTotals,
     /// The number of borrowers with outstanding principal.
     pub borrowers: u64,
     /// The number of fully repaid loans.
     pub closed: u64,
     /// The loans that were written off or charged off, with the principal lost.
-    pub given_up: Slice,
+    pub given_up: LoanGroupTotals,
     /// The amount recovered on the loans that were written off or charged off.
     pub recovered: Money,
     /// Loans sold, with their principal.
-    pub sold: Slice,
+    pub sold: LoanGroupTotals,
     /// The number of loans ever drawn.
     pub drawn_loans: u64,
     /// The total amount drawn on all loans.
@@ -98,13 +98,13 @@ pub struct ProductPortfolio {
     /// The total amount drawn on first-time loans.
     pub first_time_drawn: Money,
     /// The open loans by class, in the order of [`Class::ALL`].
-    pub classes: [Slice; 5],
+    pub classes: [LoanGroupTotals; 5],
     /// The open loans by stage, one to three.
-    pub stages: [Slice; 3],
+    pub stages: [LoanGroupTotals; 3],
     /// The open loans by days past due, as in [`AGEING_BUCKETS`].
-    pub ageing: [Slice; 8],
+    pub ageing: [LoanGroupTotals; 8],
     /// The open loans in non-accrual, whose interest is not income until paid.
-    pub non_accrual: Slice,
+    pub non_accrual: LoanGroupTotals,
     /// The vintages, by year and month of the first draw.
     pub vintages: BTreeMap<(i32, u32), Vintage>,
     /// Each funder's stake (positive) or the amount owed to it (negative), in the order of the product's
@@ -236,7 +236,7 @@ impl Loans {
         }
         let loan = self.loan_at(slot, accounts);
         let (state, product) = (self.life(&loan), self.product_of(&loan));
-        let control_position = position(&state, product, self.today());
+        let control_position = compute_loan_position(&state, product, self.today());
         let category = if loan.is_cancelled {
             PortfolioLoanCategory::Cancelled
         } else if state.sold.is_some() {
@@ -264,17 +264,17 @@ impl Loans {
 
 impl Loans {
     /// Iterates over the outcomes of all drawn loans.
-    pub(crate) fn loan_outcomes<'l>(
+    pub(crate) fn loan_credit_outcomes<'l>(
         &'l self,
         accounts: &'l Accounts,
-    ) -> impl Iterator<Item = LoanOutcome> + 'l {
+    ) -> impl Iterator<Item = LoanCreditOutcome> + 'l {
         let served = self.register.served_slots();
         served.filter_map(|slot| {
             let portfolio_entry = self.portfolio_entry(slot, accounts);
             portfolio_entry.first_drawn_on?;
             let is_defaulted = portfolio_entry.category == PortfolioLoanCategory::Open
                 && portfolio_entry.classification.class.is_non_performing();
-            Some(LoanOutcome {
+            Some(LoanCreditOutcome {
                 decision_id: OriginationData::from(*self.register.origination_records.get(to_usize(slot)))
                     .decision,
                 is_first_time_borrower: portfolio_entry.is_first_time_borrower,
@@ -288,7 +288,7 @@ impl Loans {
 }
 
 /// The outcome of a loan, for evaluating the credit decision behind it.
-pub(crate) struct LoanOutcome {
+pub(crate) struct LoanCreditOutcome {
     pub(crate) decision_id: u128,
     pub(crate) is_first_time_borrower: bool,
     pub(crate) drawn: Money,
@@ -360,4 +360,4 @@ impl Loans {
 
 // Deprecated name from earlier releases.
 #[doc(hidden)]
-pub use self::AGEING_BUCKETS as AGEING;
+pub use self::{AGEING_BUCKETS as AGEING, LoanGroupTotals as Slice};

@@ -5,14 +5,14 @@
 //! charge-off or write-off nothing further is recognised, and any receipts are recoveries.
 
 use super::accrual;
-use super::classes::{Class, Watch};
+use super::classes::{Class, ProbationPolicy};
 use super::control::{Position, Role};
 use super::lifecycle::{ChargedOff, LoanLifecycle};
 use super::money::{Money, Parts};
 use super::product::Product;
 use super::recognition::{RecognisedInterest, fees_deferred, income_earned_until, subsidy_billed_until};
-use super::row::{Row, RowKind};
-use super::share::{self, split};
+use super::row::{RowKind, ScheduleRow};
+use super::share::{self, split_among_funders};
 use fen_terms::Day;
 
 /// The credit classification of a loan.
@@ -50,7 +50,7 @@ fn best_class_and_stage_in_probation(
 ) -> (Class, u8) {
     let is_watched = watch_period_end(state, product).is_some_and(|end| as_of < end);
     let Some(watched) = state.watched.filter(|_| is_watched) else { return (Class::Normal, 1) };
-    let Watch { class, stage, .. } = product.watch.unwrap_or_default();
+    let ProbationPolicy { class, stage, .. } = product.watch.unwrap_or_default();
     let (classes, days) = (&product.classes, watched.days_past_due);
     (class.max(classes.class(days)), stage.max(classes.stage(days)))
 }
@@ -65,7 +65,7 @@ pub fn watch_period_end(state: &LoanLifecycle<'_>, product: &Product) -> Option<
     if !state.posting_behaviour.starts_probation_at_first_due_date() || months == 0 {
         return watched.since.plus_months(months);
     }
-    let is_future = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > watched.since;
+    let is_future = |row: &&ScheduleRow| row.kind == RowKind::Instalment && row.due_on > watched.since;
     let mut due = state.rows.iter().filter(is_future).map(|row| row.due_on);
     let first = due.next().unwrap_or(watched.since);
     let after_second = due.next().and_then(|second| second.plus_days(1));
@@ -73,7 +73,7 @@ pub fn watch_period_end(state: &LoanLifecycle<'_>, product: &Product) -> Option<
 }
 
 /// Computes the position of a loan.
-pub fn position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
+pub fn compute_loan_position(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Position {
     let mut position = match &state.charged_off {
         Some(snapshot) => charged_off_position(state, snapshot),
         None => on_balance_sheet_position(state, product, as_of),
@@ -168,10 +168,11 @@ fn share_pro_rata_legacy(position: &mut Position, state: &LoanLifecycle<'_>, pro
         Some(_) => -position[Role::InterestIncome],
         None => paid + position[Role::SubsidyReceivable],
     };
-    let stakes = split(position[Role::Principal], &product.funders);
-    let losses = split(position[Role::WrittenOff].or_zero(), &product.funders);
-    let recovered = split((-position[Role::Recovery]).or_zero(), &product.funders);
-    let interest = split(paid, &product.funders);
+    let stakes = split_among_funders(position[Role::Principal], &product.funders);
+    let losses = split_among_funders(position[Role::WrittenOff].clamp_to_non_negative(), &product.funders);
+    let recovered =
+        split_among_funders((-position[Role::Recovery]).clamp_to_non_negative(), &product.funders);
+    let interest = split_among_funders(paid, &product.funders);
     for (index, stake) in stakes.into_iter().enumerate() {
         let Some(role) = Role::funder(index) else { continue };
         let part = |parts: &[Money]| parts.get(index).copied().unwrap_or_default();
@@ -210,13 +211,13 @@ fn transfer_to_buyer(
 
 fn apply_provision(position: &mut Position, product: &Product, class: Class) {
     let provision =
-        accrual::calculate_provision(position[Role::Principal], product.classes.provision_of(class));
+        accrual::calculate_provision(position[Role::Principal], product.classes.provision_rate(class));
     position[Role::ProvisionExpense] = provision;
     position[Role::Provision] = -provision;
 }
 
 /// Returns the next date after `as_of` on which the position changes without an event.
-pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Day> {
+pub fn next_position_change_date(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Option<Day> {
     let open = state.rows.iter().filter(|row| !row.is_settled());
     let billed = state.rows.iter().filter(|row| row.due_on > as_of).map(|row| row.due_on);
     let missed = open.clone().filter(|row| row.due_on >= as_of).filter_map(|row| row.due_on.plus_days(1));
@@ -252,4 +253,7 @@ pub fn next_change(state: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> 
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{Classification as Standing, classify as standing, watch_period_end as watch_ends};
+pub use self::{
+    Classification as Standing, classify as standing, compute_loan_position as position,
+    next_position_change_date as next_change, watch_period_end as watch_ends,
+};

@@ -5,7 +5,7 @@
 //! original contract.
 
 use super::allocation::{Allocation, InAdvance};
-use super::classes::{Classes, Watch};
+use super::classes::{Classes, ProbationPolicy};
 use super::contract::{Contract, DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use super::fees::Fees;
 use super::holidays::Holidays;
@@ -83,12 +83,12 @@ impl<T> Default for Band<T> {
 
 impl<T: PartialOrd + Copy> Band<T> {
     /// Returns whether a value is below the band.
-    pub fn is_below(&self, value: T) -> bool {
+    pub fn is_value_below(&self, value: T) -> bool {
         self.min.is_some_and(|min| value < min)
     }
 
     /// Returns whether a value is above the band.
-    pub fn is_above(&self, value: T) -> bool {
+    pub fn is_value_above(&self, value: T) -> bool {
         self.max.is_some_and(|max| value > max)
     }
 
@@ -100,7 +100,7 @@ impl<T: PartialOrd + Copy> Band<T> {
 
 /// Limits set by a regulator or the bank's risk department, enforced at disbursement.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Limits {
+pub struct LendingLimits {
     /// The maximum number of borrowers with an open loan of the product.
     pub borrowers: Option<u32>,
     /// The maximum outstanding principal of the product.
@@ -161,7 +161,7 @@ pub struct Product {
     /// How overdue loans are classified and provisioned.
     pub classes: Classes,
     /// The lending limits.
-    pub limits: Limits,
+    pub limits: LendingLimits,
     /// The bank's co-lenders.
     pub funders: Vec<Funder>,
     /// The stop switch, which blocks new lending while it is on.
@@ -180,9 +180,9 @@ pub struct Product {
     pub subsidy: Option<Subsidy>,
     /// A guarantee by which a third party compensates part of a loss.
     pub compensation: Option<Compensation>,
-    /// How a restructured loan is classified. Defaults to [`Watch::default`]. Loans under the first behaviour
+    /// How a restructured loan is classified. Defaults to [`ProbationPolicy::default`]. Loans under the first behaviour
     /// version have no watch period.
-    pub watch: Option<Watch>,
+    pub watch: Option<ProbationPolicy>,
     /// The floating rate, the repricing of open loans and the amortisation of fees.
     pub pricing: ProductPricingRules,
 }
@@ -226,7 +226,7 @@ impl Product {
     /// Returns the earliest behaviour version that supports the product, like [`SpecifiedTerms::required_behaviour`].
     pub fn required_behaviour(&self) -> Behaviour {
         if self.pricing != ProductPricingRules::default() {
-            return Behaviour::since(Behaviour::supports_pricing_rules);
+            return Behaviour::first_with_rule(Behaviour::supports_pricing_rules);
         }
         let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();
         if has_extended_fields { Behaviour::V2 } else { self.terms.needs() }
@@ -246,7 +246,7 @@ impl Product {
         ids.windows(2).any(|pair| pair[0] == pair[1])
     }
 
-    /// Returns whether a numeric rate is outside the product's band. [`Self::is_outside_band`] also takes the
+    /// Returns whether a numeric rate is outside the product's band. [`Self::is_converted_rate_outside_band`] also takes the
     /// rate's basis into account.
     pub fn is_rate_outside_band(&self, rate: Percent) -> bool {
         self.rate.min.is_some_and(|min| percent_exceeds(min, rate))
@@ -255,7 +255,7 @@ impl Product {
 
     /// Returns whether a rate is outside the product's band. If one is annual and the other daily, the day
     /// count's year length converts between them.
-    pub fn is_outside_band(&self, rate: Rate, day_count: DayCount) -> bool {
+    pub fn is_converted_rate_outside_band(&self, rate: Rate, day_count: DayCount) -> bool {
         let band = self.rate_per.unwrap_or(rate.basis);
         let is_converted = band != rate.basis;
         let days = |basis| if is_converted && basis == RateBasis::Daily { day_count.year_days() } else { 1 };
@@ -268,7 +268,7 @@ impl Product {
     }
 
     pub(super) fn is_period_count_outside_band(&self, periods: u16) -> bool {
-        self.periods.is_below(periods) || self.periods.is_above(periods)
+        self.periods.is_value_below(periods) || self.periods.is_value_above(periods)
     }
 
     /// Builds the contract of a loan that specifies `loan_terms` for the terms that the product leaves open.
@@ -323,7 +323,7 @@ impl Product {
             // Evaluated last, so that a conflicting term is reported before a missing one.
             timing: self.resolve_timing(loan_terms)?,
         };
-        if self.is_outside_band(terms.rate, terms.day_count) {
+        if self.is_converted_rate_outside_band(terms.rate, terms.day_count) {
             return Err(LoanStatus::RateOutsideProduct);
         }
         Ok(Contract {
@@ -385,4 +385,4 @@ fn merge_product_and_loan_term<T: PartialEq>(
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::SpecifiedTerms as StatedTerms;
+pub use self::{LendingLimits as Limits, SpecifiedTerms as StatedTerms};

@@ -4,12 +4,12 @@
 //! second bit indicates that fields of later releases follow: a bit mask of the fields present, then those
 //! fields in bit order. A product that uses none of them keeps its original encoding.
 
-use super::allocation::{Allocation, TARGETS, Target};
-use super::classes::{Classes, Watch};
+use super::allocation::{ALLOCATION_TARGET_COUNT, Allocation, AllocationTarget};
+use super::classes::{Classes, ProbationPolicy};
 use super::fees::{FeeRule, Fees, LateFee};
 use super::holidays::{HOLIDAYS_MAX, Holidays, WEEKDAYS};
 use super::pricing::{FloatingRate, ProductPricingRules, Repricing};
-use super::product::{Band, FUNDERS_MAX, Funder, Limits, Product, REGIONS_MAX};
+use super::product::{Band, FUNDERS_MAX, Funder, LendingLimits, Product, REGIONS_MAX};
 use super::subsidy::{Compensation, Subsidy};
 use crate::codec::{FieldReader, FieldWriter};
 use crate::quantity::LedgerCode;
@@ -40,7 +40,7 @@ impl FieldWriter {
         self.optional(product.rate.min, Self::percent);
         self.optional(product.rate.max, Self::percent);
         for target in product.allocation.order() {
-            let index = Target::all().position(|other| other == *target);
+            let index = AllocationTarget::all().position(|other| other == *target);
             self.u8(index.and_then(|index| u8::try_from(index).ok()).unwrap_or(0));
         }
         self.direction(product.allocation.direction);
@@ -112,7 +112,7 @@ impl FieldWriter {
         if let Some(basis) = rate_per {
             self.rate_basis(*basis);
         }
-        if let Some(Watch { months, class, stage }) = watch {
+        if let Some(ProbationPolicy { months, class, stage }) = watch {
             self.u16(*months);
             self.class(*class);
             self.u8(*stage);
@@ -161,7 +161,7 @@ impl FieldReader<'_> {
             penalty_multiple: self.optional(Self::percent)?,
             collects: self.flag()?,
             classes: self.read_classes()?,
-            limits: Limits {
+            limits: LendingLimits {
                 borrowers: self.optional(Self::u32)?,
                 exposure: self.optional(Self::money)?,
                 exposure_per_borrower: self.optional(Self::money)?,
@@ -222,7 +222,8 @@ impl FieldReader<'_> {
         }
         if present & HAS_OBSERVATION_PERIOD != 0 {
             let (months, class, stage) = (self.u16()?, self.class()?, self.u8()?);
-            product.watch = Some(Watch { months, class, stage }).filter(|_| (1..=3).contains(&stage));
+            product.watch =
+                Some(ProbationPolicy { months, class, stage }).filter(|_| (1..=3).contains(&stage));
             product.watch?;
         }
         if present & HAS_FLOATING_RATE != 0 {
@@ -253,9 +254,10 @@ impl FieldReader<'_> {
     }
 
     fn read_allocation(&mut self) -> Option<Allocation> {
-        let all: Vec<Target> = Target::all().collect();
-        let order =
-            (0..TARGETS).map(|_| all.get(usize::from(self.u8()?)).copied()).collect::<Option<Vec<_>>>()?;
+        let all: Vec<AllocationTarget> = AllocationTarget::all().collect();
+        let order = (0..ALLOCATION_TARGET_COUNT)
+            .map(|_| all.get(usize::from(self.u8()?)).copied())
+            .collect::<Option<Vec<_>>>()?;
         Allocation::new(&order, self.direction()?)
     }
 

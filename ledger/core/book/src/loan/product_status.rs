@@ -126,7 +126,10 @@ impl Product {
                 Status::RateBandIsEmpty,
             ),
             (terms.rate.is_some_and(is_daily_above_hundred), Status::RateTooLarge),
-            (terms.rate.is_some_and(|rate| self.is_outside_band(rate, day_count)), Status::RateOutsideBand),
+            (
+                terms.rate.is_some_and(|rate| self.is_converted_rate_outside_band(rate, day_count)),
+                Status::RateOutsideBand,
+            ),
             (
                 terms.periods.is_some_and(|count| self.is_period_count_outside_band(count)),
                 Status::PeriodsOutsideBand,

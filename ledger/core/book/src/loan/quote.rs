@@ -72,9 +72,15 @@ impl Loans {
         if state.written_off_on.is_some() {
             return Err(LoanStatus::LoanWrittenOff);
         }
-        let (payoff, owed, overpaid) = (state.payoff(on), state.owed_today(on), state.overpaid);
-        let interest_paid_in_advance = (owed.total() - overpaid - payoff).or_zero();
-        Ok(PayoffQuote { on, payoff: payoff.or_zero(), owed, interest_paid_in_advance, overpaid })
+        let (payoff, owed, overpaid) = (state.payoff(on), state.ledger_amounts_owed_on(on), state.overpaid);
+        let interest_paid_in_advance = (owed.total() - overpaid - payoff).clamp_to_non_negative();
+        Ok(PayoffQuote {
+            on,
+            payoff: payoff.clamp_to_non_negative(),
+            owed,
+            interest_paid_in_advance,
+            overpaid,
+        })
     }
 
     /// Adds the changes of rate that the day-ends before a date will make.

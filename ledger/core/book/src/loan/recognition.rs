@@ -3,7 +3,7 @@
 
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
-use super::row::Row;
+use super::row::ScheduleRow;
 use fen_terms::Day;
 
 /// The recognised interest of a row, and the parts of it that are unpaid, waived and written off.
@@ -15,7 +15,7 @@ pub(super) struct RecognisedInterest {
 }
 
 /// Returns a row's recognised interest; see [`RecognisedInterest`].
-pub(super) fn recognised_interest(row: &Row, until: Day) -> RecognisedInterest {
+pub(super) fn recognised_interest(row: &ScheduleRow, until: Day) -> RecognisedInterest {
     let (paid, waived) = (row.paid.interest, row.waived.interest);
     if row.due_on <= until {
         RecognisedInterest {

@@ -7,7 +7,7 @@ use super::conversion::from_schedule_money;
 use super::lifecycle::{LoanLifecycle, ScheduleStart};
 use super::money::Money;
 use super::owed::{self, LoanBalanceByDay};
-use super::row::{ConstantAmount, Row, RowKind};
+use super::row::{ConstantAmount, RowKind, ScheduleRow};
 use super::status::LoanStatus;
 use crate::behaviour::Behaviour;
 use fen_terms::{Day, Rate, Span, Terms, Timing, spans};
@@ -78,7 +78,7 @@ impl LoanLifecycle<'_> {
         let spans =
             self.instalment_interest_spans(spans, self.instalment_row_indices().skip(first_ordinal).count());
         let spans: Vec<Span> = spans.into_iter().map(|span| self.recorded_interest_span(span)).collect();
-        let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
+        let is_instalment = |row: &&mut ScheduleRow| row.kind == RowKind::Instalment;
         let rows = self.rows.iter_mut().filter(is_instalment).skip(first_ordinal);
         // The first of these rows keeps its start, even if a prepayment has removed the row before it.
         let keeps_start =
@@ -94,7 +94,7 @@ impl LoanLifecycle<'_> {
     }
 
     pub(super) fn instalment_row_indices(&self) -> impl Iterator<Item = usize> {
-        let is_instalment = |(_, row): &(usize, &Row)| row.kind == RowKind::Instalment;
+        let is_instalment = |(_, row): &(usize, &ScheduleRow)| row.kind == RowKind::Instalment;
         self.rows.iter().enumerate().filter(is_instalment).map(|(index, _)| index)
     }
 
@@ -116,11 +116,11 @@ impl LoanLifecycle<'_> {
         let indices: Vec<usize> = self.instalment_row_indices().collect();
         let total = self.drawn() - self.non_instalment_principal();
         let scheduled = |state: &Self, index: &usize| {
-            state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled)
+            state.rows.get(*index).map_or(Money::ZERO, ScheduleRow::principal_scheduled)
         };
         let mut assigned: Money = indices.iter().take(first).map(|index| scheduled(self, index)).sum();
         let paid = |state: &Self, index: &usize| {
-            state.rows.get(*index).map_or(Money::ZERO, Row::principal_scheduled_paid)
+            state.rows.get(*index).map_or(Money::ZERO, ScheduleRow::principal_scheduled_paid)
         };
         let mut paid_later: Money = indices.iter().skip(first).map(|index| paid(self, index)).sum();
         let is_final = |index: &&usize| {
@@ -138,7 +138,7 @@ impl LoanLifecycle<'_> {
             let mut exact = self.exact_period_interest(*index, ordinal, &owed);
             let is_first = honours_grace && ordinal == first.max(final_count);
             exact.add_exact(if is_first { self.exact_deferred_interest(*index, as_of) } else { withheld });
-            let is_withheld = self.defers_interest(ordinal);
+            let is_withheld = self.instalment_defers_interest(ordinal);
             let interest = if is_withheld { Money::ZERO } else { exact.round(self.contract) + carried };
             withheld = if is_withheld { exact } else { ExactInterest::default() };
             paid_later -= paid(self, index);
@@ -151,13 +151,14 @@ impl LoanLifecycle<'_> {
                 self.rows.get(*index).map_or(Money::ZERO, |row| self.principal_settled_before_draw(row));
             let Some(row) = self.rows.get_mut(*index) else { continue };
             row.interest_carried = carried;
-            let own_interest = (interest - carried).or_zero();
+            let own_interest = (interest - carried).clamp_to_non_negative();
             let remaining = total - assigned - paid_later;
             let is_prepaid = row.principal_scheduled_paid() > settled && row.credited.is_zero();
             let covered =
                 is_prepaid.then(|| interest_covered_by_payments(row, interest, self.event_behaviour));
             let principal = recalculate_row(row, (own_interest, interest), covered, remaining, bills_all);
-            carried = if is_withheld { carried } else { (interest - row.due.interest).or_zero() };
+            carried =
+                if is_withheld { carried } else { (interest - row.due.interest).clamp_to_non_negative() };
             if honours_grace && is_withheld {
                 // An advance payment has billed part of the deferred interest.
                 withheld = withheld.saturating_sub(row.due.interest);
@@ -184,24 +185,25 @@ impl LoanLifecycle<'_> {
     pub(super) fn preserve_paid_principal(&mut self) {
         let mut excess_total = Money::ZERO;
         for row in &mut self.rows {
-            let excess = (-row.outstanding().principal).or_zero();
+            let excess = (-row.outstanding().principal).clamp_to_non_negative();
             row.due.principal += excess;
             excess_total += excess;
         }
         for row in self.rows.iter_mut().rev().filter(|row| row.kind == RowKind::Instalment) {
-            let part = row.outstanding().principal.or_zero().min(excess_total);
+            let part = row.outstanding().principal.clamp_to_non_negative().min(excess_total);
             row.due.principal -= part;
             excess_total -= part;
         }
     }
 
     pub(super) fn non_instalment_principal(&self) -> Money {
-        let is_non_instalment = |row: &&Row| matches!(row.kind, RowKind::DownPayment | RowKind::Prepayment);
-        self.rows.iter().filter(is_non_instalment).map(Row::principal_scheduled).sum()
+        let is_non_instalment =
+            |row: &&ScheduleRow| matches!(row.kind, RowKind::DownPayment | RowKind::Prepayment);
+        self.rows.iter().filter(is_non_instalment).map(ScheduleRow::principal_scheduled).sum()
     }
 
     fn exact_period_interest(&self, index: usize, ordinal: usize, owed: &LoanBalanceByDay) -> ExactInterest {
-        if self.is_interest_free(ordinal) {
+        if self.is_interest_free_instalment(ordinal) {
             return ExactInterest::default();
         }
         let Some(row) = self.rows.get(index) else { return ExactInterest::default() };
@@ -229,7 +231,7 @@ impl LoanLifecycle<'_> {
     /// Returns an instalment's exact interest, given the balance owed in each interval.
     fn exact_interest_over_intervals(
         &self,
-        row: &Row,
+        row: &ScheduleRow,
         until: Day,
         intervals: impl Iterator<Item = (Day, Day, Money)>,
     ) -> ExactInterest {
@@ -372,7 +374,7 @@ impl LoanLifecycle<'_> {
 }
 
 /// Prorates interest that was fixed at origination over the days that it covers.
-pub(super) fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
+pub(super) fn prorated_planned_interest(row: &ScheduleRow, until: Day) -> BigRational {
     let part = row.from.days_until(until).max(0).unsigned_abs();
     super::rational::money_to_rational(row.interest_planned)
         * super::rational::ratio(u64::from(part), row.planned_days())
@@ -380,7 +382,7 @@ pub(super) fn prorated_planned_interest(row: &Row, until: Day) -> BigRational {
 
 /// Returns the interest that a row's payments cover. The borrower pays interest net of its subsidy, so that subsidy
 /// would be lost if the row billed only what was paid.
-fn interest_covered_by_payments(row: &Row, interest: Money, behaviour: Behaviour) -> Money {
+fn interest_covered_by_payments(row: &ScheduleRow, interest: Money, behaviour: Behaviour) -> Money {
     let paid = row.paid.interest;
     if behaviour.keeps_past_subsidy() && paid.is_positive() {
         (paid + row.subsidised).min(interest).max(paid)
@@ -395,7 +397,7 @@ fn interest_covered_by_payments(row: &Row, interest: Money, behaviour: Behaviour
 /// For a row with an advance payment, `covered` is the interest that the payment covers. The row bills only
 /// that amount if the paid principal leaves too little of the total for the full interest.
 fn recalculate_row(
-    row: &mut Row,
+    row: &mut ScheduleRow,
     (own_interest, interest): (Money, Money),
     covered: Option<Money>,
     remaining: Money,
@@ -405,13 +407,13 @@ fn recalculate_row(
     let principal = match row.level {
         ConstantAmount::Total(total) if bills_all => {
             row.due.interest = interest.max(row.paid.interest);
-            (total - row.due.interest).or_zero()
+            (total - row.due.interest).clamp_to_non_negative()
         }
         ConstantAmount::Total(total) => {
             let billed = interest.min(total.max(own_interest));
             row.due.interest =
                 covered.filter(|_| paid > total - interest).unwrap_or(billed.max(row.paid.interest));
-            (total - row.due.interest).or_zero()
+            (total - row.due.interest).clamp_to_non_negative()
         }
         ConstantAmount::Principal(principal) => {
             row.due.interest = interest.max(row.paid.interest);
@@ -424,7 +426,7 @@ fn recalculate_row(
 }
 
 /// Returns the level of an instalment as currently planned: the amount that stays constant.
-pub(super) fn planned_constant_amount(row: &Row, is_level: bool) -> ConstantAmount {
+pub(super) fn planned_constant_amount(row: &ScheduleRow, is_level: bool) -> ConstantAmount {
     if is_level {
         ConstantAmount::Total(row.principal_scheduled() + row.due.interest)
     } else {

@@ -89,7 +89,7 @@ impl<'a> AnnouncedLoanRates<'a> {
             None => announced,
         };
         let basis = self.terms.rate.basis;
-        if !self.product.is_outside_band(Rate { basis, percent }, self.terms.day_count) {
+        if !self.product.is_converted_rate_outside_band(Rate { basis, percent }, self.terms.day_count) {
             return Some(percent);
         }
         // The product's rate limits are the floor and the cap. They may be annual while the loan's rate is

@@ -10,7 +10,7 @@ use super::conversion::{from_schedule_money, to_schedule_money};
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
 use super::reprice::planned_constant_amount;
-use super::row::{ConstantAmount, Row, RowKind};
+use super::row::{ConstantAmount, RowKind, ScheduleRow};
 use super::status::LoanStatus;
 use super::subsidy::ChargedDays;
 use fen_terms::{
@@ -30,7 +30,7 @@ impl LoanLifecycle<'_> {
     /// Returns the index of the first instalment still to be paid as scheduled. One due on that day counts if
     /// it is unpaid.
     fn first_open_instalment_on(&self, on: Day) -> usize {
-        let is_past = |(ordinal, row): &(usize, &Row)| {
+        let is_past = |(ordinal, row): &(usize, &ScheduleRow)| {
             let open = row.outstanding();
             let is_billed = self.event_behaviour.keeps_closed_periods_closed()
                 && ((open.principal + open.interest).is_zero() || Some(on) < self.instalments_final_before);
@@ -46,7 +46,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether an instalment accrues no more, because a later schedule has taken over from it or the next
     /// instalment has already charged the days after it.
-    fn is_period_closed(&self, ordinal: usize, row: &Row) -> bool {
+    fn is_period_closed(&self, ordinal: usize, row: &ScheduleRow) -> bool {
         let next = self
             .instalment_row_indices()
             .nth(ordinal.saturating_add(1))
@@ -82,7 +82,7 @@ impl LoanLifecycle<'_> {
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
         let row = self.instalment_row_indices().nth(first).and_then(|index| self.rows.get(index));
         // An amount that was paid on its due date stays paid on that date, as on an overdue instalment.
-        let is_billed = |row: &Row| {
+        let is_billed = |row: &ScheduleRow| {
             row.paid.principal.is_positive()
                 || row.paid.interest > row.paid_early.interest
                 || row.has_waived_debt()
@@ -93,7 +93,7 @@ impl LoanLifecycle<'_> {
         };
         let is_past = from < on || (from == on && row.is_some_and(is_billed));
         if keeps_past {
-            if from <= on && row.is_some_and(Row::is_settled) {
+            if from <= on && row.is_some_and(ScheduleRow::is_settled) {
                 return Err(LoanStatus::NoInstalmentDueThatDay);
             }
             // An overdue instalment needs at least one day in which to accrue again.
@@ -174,7 +174,7 @@ impl LoanLifecycle<'_> {
         if self.rows.get(index).is_some_and(|row| row.from < until) {
             let accrued = (self.instalment_interest_to(index, on)
                 - self.interest_from_earlier_periods(index))
-            .or_zero();
+            .clamp_to_non_negative();
             self.freeze_interest_before(index, until, accrued);
         }
     }
@@ -256,7 +256,7 @@ impl LoanLifecycle<'_> {
         }
         let Some(row) = self.rows.iter_mut().find(|row| row.key == key) else { return };
         let scale = super::rational::ratio(row.planned_days(), days_before);
-        let exact = super::rational::money_to_rational(row.interest_planned.or_zero()) * scale;
+        let exact = super::rational::money_to_rational(row.interest_planned.clamp_to_non_negative()) * scale;
         row.replan_interest(accrual::round_interest(self.contract, &exact));
     }
 
@@ -276,7 +276,7 @@ impl LoanLifecycle<'_> {
 
     /// Assigns new due dates, and hence new periods, to the instalments from index `first`.
     fn set_due_dates(&mut self, mut due_dates: Vec<Day>, first: usize) -> Result<(), LoanStatus> {
-        let is_instalment = |row: &&mut Row| row.kind == RowKind::Instalment;
+        let is_instalment = |row: &&mut ScheduleRow| row.kind == RowKind::Instalment;
         for (row, due_on) in self.rows.iter_mut().filter(is_instalment).zip(&due_dates).skip(first) {
             row.due_on = *due_on;
         }
@@ -395,8 +395,9 @@ impl LoanLifecycle<'_> {
             });
             let mut instalments = plan.iter_mut().filter(|row| row.kind == fen_terms::RowKind::Instalment);
             if let Some(billing) = instalments.nth(ordinal.max(usize::from(terms.grace.interest))) {
-                billing.interest =
-                    to_schedule_money((from_schedule_money(billing.interest) + charged - planned).or_zero());
+                billing.interest = to_schedule_money(
+                    (from_schedule_money(billing.interest) + charged - planned).clamp_to_non_negative(),
+                );
             }
         }
         Ok(())
@@ -560,7 +561,7 @@ impl LoanLifecycle<'_> {
             .filter_map(|index| self.rows.get(*index))
             .map(|row| row.key)
             .collect();
-        let has_payments = |row: &Row| !row.paid.total().is_zero() || !row.credited.is_zero();
+        let has_payments = |row: &ScheduleRow| !row.paid.total().is_zero() || !row.credited.is_zero();
         if self.rows.iter().any(|row| dropped.contains(&row.key) && has_payments(row)) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
@@ -572,8 +573,12 @@ impl LoanLifecycle<'_> {
         self.rows.retain(|row| !dropped.contains(&row.key));
         let mut previous = due_dates.get(indices.len().saturating_sub(1)).copied();
         for due_on in due_dates.iter().skip(indices.len()) {
-            let row =
-                Row::new(self.allocate_row_key(), RowKind::Instalment, previous.unwrap_or(*due_on), *due_on);
+            let row = ScheduleRow::new(
+                self.allocate_row_key(),
+                RowKind::Instalment,
+                previous.unwrap_or(*due_on),
+                *due_on,
+            );
             self.rows.push(row);
             previous = Some(*due_on);
         }
@@ -595,13 +600,14 @@ impl LoanLifecycle<'_> {
         }
         self.recalculate_instalments(first, self.actual_balance_cutoff());
         let in_grace = self.rows_in_grace();
-        let is_removable =
-            |row: &Row| row.kind == RowKind::Instalment && row.due_on > on && !in_grace.contains(&row.key);
-        let is_empty_instalment = |row: &Row| is_removable(row) && row.level_is_nothing();
+        let is_removable = |row: &ScheduleRow| {
+            row.kind == RowKind::Instalment && row.due_on > on && !in_grace.contains(&row.key)
+        };
+        let is_empty_instalment = |row: &ScheduleRow| is_removable(row) && row.level_is_nothing();
         for row in self.rows.iter_mut().filter(|row| is_empty_instalment(row)) {
             row.drop_planned_fee();
         }
-        let is_needed = |row: &Row| {
+        let is_needed = |row: &ScheduleRow| {
             !is_removable(row) || row.due != Parts::ZERO || row.paid != Parts::ZERO || !row.credited.is_zero()
         };
         let last_needed = self.rows.iter().rfind(|row| row.kind == RowKind::Instalment && is_needed(row));
@@ -614,6 +620,6 @@ impl LoanLifecycle<'_> {
 }
 
 /// Returns whether an instalment's period is longer or shorter than a whole period.
-fn has_irregular_period(row: &Row) -> bool {
+fn has_irregular_period(row: &ScheduleRow) -> bool {
     row.span.is_some_and(|span| span.charged.is_none())
 }

@@ -13,7 +13,7 @@ use super::contract::{InterestOn, SettlementDay};
 use super::conversion::from_schedule_money;
 use super::lifecycle::LoanLifecycle;
 use super::money::{Money, Parts};
-use super::row::{ConstantAmount, Row, RowKind};
+use super::row::{ConstantAmount, RowKind, ScheduleRow};
 use super::status::LoanStatus;
 use fen_terms::{Amortisation, Day, Grace, Percent, Period, Rate, Terms, Timing, spans};
 
@@ -54,7 +54,7 @@ impl LoanLifecycle<'_> {
 
     /// Reschedules the outstanding debt over the future instalments, keeping their due dates.
     pub(super) fn reamortise(&mut self, on: Day) -> Result<(), LoanStatus> {
-        let is_future = |row: &&Row| row.kind == RowKind::Instalment && row.due_on > on;
+        let is_future = |row: &&ScheduleRow| row.kind == RowKind::Instalment && row.due_on > on;
         let due_dates: Vec<Day> = self.rows.iter().filter(is_future).map(|row| row.due_on).collect();
         if due_dates.is_empty() {
             return Err(LoanStatus::PeriodsMustExceedPast);
@@ -101,13 +101,14 @@ impl LoanLifecycle<'_> {
         let accrued_subsidy = self.finalise_subsidies(on);
         let (arrears, credited) = self.take_unpaid_amounts(on, first_moved_due_date.unwrap_or(Day::MIN));
         self.finalise_instalments_before(on.plus_days(1).unwrap_or(on));
-        self.mark_arrears_rows_past_due(mark, on);
+        self.raise_arrears_rows_peak_delinquency(mark, on);
         self.fixed_subsidies.extend(accrued_subsidy.map(|subsidy| (self.arrears_row_key, subsidy)));
         if let Some(from) = first_moved_due_date {
             // A moved instalment on which nothing was paid leaves no row on its old date.
             let start = self.schedule_start_date();
-            let is_moved =
-                |row: &Row| row.kind == RowKind::Instalment && row.due_on >= from && row.due_on > start;
+            let is_moved = |row: &ScheduleRow| {
+                row.kind == RowKind::Instalment && row.due_on >= from && row.due_on > start
+            };
             self.rows.retain(|row| !is_moved(row) || row.due != Parts::ZERO || row.paid != Parts::ZERO);
         }
         let past_due_dates: Vec<Day> =
@@ -126,7 +127,7 @@ impl LoanLifecycle<'_> {
             interest_free: past(interest_free),
         };
         for due_on in &due_dates {
-            let row = Row::new(self.allocate_row_key(), RowKind::Instalment, on, *due_on);
+            let row = ScheduleRow::new(self.allocate_row_key(), RowKind::Instalment, on, *due_on);
             self.rows.push(row);
         }
         due_dates.splice(0..0, past_due_dates);
@@ -216,7 +217,7 @@ impl LoanLifecycle<'_> {
     /// in advance on those remain as a prepayment. Returns the past-due or accrued interest, fees and
     /// penalties, and the principal that had been credited back. Rows due before `from` are unchanged.
     fn take_unpaid_amounts(&mut self, on: Day, from: Day) -> (Parts, Money) {
-        let is_later = |row: &Row| row.kind == RowKind::Instalment && row.due_on > on;
+        let is_later = |row: &ScheduleRow| row.kind == RowKind::Instalment && row.due_on > on;
         let interest = self.accrued(on) + self.one_day_overdue_interest(on, from);
         let mut arrears = Parts { interest, ..Parts::ZERO };
         let uses_corrected_rules = self.contract.behaviour.bills_deferred_interest_once();
@@ -232,7 +233,7 @@ impl LoanLifecycle<'_> {
         for row in self.rows.iter_mut().filter(|row| row.due_on >= from) {
             let mut open = row.outstanding();
             if is_later(row) {
-                arrears.fees += (open.fees - row.fee_planned).or_zero();
+                arrears.fees += (open.fees - row.fee_planned).clamp_to_non_negative();
                 arrears.penalties += open.penalties;
                 credited += row.unpaid_credited_principal();
                 if row.paid != Parts::ZERO {
@@ -244,7 +245,7 @@ impl LoanLifecycle<'_> {
                 }
                 continue;
             }
-            let credited_part = open.principal.min(row.credited).or_zero();
+            let credited_part = open.principal.min(row.credited).clamp_to_non_negative();
             row.credited -= credited_part;
             credited += credited_part;
             row.due = row.due - open;
@@ -261,8 +262,9 @@ impl LoanLifecycle<'_> {
             open.principal = Money::ZERO;
             arrears += open;
         }
-        let is_empty_arrears =
-            |row: &Row| row.kind == RowKind::Arrears && row.due == Parts::ZERO && row.paid == Parts::ZERO;
+        let is_empty_arrears = |row: &ScheduleRow| {
+            row.kind == RowKind::Arrears && row.due == Parts::ZERO && row.paid == Parts::ZERO
+        };
         self.rows.retain(|row| !is_later(row) && !is_empty_arrears(row));
         for (charge, unpaid) in self.charges.iter_mut().zip(unpaid) {
             if let Some(unpaid) = unpaid.filter(|unpaid| unpaid.is_positive()) {
@@ -290,7 +292,7 @@ impl LoanLifecycle<'_> {
         let factor = accrual::overdue_interest_factor(self.contract, &self.rate_on(on), on, tomorrow);
         accrual::round_interest(
             self.contract,
-            &(super::rational::money_to_rational(overdue.or_zero()) * factor),
+            &(super::rational::money_to_rational(overdue.clamp_to_non_negative()) * factor),
         )
     }
 
@@ -324,7 +326,7 @@ impl LoanLifecycle<'_> {
             return;
         };
         if !arrears.total().is_zero() {
-            let mut row = Row::new(self.arrears_row_key, RowKind::Arrears, on, due_on);
+            let mut row = ScheduleRow::new(self.arrears_row_key, RowKind::Arrears, on, due_on);
             row.due = arrears;
             self.rows.push(row);
             self.sort_rows();

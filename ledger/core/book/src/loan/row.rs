@@ -50,7 +50,7 @@ pub enum ConstantAmount {
 
 /// A row of a loan's schedule.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Row {
+pub struct ScheduleRow {
     /// A stable identifier within the loan. In contrast, the row's position `n` changes when rows are
     /// inserted.
     pub key: u32,
@@ -99,7 +99,7 @@ pub struct Row {
     pub late_interest: Money,
 }
 
-impl Row {
+impl ScheduleRow {
     /// Creates a row with nothing due yet.
     pub fn new(key: u32, kind: RowKind, from: Day, due_on: Day) -> Self {
         Self {
@@ -146,8 +146,8 @@ impl Row {
         if self.due_on <= until {
             return (Money::ZERO, Money::ZERO);
         }
-        let open = self.fee_planned.min(self.outstanding().fees).or_zero();
-        (open, (self.fee_planned - open).min(self.written_off.fees).or_zero())
+        let open = self.fee_planned.min(self.outstanding().fees).clamp_to_non_negative();
+        (open, (self.fee_planned - open).min(self.written_off.fees).clamp_to_non_negative())
     }
 
     /// Returns whether neither principal nor interest is due.
@@ -157,7 +157,7 @@ impl Row {
 
     /// Removes the unpaid part of the product's instalment fee.
     pub fn drop_planned_fee(&mut self) {
-        let unpaid = self.fee_planned.min(self.outstanding().fees).or_zero();
+        let unpaid = self.fee_planned.min(self.outstanding().fees).clamp_to_non_negative();
         self.due.fees -= unpaid;
         self.fee_planned -= unpaid;
     }
@@ -186,7 +186,7 @@ impl Row {
 
     /// Returns the credited-back principal that has not been paid again.
     pub fn unpaid_credited_principal(&self) -> Money {
-        (self.credited - (self.paid.principal - self.principal_scheduled_paid())).or_zero()
+        (self.credited - (self.paid.principal - self.principal_scheduled_paid())).clamp_to_non_negative()
     }
 
     /// Returns whether nothing is left to pay.
@@ -195,7 +195,7 @@ impl Row {
     }
 
     /// Returns whether the row is past due, due or not yet due on a day.
-    pub fn age(&self, on: Day) -> Age {
+    pub fn due_status_on(&self, on: Day) -> Age {
         match self.due_on.cmp(&on) {
             core::cmp::Ordering::Less => Age::PastDue,
             core::cmp::Ordering::Equal => Age::Due,
@@ -211,13 +211,13 @@ impl Row {
     /// Returns the scheduled principal that was paid or waived.
     pub(super) fn principal_paid_or_waived(&self) -> Money {
         let paid = self.principal_scheduled_paid();
-        paid + self.waived.principal.min(self.principal_scheduled() - paid).or_zero()
+        paid + self.waived.principal.min(self.principal_scheduled() - paid).clamp_to_non_negative()
     }
 
     /// Removes part of a payment that was made on a day.
     pub(super) fn undo_payment(&mut self, component: Component, amount: Money, on: Day) {
         self.paid[component] -= amount;
-        match self.age(on) {
+        match self.due_status_on(on) {
             Age::PastDue => self.paid_late[component] -= amount,
             Age::Due => {}
             Age::InAdvance => self.paid_early[component] -= amount,
@@ -226,9 +226,9 @@ impl Row {
 
     /// Pays up to `limit` of one component on a day, and returns the amount paid.
     pub fn pay(&mut self, component: Component, limit: Money, on: Day) -> Money {
-        let amount = self.outstanding()[component].or_zero().min(limit);
+        let amount = self.outstanding()[component].clamp_to_non_negative().min(limit);
         self.paid[component] += amount;
-        match self.age(on) {
+        match self.due_status_on(on) {
             Age::PastDue => self.paid_late[component] += amount,
             Age::Due => {}
             Age::InAdvance => self.paid_early[component] += amount,
@@ -239,4 +239,4 @@ impl Row {
 
 // Deprecated name from earlier releases.
 #[doc(hidden)]
-pub use self::ConstantAmount as Level;
+pub use self::{ConstantAmount as Level, ScheduleRow as Row};

@@ -5,9 +5,9 @@
 
 use super::allocation::{Age, InAdvance};
 use super::contract::{InterestOn, SettlementDay};
-use super::lifecycle::{EarlySettlement, Effect, LoanLifecycle};
+use super::lifecycle::{EarlySettlement, LoanEventEffect, LoanLifecycle};
 use super::money::{Money, Parts};
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use fen_terms::Day;
 
 impl LoanLifecycle<'_> {
@@ -23,7 +23,7 @@ impl LoanLifecycle<'_> {
             return false;
         }
         let owed = self.payoff(on) + self.overpaid;
-        let is_future = |row: &Row| row.age(on) == Age::InAdvance && !row.is_settled();
+        let is_future = |row: &ScheduleRow| row.due_status_on(on) == Age::InAdvance && !row.is_settled();
         let accrues_on_balance =
             self.contract.interest_on == InterestOn::Balance && self.rows.iter().any(is_future);
         amount >= owed && (accrues_on_balance || owed < open.total())
@@ -38,9 +38,9 @@ impl LoanLifecycle<'_> {
     /// Returns the amounts owed on a date, as the general ledger holds them. Interest paid for future days
     /// reduces the interest owed, but never the principal. The payoff amount is the total less the rest of
     /// that interest and any overpayment.
-    pub fn owed_today(&self, on: Day) -> Parts {
+    pub fn ledger_amounts_owed_on(&self, on: Day) -> Parts {
         let owed = self.owed_on_settlement(on);
-        Parts { interest: (owed.interest - self.unearned_interest_paid(on)).or_zero(), ..owed }
+        Parts { interest: (owed.interest - self.unearned_interest_paid(on)).clamp_to_non_negative(), ..owed }
     }
 
     pub(super) fn unearned_interest_paid(&self, on: Day) -> Money {
@@ -62,9 +62,9 @@ impl LoanLifecycle<'_> {
             return if charges_full_period { Vec::new() } else { self.interest_paid_twice(on) };
         }
         let (current, _) = self.interest_to_date(on);
-        let future = |(_, row): &(usize, &Row)| {
+        let future = |(_, row): &(usize, &ScheduleRow)| {
             row.kind == RowKind::Instalment
-                && row.age(on) == Age::InAdvance
+                && row.due_status_on(on) == Age::InAdvance
                 && row.paid.interest.is_positive()
         };
         let rows = self.rows.iter().enumerate().filter(future).map(|(row_index, row)| {
@@ -76,7 +76,7 @@ impl LoanLifecycle<'_> {
                 self.instalment_interest_to(row_index, on)
             };
             let borrower_share = accrued - self.subsidy_on_interest(accrued, row_index, on);
-            (row.key, (row.paid.interest - borrower_share).or_zero())
+            (row.key, (row.paid.interest - borrower_share).clamp_to_non_negative())
         });
         rows.filter(|(_, amount)| amount.is_positive()).collect()
     }
@@ -93,7 +93,7 @@ impl LoanLifecycle<'_> {
         let mut duplicate = self.interest_paid_from(current) - self.instalment_interest_to(current, on);
         let future = self.rows.iter().skip(current).rev().filter(|row| row.kind == RowKind::Instalment);
         let parts = future.map(|row| {
-            let part = duplicate.min(row.paid.interest).or_zero();
+            let part = duplicate.min(row.paid.interest).clamp_to_non_negative();
             duplicate -= part;
             (row.key, part)
         });
@@ -116,7 +116,7 @@ impl LoanLifecycle<'_> {
             return self.owed_at_current_balance(on);
         }
         let mut after_dues = self.clone();
-        let mut dues = Effect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
+        let mut dues = LoanEventEffect { event: 0, on, parts: Parts::ZERO, overpaid: Money::ZERO };
         after_dues.pay_amounts_due(self.outstanding().total(), on, &mut dues);
         dues.parts + after_dues.owed_at_current_balance(on)
     }
@@ -125,7 +125,9 @@ impl LoanLifecycle<'_> {
     /// interest accrues on the balance. Loans under earlier behaviour versions are charged on the full
     /// balance.
     fn paying_dues_reduces_interest(&self, on: Day) -> bool {
-        let is_due = |row: &Row| row.age(on) != Age::InAdvance && row.outstanding().principal.is_positive();
+        let is_due = |row: &ScheduleRow| {
+            row.due_status_on(on) != Age::InAdvance && row.outstanding().principal.is_positive()
+        };
         self.contract.behaviour.exempts_dues_on_settlement_day()
             && self.contract.interest_on == InterestOn::Balance
             && self.contract.settlement_day == SettlementDay::BearsInterest
@@ -137,10 +139,11 @@ impl LoanLifecycle<'_> {
         let mut sum = Parts::ZERO;
         for (row_index, row) in self.rows.iter().enumerate() {
             let mut parts = row.outstanding();
-            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
+            if row.kind == RowKind::Instalment && row.due_status_on(on) == Age::InAdvance {
                 let is_current = Some(row_index) == index;
                 let subsidy = self.subsidy_on_interest(row.paid.interest + interest, row_index, on);
-                parts.interest = if is_current { (interest - subsidy).or_zero() } else { Money::ZERO };
+                parts.interest =
+                    if is_current { (interest - subsidy).clamp_to_non_negative() } else { Money::ZERO };
                 parts.fees -= if is_current { Money::ZERO } else { row.fees_deferred(on).0 };
             }
             sum += parts;
@@ -165,7 +168,7 @@ impl LoanLifecycle<'_> {
         let is_carried_forward = self.contract.interest_on == InterestOn::Balance
             && self.contract.behaviour.bills_deferred_interest_once();
         let paid = if is_carried_forward { self.interest_paid_from(index) } else { row.paid.interest };
-        (Some(index), (self.instalment_interest_to(index, on) - paid).or_zero())
+        (Some(index), (self.instalment_interest_to(index, on) - paid).clamp_to_non_negative())
     }
 
     /// Returns whether no instalment from `index` on can bill interest. A charge-off freezes the schedule,
@@ -189,7 +192,7 @@ impl LoanLifecycle<'_> {
             let is_paid_later =
                 self.contract.interest_on == InterestOn::Balance && self.row_defers_interest(index);
             let paid = if is_paid_later { self.interest_paid_from(index) } else { row.paid.interest };
-            Some((self.whole_period_interest(index) - paid - row.waived.interest).or_zero())
+            Some((self.whole_period_interest(index) - paid - row.waived.interest).clamp_to_non_negative())
         });
         (current, for_period.unwrap_or(to_date))
     }
@@ -208,7 +211,7 @@ impl LoanLifecycle<'_> {
 
     /// Settles the loan with interest to date. Interest on later instalments is never billed. This is
     /// automatic when interest accrues on the balance, unless it was fixed at origination.
-    pub(super) fn settle_early(&mut self, mut amount: Money, on: Day, effect: &mut Effect) -> Money {
+    pub(super) fn settle_early(&mut self, mut amount: Money, on: Day, effect: &mut LoanEventEffect) -> Money {
         // After a backdated write-off, no interest is left to recalculate.
         if self.written_off_on.is_some() && self.posting_behaviour.writes_off_amount_owed() {
             return self.allocate_payment(amount, on, InAdvance::NextInstalments, effect);
@@ -228,7 +231,9 @@ impl LoanLifecycle<'_> {
         }
         let (current, interest) = self.settlement_interest(on);
         for (row_index, row) in self.rows.iter_mut().enumerate() {
-            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance && Some(row_index) != current
+            if row.kind == RowKind::Instalment
+                && row.due_status_on(on) == Age::InAdvance
+                && Some(row_index) != current
             {
                 row.drop_planned_fee();
             }
@@ -244,7 +249,7 @@ impl LoanLifecycle<'_> {
             self.move_paid_interest_to_current(current);
         }
         for (row_index, row) in self.rows.iter_mut().enumerate() {
-            if row.kind == RowKind::Instalment && row.age(on) == Age::InAdvance {
+            if row.kind == RowKind::Instalment && row.due_status_on(on) == Age::InAdvance {
                 let unpaid = if Some(row_index) == current { interest } else { Money::ZERO };
                 row.due.interest = row.paid.interest + row.waived.interest + unpaid;
             }
@@ -286,7 +291,7 @@ impl LoanLifecycle<'_> {
 
     /// Settles a loan whose advance payments cover the payoff amount after a change of terms or a prepayment,
     /// as if those payments had been made after that change. Returns the excess.
-    pub(super) fn settle_if_covered_by_advance(&mut self, effect: &mut Effect) -> Money {
+    pub(super) fn settle_if_covered_by_advance(&mut self, effect: &mut LoanEventEffect) -> Money {
         let is_covered = self.event_behaviour.reallocates_advance_payments()
             && !self.is_settled_early
             && self.is_settled_by(Money::ZERO, effect.on);
@@ -296,9 +301,13 @@ impl LoanLifecycle<'_> {
     /// Settles a loan with fixed interest once a payment below the payoff amount has repaid all principal.
     /// Later periods would otherwise bill interest on a zero balance. The shortfall stays owed. Returns what is
     /// left of `rest`.
-    pub(super) fn end_fixed_interest_if_repaid(&mut self, rest: Money, effect: &mut Effect) -> Money {
+    pub(super) fn end_fixed_interest_if_repaid(
+        &mut self,
+        rest: Money,
+        effect: &mut LoanEventEffect,
+    ) -> Money {
         let on = effect.on;
-        let bills_later = |row: &Row| {
+        let bills_later = |row: &ScheduleRow| {
             row.kind == RowKind::Instalment && row.due_on > on && row.outstanding().interest.is_positive()
         };
         let is_repaid = self.event_behaviour.ends_fixed_interest_with_principal()
@@ -343,7 +352,7 @@ impl LoanLifecycle<'_> {
             .filter(|_| !is_fixed)
             .map_or(Money::ZERO, |index| self.instalment_interest_to(index, settled_on));
         for (row_index, row) in self.rows.iter_mut().enumerate() {
-            if row.kind == RowKind::Instalment && row.age(settled_on) == Age::InAdvance {
+            if row.kind == RowKind::Instalment && row.due_status_on(settled_on) == Age::InAdvance {
                 let row_accrued =
                     if Some(row_index) == current { current_accrued } else { row.interest_settled };
                 row.interest_settled += row.due.interest - row_accrued;
@@ -354,7 +363,8 @@ impl LoanLifecycle<'_> {
                     row.interest_planned = Money::ZERO;
                     if self.event_behaviour.draw_keeps_past_interest() {
                         // The amount due already includes carried-over interest and interest from before a draw.
-                        row.interest_settled = (row.due.interest - row.interest_carried).or_zero();
+                        row.interest_settled =
+                            (row.due.interest - row.interest_carried).clamp_to_non_negative();
                     }
                 }
             }

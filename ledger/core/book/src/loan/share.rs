@@ -20,13 +20,13 @@ use super::recognition::subsidy_billed_until;
 use fen_terms::Day;
 
 /// Returns the funders' shares of a total, in list order. The remainder is the bank's.
-pub fn split(total: Money, funders: &[Funder]) -> Vec<Money> {
+pub fn split_among_funders(total: Money, funders: &[Funder]) -> Vec<Money> {
     funders.iter().map(|funder| share_of(total, funder.share)).collect()
 }
 
 /// Returns the funders' combined share of a total.
 fn funders_share(total: Money, funders: &[Funder]) -> Money {
-    split(total, funders).into_iter().sum()
+    split_among_funders(total, funders).into_iter().sum()
 }
 
 /// Returns the bank's share of a total. A negative total is split by magnitude and keeps its sign.
@@ -135,7 +135,7 @@ pub(super) fn share_with_funders(
     let forgiven = state.forgiven_debt.principal_expensed;
     let [stakes, losses, waivers, interest, recoveries, compensations] =
         [stake, principal_written_off, forgiven, interest_collected, recovered, compensated]
-            .map(|total| split(total.or_zero(), funders));
+            .map(|total| split_among_funders(total.clamp_to_non_negative(), funders));
     let part = |parts: &[Money], index: usize| parts.get(index).copied().unwrap_or_default();
     for index in 0..funders.len() {
         let Some(role) = Role::funder(index) else { continue };
@@ -151,6 +151,10 @@ pub(super) fn share_with_funders(
     }
 }
 
+// The names of earlier releases.
+#[doc(hidden)]
+pub use self::split_among_funders as split;
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -161,7 +165,7 @@ mod tests {
         let third = Percent::new(100, 3).unwrap();
         let funders = [Funder { id: 1, share: third }, Funder { id: 2, share: third }];
         for total in [0, 1, 2, 3, 100, 1_000_001] {
-            let parts = split(Money::new(total), &funders);
+            let parts = split_among_funders(Money::new(total), &funders);
             let bank = total - parts.iter().map(|part| part.get()).sum::<i128>();
             assert!((0..3).contains(&(bank - total / 3)), "{total}");
             assert_eq!(

@@ -66,7 +66,7 @@ impl Subsidy {
 impl Compensation {
     /// Returns the amount billed for a loss.
     pub(super) fn amount_for_loss(&self, loss: Money) -> Money {
-        let part = share_of(loss.or_zero(), self.share);
+        let part = share_of(loss.clamp_to_non_negative(), self.share);
         self.loan_max.map_or(part, |cap| part.min(cap))
     }
 }

@@ -12,7 +12,7 @@ use super::classes::Classes;
 use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::recognition::{RecognisedInterest, recognised_interest};
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use fen_terms::Day;
 use std::collections::BTreeMap;
 
@@ -53,7 +53,7 @@ impl LoanLifecycle<'_> {
 
     /// Records the peak days past due in the row that received the arrears of a rescheduling, and in those of earlier
     /// reschedulings, which keep their unbilled subsidy.
-    pub(super) fn mark_arrears_rows_past_due(&mut self, days: u32, on: Day) {
+    pub(super) fn raise_arrears_rows_peak_delinquency(&mut self, days: u32, on: Day) {
         if self.event_behaviour.suspends_income_until_paid() && days > 0 {
             for row in self.rows.iter().filter(|row| row.kind == RowKind::Arrears && row.due_on > on) {
                 raise_peak_days_past_due(&mut self.interest_days_past_due_max, row.key, days);
@@ -66,7 +66,7 @@ impl LoanLifecycle<'_> {
     /// Returns whether a payment has lowered the days past due below a row's recorded peak. The row's interest
     /// may still be held in suspense although the loan accrues again, so it must not become unbilled accrued
     /// interest again.
-    pub(super) fn has_days_past_due_fallen(&self, row: &Row, on: Day) -> bool {
+    pub(super) fn has_days_past_due_fallen(&self, row: &ScheduleRow, on: Day) -> bool {
         self.interest_days_past_due_max
             .get(&row.key)
             .is_some_and(|days| *days > self.days_past_due_for_non_accrual(on))
@@ -87,18 +87,18 @@ impl LoanLifecycle<'_> {
         self.sold.is_some() && self.posting_behaviour.keeps_interest_before_sale()
     }
 
-    fn is_held_in_suspense(&self, marks: &BTreeMap<u32, u32>, row: &Row, classes: &Classes) -> bool {
+    fn is_held_in_suspense(&self, marks: &BTreeMap<u32, u32>, row: &ScheduleRow, classes: &Classes) -> bool {
         !self.is_debt_owed_by_buyer() && marks.get(&row.key).is_some_and(|days| classes.is_non_accrual(*days))
     }
 
     /// Returns whether a row's unpaid interest stays in suspense because of its peak days past due.
-    pub(super) fn is_interest_held_in_suspense(&self, row: &Row, classes: &Classes) -> bool {
+    pub(super) fn is_interest_held_in_suspense(&self, row: &ScheduleRow, classes: &Classes) -> bool {
         self.is_held_in_suspense(&self.interest_days_past_due_max, row, classes)
     }
 
     /// Returns whether the rows' peak days past due affect the position, now or on a later day without a further event.
     pub(super) fn depends_on_peak_days_past_due(&self, classes: &Classes, as_of: Day) -> bool {
-        let is_held = |row: &Row| {
+        let is_held = |row: &ScheduleRow| {
             !row.is_settled() && self.is_held_in_suspense(&self.penalty_days_past_due_max, row, classes)
         };
         !self.suspends_all_income(classes, as_of) && self.rows.iter().any(is_held)

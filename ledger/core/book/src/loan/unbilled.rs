@@ -26,7 +26,7 @@ use super::lifecycle::LoanLifecycle;
 use super::money::Money;
 use super::position::classify;
 use super::product::{Funder, Product};
-use super::row::{Row, RowKind};
+use super::row::{RowKind, ScheduleRow};
 use super::share::bank_share;
 use crate::Behaviour;
 use fen_terms::{Accruing, Day, RoundingMode, TickRate};
@@ -375,7 +375,7 @@ impl LoanLifecycle<'_> {
 
     /// Adds the balances that accrue an instalment's interest, each from its first day. A balance that stops
     /// accruing is offset by a negative balance from that day.
-    fn add_accruing_balances(&self, row: &Row, as_of: Day, unbilled: &mut UnbilledAccrual) {
+    fn add_accruing_balances(&self, row: &ScheduleRow, as_of: Day, unbilled: &mut UnbilledAccrual) {
         let Some(span) = &row.span else { return };
         let mut accruing: Vec<(AccruingBalance, Day)> = Vec::new();
         if self.is_interest_fixed() {
@@ -391,7 +391,7 @@ impl LoanLifecycle<'_> {
             };
             let (day_count, accrual) = (self.contract.terms.day_count, self.contract.terms.accrual);
             for (accrues_from, to) in self.constant_balance_intervals(row.from, row.due_on, actual_until) {
-                let amount = self.accruing_balance_on(accrues_from, actual_until).or_zero();
+                let amount = self.accruing_balance_on(accrues_from, actual_until).clamp_to_non_negative();
                 let rate = Accruing { rate: self.rate_on(accrues_from), day_count, accrual }.tick_rate(span);
                 match accruing.last_mut() {
                     Some((before, end)) if before.amount == amount && before.rate == rate => *end = to,

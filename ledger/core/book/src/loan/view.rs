@@ -3,14 +3,14 @@
 use super::classes::Class;
 use super::cost::contractual_cash_flows;
 use super::event::{Event, EventId, EventKind};
-use super::lifecycle::{Effect, LoanLifecycle};
+use super::lifecycle::{LoanEventEffect, LoanLifecycle};
 use super::loans::Loans;
 use super::money::{Money, Parts};
 use super::order::{LoanId, OriginationData};
 use super::position::{Classification, classify, watch_period_end};
 use super::product::{Product, ProductId};
 use super::record::Loan;
-use super::row::Row;
+use super::row::ScheduleRow;
 use crate::accounts::Accounts;
 use crate::quantity::{AccountId, Amount};
 use fen_terms::{AnnualCost, Day, Rate};
@@ -117,21 +117,21 @@ pub struct LoanView {
     /// The metadata stored with the loan.
     pub facts: OriginationData,
     /// The current schedule or, for an undrawn credit line, the projected schedule.
-    pub rows: Vec<Row>,
+    pub rows: Vec<ScheduleRow>,
     /// The effect of each event.
-    pub effects: Vec<(EventId, Effect)>,
+    pub effects: Vec<(EventId, LoanEventEffect)>,
 }
 
 impl LoanView {
     /// Returns the interest that was paid for future days, which an early settlement refunds.
     pub fn interest_paid_in_advance(&self) -> Money {
-        (self.owed_today.total() - self.overpaid - self.payoff).or_zero()
+        (self.owed_today.total() - self.overpaid - self.payoff).clamp_to_non_negative()
     }
 
     /// Returns the amount that an event moved, if the event was accepted.
     pub fn event_amount(&self, event: EventId) -> Option<Amount> {
         let (_, effect) = self.effects.iter().find(|(id, _)| *id == event)?;
-        Some((effect.parts.total() + effect.overpaid).or_zero().to_amount())
+        Some((effect.parts.total() + effect.overpaid).clamp_to_non_negative().to_amount())
     }
 
     /// Returns the contractual annual cost, provided that something is lent and at least as much is repaid.
@@ -164,7 +164,7 @@ impl Loans {
         let loan = &*self.loan(id, accounts)?;
         loan.events.iter().find(|event| event.kind == EventKind::WriteOff)?;
         let state = self.life(loan);
-        Some((state.owed_at_write_off - state.recovered).or_zero())
+        Some((state.owed_at_write_off - state.recovered).clamp_to_non_negative())
     }
 
     /// Returns whether the loan's own product version makes day-end collect its arrears, if the loan exists.
@@ -210,12 +210,17 @@ impl Loans {
             line: loan.line,
             drawn: lifecycle.drawn(),
             outstanding,
-            overdue: lifecycle.rows.iter().filter(|row| row.due_on < as_of).map(Row::outstanding).sum(),
+            overdue: lifecycle
+                .rows
+                .iter()
+                .filter(|row| row.due_on < as_of)
+                .map(ScheduleRow::outstanding)
+                .sum(),
             paid: lifecycle.rows.iter().map(|row| row.paid).sum(),
             overpaid: lifecycle.overpaid,
-            payoff: lifecycle.payoff(as_of).or_zero(),
+            payoff: lifecycle.payoff(as_of).clamp_to_non_negative(),
             accrued: lifecycle.accrued(as_of),
-            owed_today: lifecycle.owed_today(as_of),
+            owed_today: lifecycle.ledger_amounts_owed_on(as_of),
             rate: lifecycle.rate_on(as_of),
             payments_agreed: contractual_cash_flows(loan, &lifecycle.rows),
             given_up: amounts_at_write_off(loan, &lifecycle),
@@ -252,14 +257,14 @@ fn amounts_at_write_off(loan: &Loan, current: &LoanLifecycle<'_>) -> Option<Writ
 /// Returns the loan's delinquency status. A written-off loan is reported as a loss, as of the write-off date.
 fn reported_classification(lifecycle: &LoanLifecycle<'_>, product: &Product, as_of: Day) -> Classification {
     let Some(on) = lifecycle.written_off_on else { return classify(lifecycle, product, as_of) };
-    let was_past_due = |row: &&Row| row.due_on < on && row.written_off.total().is_positive();
+    let was_past_due = |row: &&ScheduleRow| row.due_on < on && row.written_off.total().is_positive();
     let since = lifecycle.rows.iter().find(was_past_due).map_or(on, |row| row.due_on);
     let days_past_due = since.days_until(on).max(0).unsigned_abs();
     Classification { days_past_due, class: Class::Loss, stage: 3, is_non_accrual: false }
 }
 
 /// Returns the schedule that an approved loan would have if its credit line were fully drawn on its opening date.
-fn schedule_if_fully_drawn(loan: &Loan) -> Vec<Row> {
+fn schedule_if_fully_drawn(loan: &Loan) -> Vec<ScheduleRow> {
     let Some(amount) = loan.line else { return Vec::new() };
     let kind = EventKind::Disburse { amount };
     let full_draw = Event { id: 0, effective_on: loan.opened_on, sequence: 0, kind };

@@ -276,7 +276,7 @@ impl MicrofinanceRegister {
     }
 
     /// Passes the serialised state to the callback. Equal books produce equal bytes.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
     }
 

@@ -50,7 +50,7 @@ pub const CROSS_SHARD_GUARANTEE_PAYMENT_CODE: u16 = 9_507;
 
 /// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
 /// transfer, its own, and four for a repayment after it.
-pub const TIMESTAMPS_PER_SALE: usize = 8;
+pub const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS: usize = 8;
 
 /// The number of timestamps per operation, enough for a loan event for each member of a group.
 pub(crate) const TIMESTAMPS_PER_MICROFINANCE_ACTION: u64 = 1_024;

@@ -47,7 +47,7 @@ impl Guarantee {
         self.baseline_liability
             - pro_rata(
                 self.baseline_liability,
-                (self.baseline_loan_debt - debt).or_zero(),
+                (self.baseline_loan_debt - debt).clamp_to_non_negative(),
                 self.baseline_loan_debt,
             )
     }

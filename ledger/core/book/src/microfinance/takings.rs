@@ -28,9 +28,9 @@ impl PeriodRepayments {
     /// Adds a repayment, or removes one if the amount is negative.
     pub(crate) fn add(&mut self, amount: Money, days: i32) {
         self.amount += amount;
-        self.amount_days = (self.amount_days + times_days(amount, days)).or_zero();
+        self.amount_days = (self.amount_days + times_days(amount, days)).clamp_to_non_negative();
         self.amount_days_squared =
-            (self.amount_days_squared + times_days(times_days(amount, days), days)).or_zero();
+            (self.amount_days_squared + times_days(times_days(amount, days), days)).clamp_to_non_negative();
         if self.amount.is_zero() {
             *self = Self::default();
         }
@@ -65,7 +65,8 @@ pub(crate) struct TakingsLoan {
 
 /// Returns a percentage of an amount, rounded half up.
 pub(crate) fn percent_of(amount: Money, percent: Percent) -> Money {
-    let scaled = amount.or_zero().to_amount().get().saturating_mul(u128::from(percent.numerator()));
+    let scaled =
+        amount.clamp_to_non_negative().to_amount().get().saturating_mul(u128::from(percent.numerator()));
     Money::from_minor(divide_rounded(scaled, u128::from(percent.denominator()).saturating_mul(100)))
 }
 
@@ -158,13 +159,15 @@ impl TakingsLoan {
         let ended = self.period_index_of(day);
         let paid =
             |period: usize| self.repayments_by_period.get(period).map_or(Money::ZERO, |paid| paid.amount);
-        let unpaid = |unpaid: Money, period| (unpaid + self.minimum_payment() - paid(period)).or_zero();
+        let unpaid =
+            |unpaid: Money, period| (unpaid + self.minimum_payment() - paid(period)).clamp_to_non_negative();
         (0..ended).fold(Money::ZERO, unpaid) - paid(ended)
     }
 
     /// Returns the amount that is overdue on a day, and the number of days since its oldest part fell due.
     pub(crate) fn arrears(&self, day: Day) -> (Money, u32) {
-        let (owed, shortfall) = (self.amount_owed(), self.minimum_payment_shortfall(day).or_zero());
+        let (owed, shortfall) =
+            (self.amount_owed(), self.minimum_payment_shortfall(day).clamp_to_non_negative());
         let overdue = if day > self.terms.final_due_date { owed } else { shortfall.min(owed) };
         if overdue.is_zero() {
             return (Money::ZERO, 0);
@@ -191,8 +194,8 @@ impl TakingsLoan {
         if self.minimum_payment().is_zero() || due_on == self.terms.final_due_date {
             return Some((self.terms.final_due_date, not_overdue));
         }
-        let counted = (-self.minimum_payment_shortfall(day)).or_zero();
-        Some((due_on, (self.minimum_payment() - counted).or_zero().min(not_overdue)))
+        let counted = (-self.minimum_payment_shortfall(day)).clamp_to_non_negative();
+        Some((due_on, (self.minimum_payment() - counted).clamp_to_non_negative().min(not_overdue)))
     }
 
     /// Records a repayment of at most the amount owed.
@@ -229,7 +232,7 @@ impl TakingsLoan {
         self.fee_earned = self.amortisation.fee_earned(self.repaid_at_write_off.unwrap_or(self.repaid));
         let (overdue, days_past_due) = self.arrears(self.as_of);
         self.provision =
-            percent_of(self.carrying_principal(), classes.provision_of(classes.class(days_past_due)));
+            percent_of(self.carrying_principal(), classes.provision_rate(classes.class(days_past_due)));
         let retries_collection = overdue.is_positive() && self.repaid_at_write_off.is_none();
         let last_unchanged = if retries_collection {
             Some(self.as_of)

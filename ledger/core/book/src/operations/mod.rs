@@ -26,7 +26,7 @@ use crate::agreement::command::{AgreementAction, Correction};
 use crate::collections::{CollectionAction, CollectionCaseOperation};
 use crate::loan::order::LoanAction;
 use crate::microfinance::MicrofinanceAction;
-use crate::receivables::order::{ReceivableAction, ReceivableOrder};
+use crate::receivables::order::{ReceivableAction, ReceivableOperation};
 
 /// The part of a request that determines its shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -152,7 +152,7 @@ const LOAN_OPENING_FIELDS: &[&str] = &[
 /// A pattern for an [`AgreementAction`] that contains the given [`ReceivableAction`].
 macro_rules! receivable {
     ($action:pat) => {
-        AgreementAction::Receivable(ReceivableOrder { act: $action, .. })
+        AgreementAction::Receivable(ReceivableOperation { act: $action, .. })
     };
 }
 

@@ -128,7 +128,8 @@ impl IdIndex {
         }
         let bytes = self.uncheckpointed_pages.get(&leaf.page).cloned();
         let bytes = bytes.unwrap_or_else(|| {
-            self.page_source().read_cached(Table::RetiredIds.number(), self.shared_page_number(leaf.page))
+            self.page_source()
+                .read_cached(Table::RetiredIds.number(), self.page_number_in_shared_table(leaf.page))
         });
         let len = usize::from(leaf.len);
         if passed.is_none() {
@@ -152,7 +153,7 @@ impl IdIndex {
     }
 
     /// Returns the number that one of this index's pages has in the shared table.
-    fn shared_page_number(&self, page: u32) -> u32 {
+    fn page_number_in_shared_table(&self, page: u32) -> u32 {
         (page << INDEX_TAG_BITS) | self.page_number_tag
     }
 
@@ -214,7 +215,10 @@ impl IdIndex {
             self.free_pages.push(leaf.page);
             bytes
         } else {
-            Arc::new(self.page_source().read(Table::RetiredIds.number(), self.shared_page_number(leaf.page)))
+            Arc::new(
+                self.page_source()
+                    .read(Table::RetiredIds.number(), self.page_number_in_shared_table(leaf.page)),
+            )
         };
         (0..usize::from(leaf.len)).map(|position| entry_at(&bytes, position)).collect()
     }
@@ -268,7 +272,11 @@ impl IdIndex {
             && let Some(page) = self.pages_to_checkpoint.pop()
         {
             let bytes = Vec::clone(&self.uncheckpointed_pages[&page]);
-            pages.push(TablePage { table: Table::RetiredIds, page: self.shared_page_number(page), bytes });
+            pages.push(TablePage {
+                table: Table::RetiredIds,
+                page: self.page_number_in_shared_table(page),
+                bytes,
+            });
         }
     }
 

@@ -2,12 +2,13 @@
 //! in order, little-endian, with length-prefixed strings.
 
 use super::{
-    Acceptance, BatchEntry, BatchFile, BatchNextStep, BatchOrder, BatchProgress, BatchReply, BatchState,
-    BatchStatus, Batches, Decision, Instruction, StandingInstructions, TEXT_BYTES_MAX,
+    BatchAcceptanceMode, BatchEntry, BatchFile, BatchNextStep, BatchOperation, BatchProgress, BatchReply,
+    BatchReservationDecision, BatchState, BatchStatus, Batches, Instruction, StandingInstructions,
+    TEXT_BYTES_MAX,
 };
 use crate::codec::{FieldReader, FieldWriter};
 use crate::error::{DecodeError, RestoreError};
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode, Timestamp};
 
 const TAG_REGISTER_FILE: u8 = 1;
@@ -38,9 +39,9 @@ impl FieldWriter {
         }
         self.bytes.extend_from_slice(&file.content);
         self.u8(match file.acceptance {
-            Acceptance::Items => 0,
-            Acceptance::Whole => 1,
-            Acceptance::Held => 2,
+            BatchAcceptanceMode::Items => 0,
+            BatchAcceptanceMode::Whole => 1,
+            BatchAcceptanceMode::Held => 2,
         });
         self.u64(file.items);
         self.u128(file.sum.get());
@@ -118,9 +119,9 @@ impl FieldReader<'_> {
             content,
             submitted_by,
             acceptance: match self.u8()? {
-                0 => Acceptance::Items,
-                1 => Acceptance::Whole,
-                2 => Acceptance::Held,
+                0 => BatchAcceptanceMode::Items,
+                1 => BatchAcceptanceMode::Whole,
+                2 => BatchAcceptanceMode::Held,
                 _ => return None,
             },
             items: self.u64()?,
@@ -184,7 +185,7 @@ impl FieldReader<'_> {
     }
 }
 
-impl BatchOrder {
+impl BatchOperation {
     /// Encodes the command.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = FieldWriter::default();
@@ -217,7 +218,7 @@ impl BatchOrder {
             Self::Decide { key, decision } => {
                 writer.u8(TAG_DECIDE_POST_OR_VOID);
                 writer.u128(*key);
-                writer.u8(u8::from(*decision == Decision::Post));
+                writer.u8(u8::from(*decision == BatchReservationDecision::Post));
             }
             Self::Instruct(instruction) => {
                 writer.u8(TAG_SET_STANDING_INSTRUCTION);
@@ -269,7 +270,11 @@ impl BatchOrder {
             }
             TAG_DECIDE_POST_OR_VOID => {
                 let key = reader.u128()?;
-                let decision = if reader.flag()? { Decision::Post } else { Decision::Void };
+                let decision = if reader.flag()? {
+                    BatchReservationDecision::Post
+                } else {
+                    BatchReservationDecision::Void
+                };
                 Some(Self::Decide { key, decision })
             }
             TAG_SET_STANDING_INSTRUCTION => {
@@ -302,7 +307,7 @@ impl BatchReply {
         let timestamp = Timestamp::new(reader.u64()?);
         let status = BatchStatus::from_number(reader.u16()?)?;
         let entry = if reader.is_at_end() { None } else { Some(Box::new(reader.read_payment_file_entry()?)) };
-        reader.is_at_end().then_some(Self { outcome: Outcome { timestamp, status }, entry })
+        reader.is_at_end().then_some(Self { outcome: TimestampedStatus { timestamp, status }, entry })
     }
 }
 
@@ -329,7 +334,7 @@ impl Batches {
 
     /// Feeds the bytes that determine whether two registries are equal: each file and its result, regardless
     /// of how often it was interrupted.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
         for entry in self.by_key.values() {
             let mut writer = FieldWriter::default();
             writer.write_payment_file(&entry.file);

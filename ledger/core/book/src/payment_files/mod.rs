@@ -17,18 +17,22 @@ mod status;
 // Deprecated names from earlier releases.
 #[doc(hidden)]
 pub use self::{
-    BatchNextStep as Next, InstructionFilter as Which,
-    PROGRESS_REPORT_TIMEOUT_NANOSECONDS as PAUSE_NANOSECONDS, StandingInstructions as Standing,
+    BatchAcceptanceMode as Acceptance, BatchNextStep as Next, BatchOperation as BatchOrder,
+    BatchReservationDecision as Decision, InstructionFilter as Which,
+    PROGRESS_REPORT_TIMEOUT_NANOSECONDS as PAUSE_NANOSECONDS, StandingInstructionListing as Instructions,
+    StandingInstructions as Standing,
 };
 
 #[cfg(test)]
 mod tests;
 
-pub use standing::{INSTRUCTIONS_MAX, Instruction, InstructionFilter, Instructions, StandingInstructions};
+pub use standing::{
+    INSTRUCTIONS_MAX, Instruction, InstructionFilter, StandingInstructionListing, StandingInstructions,
+};
 pub use status::{BatchState, BatchStatus};
 
 use crate::behaviour::Behaviour;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::quantity::{Amount, BusinessDate, LedgerCode, NANOSECONDS_PER_SECOND, Timestamp};
 use std::collections::BTreeMap;
 use std::ops::Bound;
@@ -44,7 +48,7 @@ pub const TEXT_BYTES_MAX: usize = 140;
 
 /// Whether a file's items are accepted individually or all or nothing.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub enum Acceptance {
+pub enum BatchAcceptanceMode {
     /// Each item succeeds or fails independently.
     #[default]
     Items,
@@ -56,7 +60,7 @@ pub enum Acceptance {
 
 /// The decision on the reservations of an all-or-nothing file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Decision {
+pub enum BatchReservationDecision {
     /// Post them all.
     Post,
     /// Void them all.
@@ -77,7 +81,7 @@ pub struct BatchFile {
     /// The SHA-256 of the content.
     pub content: [u8; 32],
     /// Whether items are accepted individually or all or nothing.
-    pub acceptance: Acceptance,
+    pub acceptance: BatchAcceptanceMode,
     /// Number of items.
     pub items: u64,
     /// The total in minor units or, for several currencies, the control sum with five decimals. Zero if some
@@ -144,7 +148,7 @@ pub enum BatchNextStep {
 
 /// A command to the registry.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum BatchOrder {
+pub enum BatchOperation {
     /// Registers a file, or reports that it is already registered.
     Enter(Box<BatchFile>),
     /// Approves a file that is awaiting approval.
@@ -170,12 +174,12 @@ pub enum BatchOrder {
         /// The file's next step.
         next: BatchNextStep,
     },
-    /// Makes the one-time decision on the reservations of an [`Acceptance::Held`] file.
+    /// Makes the one-time decision on the reservations of an [`BatchAcceptanceMode::Held`] file.
     Decide {
         /// The file's key.
         key: u128,
         /// Whether to post or void all of them.
-        decision: Decision,
+        decision: BatchReservationDecision,
     },
     /// Registers a standing instruction.
     Instruct(Box<Instruction>),
@@ -197,7 +201,7 @@ pub enum BatchOrder {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BatchReply {
     /// Success, or the reason for rejection.
-    pub outcome: Outcome<BatchStatus>,
+    pub outcome: TimestampedStatus<BatchStatus>,
     /// The entry after the command, if there is one.
     pub entry: Option<Box<BatchEntry>>,
 }
@@ -218,7 +222,7 @@ impl BatchFile {
     }
 }
 
-impl BatchOrder {
+impl BatchOperation {
     /// Returns the key of the file concerned, or zero for commands about standing instructions.
     pub fn key(&self) -> u128 {
         match self {
@@ -260,7 +264,7 @@ impl Batches {
     }
 
     /// Applies a command. A rejected command changes nothing.
-    pub fn take(&mut self, command: &BatchOrder, now: Timestamp) -> BatchReply {
+    pub fn apply_command(&mut self, command: &BatchOperation, now: Timestamp) -> BatchReply {
         self.apply_with_behaviour(Behaviour::NEWEST, command, now)
     }
 
@@ -269,7 +273,7 @@ impl Batches {
     pub(crate) fn apply_with_behaviour(
         &mut self,
         version: Behaviour,
-        command: &BatchOrder,
+        command: &BatchOperation,
         now: Timestamp,
     ) -> BatchReply {
         let rejection = self.validate(command, version);
@@ -281,17 +285,17 @@ impl Batches {
         let original_timestamp =
             entry.filter(|_| status == BatchStatus::Exists).map(|entry| entry.submitted_at);
         BatchReply {
-            outcome: Outcome { timestamp: original_timestamp.unwrap_or(now), status },
+            outcome: TimestampedStatus { timestamp: original_timestamp.unwrap_or(now), status },
             entry: entry.cloned().map(Box::new),
         }
     }
 
     /// Returns the first rule that a command violates, in the order of [`BatchStatus`].
-    fn validate(&self, command: &BatchOrder, version: Behaviour) -> Option<BatchStatus> {
+    fn validate(&self, command: &BatchOperation, version: Behaviour) -> Option<BatchStatus> {
         let existing = self.by_key.get(&command.key());
         match command {
-            BatchOrder::Enter(file) => self.validate_file(file, existing, version),
-            BatchOrder::Release { by, .. } => {
+            BatchOperation::Enter(file) => self.validate_file(file, existing, version),
+            BatchOperation::Release { by, .. } => {
                 let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
                 if existing.state != BatchState::AwaitsRelease {
                     let is_retry = !by.is_empty() && *by == existing.released_by;
@@ -306,7 +310,7 @@ impl Batches {
                 }
                 (*by == existing.file.submitted_by).then_some(BatchStatus::ReleaserMustNotBeSubmitter)
             }
-            BatchOrder::Cancel { by, .. } => {
+            BatchOperation::Cancel { by, .. } => {
                 let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
                 if !by.is_empty() && *by == existing.cancelled_by {
                     return Some(BatchStatus::Exists);
@@ -316,9 +320,9 @@ impl Batches {
                 }
                 existing.state.has_ended().then_some(BatchStatus::AlreadyEnded)
             }
-            BatchOrder::Decide { .. } => {
+            BatchOperation::Decide { .. } => {
                 let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
-                if existing.file.acceptance != Acceptance::Held {
+                if existing.file.acceptance != BatchAcceptanceMode::Held {
                     return Some(BatchStatus::NotHeld);
                 }
                 if existing.state.is_decided() {
@@ -329,7 +333,7 @@ impl Batches {
                 }
                 existing.state.has_ended().then_some(BatchStatus::AlreadyEnded)
             }
-            BatchOrder::Report { progress, .. } => {
+            BatchOperation::Report { progress, .. } => {
                 let Some(existing) = existing else { return Some(BatchStatus::NotFound) };
                 if existing.state == BatchState::AwaitsRelease {
                     return Some(BatchStatus::AwaitsRelease);
@@ -345,7 +349,7 @@ impl Batches {
                 let exceeds_items = outcomes > existing.file.items || progress.position > existing.file.items;
                 exceeds_items.then_some(BatchStatus::MoreThanItsItems)
             }
-            BatchOrder::Instruct(_) | BatchOrder::Withdraw { .. } | BatchOrder::Begin { .. } => {
+            BatchOperation::Instruct(_) | BatchOperation::Withdraw { .. } | BatchOperation::Begin { .. } => {
                 self.standing_instructions.validate(command)
             }
         }
@@ -379,11 +383,11 @@ impl Batches {
     }
 
     /// Commits a command that passed validation.
-    fn commit(&mut self, command: &BatchOrder, now: Timestamp) {
+    fn commit(&mut self, command: &BatchOperation, now: Timestamp) {
         if self.standing_instructions.commit(command) {
             return;
         }
-        if let BatchOrder::Enter(file) = command {
+        if let BatchOperation::Enter(file) = command {
             let state = if file.needs_release { BatchState::AwaitsRelease } else { BatchState::GoesOn };
             let entry = BatchEntry {
                 file: BatchFile::clone(file),
@@ -403,27 +407,28 @@ impl Batches {
         let idle_for = now.get().saturating_sub(entry.changed_at.get());
         entry.changed_at = now;
         match command {
-            BatchOrder::Enter(_)
-            | BatchOrder::Instruct(_)
-            | BatchOrder::Withdraw { .. }
-            | BatchOrder::Begin { .. } => {}
-            BatchOrder::Release { by, .. } => {
+            BatchOperation::Enter(_)
+            | BatchOperation::Instruct(_)
+            | BatchOperation::Withdraw { .. }
+            | BatchOperation::Begin { .. } => {}
+            BatchOperation::Release { by, .. } => {
                 entry.state = BatchState::GoesOn;
                 entry.released_by.clone_from(by);
             }
-            BatchOrder::Cancel { by, .. } => {
+            BatchOperation::Cancel { by, .. } => {
                 // Any existing reservations must be voided first. The final report then finishes the file.
-                let may_hold = entry.file.acceptance == Acceptance::Held && entry.state == BatchState::GoesOn;
+                let may_hold =
+                    entry.file.acceptance == BatchAcceptanceMode::Held && entry.state == BatchState::GoesOn;
                 entry.state = if may_hold { BatchState::Voids } else { BatchState::Cancelled };
                 entry.cancelled_by.clone_from(by);
             }
-            BatchOrder::Decide { decision, .. } => {
+            BatchOperation::Decide { decision, .. } => {
                 entry.state = match decision {
-                    Decision::Post => BatchState::Posts,
-                    Decision::Void => BatchState::Voids,
+                    BatchReservationDecision::Post => BatchState::Posts,
+                    BatchReservationDecision::Void => BatchState::Voids,
                 };
             }
-            BatchOrder::Report { progress, next, .. } => {
+            BatchOperation::Report { progress, next, .. } => {
                 if idle_for > PROGRESS_REPORT_TIMEOUT_NANOSECONDS
                     || progress.position < entry.progress.position
                 {
@@ -480,7 +485,7 @@ impl BatchEntry {
     }
 }
 
-impl BatchOrder {
+impl BatchOperation {
     fn has_overlong_text(&self) -> bool {
         let texts = match self {
             Self::Enter(file) => vec![&file.message_id, &file.initiator, &file.format, &file.submitted_by],

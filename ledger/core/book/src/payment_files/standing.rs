@@ -10,7 +10,7 @@
 //! instructions. Deliberately not included: non-business days (due dates are calendar dates), and each day's
 //! result, which is in that day's file.
 
-use super::{BatchOrder, BatchStatus};
+use super::{BatchOperation, BatchStatus};
 use crate::quantity::{AccountId, Amount, BusinessDate, LedgerCode};
 use fen_terms::{Day, Period, PeriodUnit};
 use std::collections::BTreeMap;
@@ -103,7 +103,7 @@ pub enum InstructionFilter {
 
 /// The selected instructions, with the dates that day-end needs.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
-pub struct Instructions {
+pub struct StandingInstructionListing {
     /// The instructions, sorted by name.
     pub found: Vec<Instruction>,
     /// The most recently started day, or zero if there is none.
@@ -126,7 +126,7 @@ impl StandingInstructions {
     }
 
     /// Returns the next date after the most recently started day on which an instruction is due.
-    pub fn next_on(&self) -> Option<BusinessDate> {
+    pub fn next_due_date(&self) -> Option<BusinessDate> {
         self.by_name.values().filter_map(|instruction| instruction.next_after(self.started_through)).min()
     }
 
@@ -139,9 +139,9 @@ impl StandingInstructions {
     }
 
     /// Returns all selected instructions.
-    pub fn find(&self, filter: InstructionFilter) -> Instructions {
+    pub fn find(&self, filter: InstructionFilter) -> StandingInstructionListing {
         let found = self.after("", filter).cloned().collect();
-        Instructions { found, begun: self.started_through, next_on: self.next_on() }
+        StandingInstructionListing { found, begun: self.started_through, next_on: self.next_due_date() }
     }
 
     /// Returns a message for each invariant violation.
@@ -150,10 +150,10 @@ impl StandingInstructions {
     }
 
     /// Returns the first rule that an instruction command violates, in the order of [`BatchStatus`].
-    pub(super) fn validate(&self, command: &BatchOrder) -> Option<BatchStatus> {
+    pub(super) fn validate(&self, command: &BatchOperation) -> Option<BatchStatus> {
         match command {
-            BatchOrder::Instruct(requested) => self.validate_instruction(requested),
-            BatchOrder::Withdraw { name, by } => match self.by_name.get(name) {
+            BatchOperation::Instruct(requested) => self.validate_instruction(requested),
+            BatchOperation::Withdraw { name, by } => match self.by_name.get(name) {
                 None => Some(BatchStatus::NotFound),
                 Some(existing) if existing.cancelled_by.is_empty() => {
                     by.is_empty().then_some(BatchStatus::ReleaserMustBeNamed)
@@ -161,12 +161,12 @@ impl StandingInstructions {
                 Some(existing) if existing.cancelled_by == *by => Some(BatchStatus::Exists),
                 Some(_) => Some(BatchStatus::AlreadyEnded),
             },
-            BatchOrder::Begin { day } => (*day <= self.started_through).then_some(BatchStatus::Exists),
-            BatchOrder::Enter(_)
-            | BatchOrder::Release { .. }
-            | BatchOrder::Cancel { .. }
-            | BatchOrder::Report { .. }
-            | BatchOrder::Decide { .. } => None,
+            BatchOperation::Begin { day } => (*day <= self.started_through).then_some(BatchStatus::Exists),
+            BatchOperation::Enter(_)
+            | BatchOperation::Release { .. }
+            | BatchOperation::Cancel { .. }
+            | BatchOperation::Report { .. }
+            | BatchOperation::Decide { .. } => None,
         }
     }
 
@@ -188,24 +188,24 @@ impl StandingInstructions {
     }
 
     /// Commits a command that passed validation. Returns whether it concerned standing instructions.
-    pub(super) fn commit(&mut self, command: &BatchOrder) -> bool {
+    pub(super) fn commit(&mut self, command: &BatchOperation) -> bool {
         match command {
-            BatchOrder::Instruct(requested) => {
+            BatchOperation::Instruct(requested) => {
                 self.by_name.insert(requested.name.clone(), Instruction::clone(requested));
             }
-            BatchOrder::Withdraw { name, by } => {
+            BatchOperation::Withdraw { name, by } => {
                 let Some(existing) = self.by_name.get_mut(name) else { return true };
                 existing.cancelled_by.clone_from(by);
                 existing.last_on = Some(
                     existing.last_on.map_or(self.started_through, |last| last.min(self.started_through)),
                 );
             }
-            BatchOrder::Begin { day } => self.started_through = *day,
-            BatchOrder::Enter(_)
-            | BatchOrder::Release { .. }
-            | BatchOrder::Cancel { .. }
-            | BatchOrder::Report { .. }
-            | BatchOrder::Decide { .. } => return false,
+            BatchOperation::Begin { day } => self.started_through = *day,
+            BatchOperation::Enter(_)
+            | BatchOperation::Release { .. }
+            | BatchOperation::Cancel { .. }
+            | BatchOperation::Report { .. }
+            | BatchOperation::Decide { .. } => return false,
         }
         true
     }
@@ -267,9 +267,10 @@ mod tests {
     #[test]
     fn standing_instructions_of_started_days_cannot_change() {
         let mut batches = Batches::default();
-        let mut apply = |command: BatchOrder| batches.take(&command, Timestamp::new(9)).outcome.status;
-        let create = |instruction: Instruction| BatchOrder::Instruct(Box::new(instruction));
-        let withdraw = |by: &str| BatchOrder::Withdraw { name: "RENT".into(), by: by.into() };
+        let mut apply =
+            |command: BatchOperation| batches.apply_command(&command, Timestamp::new(9)).outcome.status;
+        let create = |instruction: Instruction| BatchOperation::Instruct(Box::new(instruction));
+        let withdraw = |by: &str| BatchOperation::Withdraw { name: "RENT".into(), by: by.into() };
         assert_eq!(
             apply(create(Instruction { name: String::new(), ..sample_rent_instruction() })),
             BatchStatus::KeyMustNotBeZero
@@ -287,7 +288,7 @@ mod tests {
         assert_eq!(apply(create(sample_rent_instruction())), BatchStatus::Exists);
         let more = Instruction { amount: Some(Amount::new(501)), ..sample_rent_instruction() };
         assert_eq!(apply(create(more)), BatchStatus::ExistsWithDifferentContent);
-        let begin = |on: &str| BatchOrder::Begin { day: parse_business_date(on) };
+        let begin = |on: &str| BatchOperation::Begin { day: parse_business_date(on) };
         assert_eq!(apply(begin("2026-02-28")), BatchStatus::Created);
         assert_eq!(apply(begin("2026-02-28")), BatchStatus::Exists);
         let late = Instruction {
@@ -305,7 +306,7 @@ mod tests {
         let standing = batches.standing_instructions();
         assert_eq!(standing.find(InstructionFilter::OfDay).found.len(), 1, "that day's file is unchanged");
         assert_eq!(
-            (standing.next_on(), standing.last_started_day()),
+            (standing.next_due_date(), standing.last_started_day()),
             (None, parse_business_date("2026-02-28"))
         );
         assert_eq!(batches.audit(), Vec::<String>::new());

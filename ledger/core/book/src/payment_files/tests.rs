@@ -14,8 +14,8 @@ fn sample_payment_file(needs_approval: bool) -> BatchFile {
     }
 }
 
-fn apply_and_get_status(batches: &mut Batches, command: &BatchOrder) -> BatchStatus {
-    batches.take(command, Timestamp::new(9)).outcome.status
+fn apply_and_get_status(batches: &mut Batches, command: &BatchOperation) -> BatchStatus {
+    batches.apply_command(command, Timestamp::new(9)).outcome.status
 }
 
 fn actor_name(name: &str) -> String {
@@ -25,17 +25,17 @@ fn actor_name(name: &str) -> String {
 #[test]
 fn reused_file_key_with_different_content_is_rejected() {
     let mut batches = Batches::default();
-    let register = BatchOrder::Enter(Box::new(sample_payment_file(false)));
+    let register = BatchOperation::Enter(Box::new(sample_payment_file(false)));
     assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Created);
     assert_eq!(apply_and_get_status(&mut batches, &register), BatchStatus::Exists);
-    let other = BatchOrder::Enter(Box::new(BatchFile { content: [1; 32], ..sample_payment_file(false) }));
+    let other = BatchOperation::Enter(Box::new(BatchFile { content: [1; 32], ..sample_payment_file(false) }));
     assert_eq!(apply_and_get_status(&mut batches, &other), BatchStatus::ExistsWithDifferentContent);
 }
 
 #[test]
 fn same_content_requires_same_totals() {
     let mut batches = Batches::default();
-    let register = |file| BatchOrder::Enter(Box::new(file));
+    let register = |file| BatchOperation::Enter(Box::new(file));
     assert_eq!(
         apply_and_get_status(&mut batches, &register(sample_payment_file(false))),
         BatchStatus::Created
@@ -64,7 +64,7 @@ fn same_content_requires_same_totals() {
 fn overlong_text_is_rejected() {
     let mut batches = Batches::default();
     let with_id_length = |length: usize| {
-        BatchOrder::Enter(Box::new(BatchFile {
+        BatchOperation::Enter(Box::new(BatchFile {
             message_id: "x".repeat(length),
             ..sample_payment_file(false)
         }))
@@ -74,7 +74,7 @@ fn overlong_text_is_rejected() {
         BatchStatus::TextTooLong
     );
     assert_eq!(apply_and_get_status(&mut batches, &with_id_length(TEXT_BYTES_MAX)), BatchStatus::Created);
-    let cancel = BatchOrder::Cancel { key: 7, by: "x".repeat(TEXT_BYTES_MAX + 1) };
+    let cancel = BatchOperation::Cancel { key: 7, by: "x".repeat(TEXT_BYTES_MAX + 1) };
     assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::TextTooLong);
 }
 
@@ -82,13 +82,13 @@ fn overlong_text_is_rejected() {
 fn approval_requires_a_second_user() {
     let mut batches = Batches::default();
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(true)))),
+        apply_and_get_status(&mut batches, &BatchOperation::Enter(Box::new(sample_payment_file(true)))),
         BatchStatus::Created
     );
     let progress = BatchProgress::default();
-    let report = BatchOrder::Report { key: 7, progress, next: BatchNextStep::Done };
+    let report = BatchOperation::Report { key: 7, progress, next: BatchNextStep::Done };
     assert_eq!(apply_and_get_status(&mut batches, &report), BatchStatus::AwaitsRelease);
-    let approve = |name| BatchOrder::Release { key: 7, by: actor_name(name) };
+    let approve = |name| BatchOperation::Release { key: 7, by: actor_name(name) };
     assert_eq!(apply_and_get_status(&mut batches, &approve("")), BatchStatus::ReleaserMustBeNamed);
     assert_eq!(apply_and_get_status(&mut batches, &approve("anna")), BatchStatus::ReleaserMustNotBeSubmitter);
     assert_eq!(apply_and_get_status(&mut batches, &approve("bo")), BatchStatus::Created);
@@ -101,14 +101,14 @@ fn approval_requires_a_second_user() {
 #[test]
 fn cancellation_is_final() {
     let mut batches = Batches::default();
-    let cancel = BatchOrder::Cancel { key: 7, by: actor_name("anna") };
+    let cancel = BatchOperation::Cancel { key: 7, by: actor_name("anna") };
     assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::NotFound);
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(false)))),
+        apply_and_get_status(&mut batches, &BatchOperation::Enter(Box::new(sample_payment_file(false)))),
         BatchStatus::Created
     );
     let excessive = BatchProgress { taken: 4, ..BatchProgress::default() };
-    let report = |progress| BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn };
+    let report = |progress| BatchOperation::Report { key: 7, progress, next: BatchNextStep::GoesOn };
     assert_eq!(apply_and_get_status(&mut batches, &report(excessive)), BatchStatus::MoreThanItsItems);
     assert_eq!(apply_and_get_status(&mut batches, &cancel), BatchStatus::Created);
     assert_eq!(
@@ -121,14 +121,14 @@ fn cancellation_is_final() {
 #[test]
 fn final_report_records_where_cancelled_file_stopped() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(false))));
+    apply_and_get_status(&mut batches, &BatchOperation::Enter(Box::new(sample_payment_file(false))));
     let report = |position, taken| {
         let progress = BatchProgress { position, taken, ..BatchProgress::default() };
-        BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn }
+        BatchOperation::Report { key: 7, progress, next: BatchNextStep::GoesOn }
     };
     assert_eq!(apply_and_get_status(&mut batches, &report(1, 1)), BatchStatus::Created);
     assert_eq!(
-        apply_and_get_status(&mut batches, &BatchOrder::Cancel { key: 7, by: actor_name("bo") }),
+        apply_and_get_status(&mut batches, &BatchOperation::Cancel { key: 7, by: actor_name("bo") }),
         BatchStatus::Created
     );
     assert_eq!(
@@ -146,16 +146,16 @@ fn final_report_records_where_cancelled_file_stopped() {
 fn throughput_is_measured_from_the_last_pause() {
     let mut batches = Batches::default();
     let second = NANOSECONDS_PER_SECOND;
-    let mut apply_at = |seconds: u64, command: &BatchOrder| {
-        let reply = batches.take(command, Timestamp::new(seconds * second));
+    let mut apply_at = |seconds: u64, command: &BatchOperation| {
+        let reply = batches.apply_command(command, Timestamp::new(seconds * second));
         reply.entry.map(|entry| (entry.goes_since.get() / second, entry.goes_from)).unwrap()
     };
     let report = |position| {
         let progress = BatchProgress { position, ..BatchProgress::default() };
-        BatchOrder::Report { key: 7, progress, next: BatchNextStep::GoesOn }
+        BatchOperation::Report { key: 7, progress, next: BatchNextStep::GoesOn }
     };
     let many = BatchFile { items: 100, ..sample_payment_file(false) };
-    assert_eq!(apply_at(5, &BatchOrder::Enter(Box::new(many))), (5, 0));
+    assert_eq!(apply_at(5, &BatchOperation::Enter(Box::new(many))), (5, 0));
     assert_eq!(apply_at(6, &report(10)), (5, 0));
     assert_eq!(apply_at(600, &report(30)), (600, 30), "the run was interrupted");
     assert_eq!(apply_at(601, &report(40)), (600, 30));
@@ -165,7 +165,7 @@ fn throughput_is_measured_from_the_last_pause() {
 #[test]
 fn audit_detects_invariant_violations() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(true))));
+    apply_and_get_status(&mut batches, &BatchOperation::Enter(Box::new(sample_payment_file(true))));
     assert_eq!(batches.audit(), Vec::<String>::new());
     let corruptions: [fn(&mut BatchEntry); 4] = [
         |entry| entry.state = BatchState::GoesOn,
@@ -183,23 +183,38 @@ fn audit_detects_invariant_violations() {
 #[test]
 fn reserved_file_is_resolved_once_and_voided_before_cancellation() {
     let mut batches = Batches::default();
-    let held = |key| BatchFile { key, acceptance: Acceptance::Held, ..sample_payment_file(false) };
-    let decide = |key, decision| BatchOrder::Decide { key, decision };
+    let held = |key| BatchFile { key, acceptance: BatchAcceptanceMode::Held, ..sample_payment_file(false) };
+    let decide = |key, decision| BatchOperation::Decide { key, decision };
     let done =
-        |key| BatchOrder::Report { key, progress: BatchProgress::default(), next: BatchNextStep::Done };
-    let cancel = |key| BatchOrder::Cancel { key, by: actor_name("anna") };
-    assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::NotFound);
+        |key| BatchOperation::Report { key, progress: BatchProgress::default(), next: BatchNextStep::Done };
+    let cancel = |key| BatchOperation::Cancel { key, by: actor_name("anna") };
+    assert_eq!(
+        apply_and_get_status(&mut batches, &decide(7, BatchReservationDecision::Post)),
+        BatchStatus::NotFound
+    );
     for key in [7, 8] {
         assert_eq!(
-            apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(held(key)))),
+            apply_and_get_status(&mut batches, &BatchOperation::Enter(Box::new(held(key)))),
             BatchStatus::Created
         );
     }
     let plain = BatchFile { key: 9, ..sample_payment_file(false) };
-    assert_eq!(apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(plain))), BatchStatus::Created);
-    assert_eq!(apply_and_get_status(&mut batches, &decide(9, Decision::Post)), BatchStatus::NotHeld);
-    assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Post)), BatchStatus::Created);
-    assert_eq!(apply_and_get_status(&mut batches, &decide(7, Decision::Void)), BatchStatus::Exists);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &BatchOperation::Enter(Box::new(plain))),
+        BatchStatus::Created
+    );
+    assert_eq!(
+        apply_and_get_status(&mut batches, &decide(9, BatchReservationDecision::Post)),
+        BatchStatus::NotHeld
+    );
+    assert_eq!(
+        apply_and_get_status(&mut batches, &decide(7, BatchReservationDecision::Post)),
+        BatchStatus::Created
+    );
+    assert_eq!(
+        apply_and_get_status(&mut batches, &decide(7, BatchReservationDecision::Void)),
+        BatchStatus::Exists
+    );
     assert_eq!(apply_and_get_status(&mut batches, &cancel(7)), BatchStatus::AlreadyDecided);
     assert_eq!(batches.get(7).unwrap().state, BatchState::Posts);
     assert_eq!(apply_and_get_status(&mut batches, &done(7)), BatchStatus::Created);
@@ -208,7 +223,10 @@ fn reserved_file_is_resolved_once_and_voided_before_cancellation() {
     assert_eq!(apply_and_get_status(&mut batches, &cancel(8)), BatchStatus::Created);
     assert_eq!(batches.get(8).unwrap().state, BatchState::Voids, "reservations are voided first");
     assert_eq!(apply_and_get_status(&mut batches, &cancel(8)), BatchStatus::Exists);
-    assert_eq!(apply_and_get_status(&mut batches, &decide(8, Decision::Post)), BatchStatus::Exists);
+    assert_eq!(
+        apply_and_get_status(&mut batches, &decide(8, BatchReservationDecision::Post)),
+        BatchStatus::Exists
+    );
     assert_eq!(apply_and_get_status(&mut batches, &done(8)), BatchStatus::Created);
     assert_eq!(batches.get(8).unwrap().state, BatchState::Cancelled);
 }
@@ -216,28 +234,29 @@ fn reserved_file_is_resolved_once_and_voided_before_cancellation() {
 #[test]
 fn registry_commands_and_replies_round_trip() {
     let mut batches = Batches::default();
-    apply_and_get_status(&mut batches, &BatchOrder::Enter(Box::new(sample_payment_file(true))));
-    apply_and_get_status(&mut batches, &BatchOrder::Release { key: 7, by: actor_name("bo") });
+    apply_and_get_status(&mut batches, &BatchOperation::Enter(Box::new(sample_payment_file(true))));
+    apply_and_get_status(&mut batches, &BatchOperation::Release { key: 7, by: actor_name("bo") });
     let progress = BatchProgress { position: 2, taken: 1, taken_sum: Amount::new(5), refused: 1 };
     let next = BatchNextStep::WaitsFor(BusinessDate::new(20_000));
-    apply_and_get_status(&mut batches, &BatchOrder::Report { key: 7, progress, next });
+    apply_and_get_status(&mut batches, &BatchOperation::Report { key: 7, progress, next });
     let bytes = batches.to_bytes();
     assert_eq!(Batches::from_bytes(&bytes).unwrap(), batches);
     assert_eq!(Batches::from_bytes(&[]).unwrap(), Batches::default());
     assert!(Batches::from_bytes(&bytes[1..]).is_err());
     for command in [
-        BatchOrder::Enter(Box::new(sample_payment_file(true))),
-        BatchOrder::Release { key: 7, by: actor_name("bo") },
-        BatchOrder::Cancel { key: 7, by: actor_name("bo") },
-        BatchOrder::Report { key: 7, progress, next },
-        BatchOrder::Decide { key: 7, decision: Decision::Void },
+        BatchOperation::Enter(Box::new(sample_payment_file(true))),
+        BatchOperation::Release { key: 7, by: actor_name("bo") },
+        BatchOperation::Cancel { key: 7, by: actor_name("bo") },
+        BatchOperation::Report { key: 7, progress, next },
+        BatchOperation::Decide { key: 7, decision: BatchReservationDecision::Void },
     ] {
-        let reply = batches.take(&command, Timestamp::new(11));
+        let reply = batches.apply_command(&command, Timestamp::new(11));
         assert_eq!(BatchReply::decode(&reply.encode()), Some(reply));
         let bytes = command.encode();
-        assert_eq!(BatchOrder::decode(&bytes), Ok(command));
-        assert!(BatchOrder::decode(&bytes[..bytes.len() - 1]).is_err());
+        assert_eq!(BatchOperation::decode(&bytes), Ok(command));
+        assert!(BatchOperation::decode(&bytes[..bytes.len() - 1]).is_err());
     }
-    let unknown = batches.take(&BatchOrder::Cancel { key: 1, by: actor_name("bo") }, Timestamp::new(12));
+    let unknown =
+        batches.apply_command(&BatchOperation::Cancel { key: 1, by: actor_name("bo") }, Timestamp::new(12));
     assert_eq!(BatchReply::decode(&unknown.encode()), Some(unknown));
 }

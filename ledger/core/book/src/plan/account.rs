@@ -4,7 +4,7 @@ use super::{AccountPlan, AccountRejection, TransferRequest, reject};
 use crate::account::{Account, AccountFlags};
 use crate::bank_ids::Originator;
 use crate::opening::AccountOpening;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::plan::PlanningView;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::status::{CreateAccountStatus as Status, CreateTransferStatus};
@@ -36,7 +36,7 @@ impl PlanningView<'_> {
         }
         if let Some(slot) = self.slot_of(account.id) {
             let internal_flags = if self.book.behaviour().ignores_agreements_on_account_retry() {
-                AccountFlags::INTERNAL
+                AccountFlags::ALL_INTERNAL
             } else {
                 AccountFlags::HAS_LIMIT
             };
@@ -135,7 +135,7 @@ fn existing_account_rejection(
     let difference = rules.into_iter().find_map(|(is_violated, status)| is_violated.then_some(status));
     match difference {
         Some(status) => reject(status, request.timestamp),
-        None => Outcome { timestamp: existing.timestamp, status: Status::Exists },
+        None => TimestampedStatus { timestamp: existing.timestamp, status: Status::Exists },
     }
 }
 

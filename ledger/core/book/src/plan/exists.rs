@@ -4,7 +4,7 @@
 use super::resolution::resolved_amount;
 use super::{TransferRejection, TransferRequest, reject};
 use crate::clearing::to_submitted_transfer;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::plan::PlanningView;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -29,7 +29,7 @@ impl PlanningView<'_> {
         let mismatch = compare_with_record(&requested, &recorded, reserved);
         match mismatch {
             Some(status) => reject(status, request.timestamp),
-            None => Outcome { timestamp: existing.timestamp, status: Status::Exists },
+            None => TimestampedStatus { timestamp: existing.timestamp, status: Status::Exists },
         }
     }
 }

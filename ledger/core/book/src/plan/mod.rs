@@ -15,7 +15,7 @@ mod transfer;
 mod view;
 
 use crate::account::{Account, AccountFlags};
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::pendings::Pending;
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::{CreateAccountStatus, CreateTransferStatus};
@@ -29,7 +29,7 @@ pub(crate) use spending::SpendingKind;
 pub(crate) use view::{PendingState, PlannedChainChanges, PlanningView};
 
 /// A rejection: the status code and the timestamp returned to the client.
-pub(crate) type RejectedOutcome<S> = Outcome<S>;
+pub(crate) type RejectedOutcome<S> = TimestampedStatus<S>;
 
 /// A validated account to create.
 pub(crate) struct AccountPlan {
@@ -164,7 +164,7 @@ impl BalanceEffect {
 /// Builds a rejection with the event's own timestamp.
 #[inline]
 pub(crate) fn reject<S>(status: S, timestamp: Timestamp) -> RejectedOutcome<S> {
-    Outcome { timestamp, status }
+    TimestampedStatus { timestamp, status }
 }
 
 /// A rejection from planning an account.

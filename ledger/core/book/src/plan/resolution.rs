@@ -19,7 +19,7 @@ impl PlanningView<'_> {
         }
         let pending_id = request.transfer.pending_id;
         let reserved = match self.find_reservation_record(pending_id) {
-            Some(record) if record.is_transfer() => record,
+            Some(record) if record.is_money_transfer() => record,
             Some(_) | None => return request.reject_with(Status::PendingTransferNotFound),
         };
         if !reserved.flags.contains(TransferFlags::PENDING) {

@@ -143,7 +143,7 @@ impl PlanningView<'_> {
     /// Returns the payment with this id if it moved money. A reservation qualifies if it carried a payment to
     /// another shard.
     fn completed_payment(&self, id: TransferId) -> Option<CompletedPayment> {
-        let record = *self.find_record(id).filter(|record| record.is_transfer())?;
+        let record = *self.find_record(id).filter(|record| record.is_money_transfer())?;
         if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER) {
             return None;
         }
@@ -175,7 +175,7 @@ impl Book {
     }
 
     /// Returns the time at which an open reservation was counted as spent, or zero if it never was.
-    pub fn counted_at(&self, pending: &Pending) -> Timestamp {
+    pub fn counted_as_spent_at(&self, pending: &Pending) -> Timestamp {
         let recorded = self.account_restrictions.spending_timestamps.get(&pending.transfer.id);
         recorded.copied().unwrap_or(pending.transfer.timestamp)
     }
@@ -191,7 +191,7 @@ impl Book {
         let (mut account, mut account_slot, mut counterparty) =
             (record.debit_account_id, plan.debit, record.credit_account_id);
         let (mut pays, mut refunded, mut is_final) = (None, 0, false);
-        let mut counted_at = reserved.map_or(Timestamp::ZERO, |reserved| self.counted_at(reserved));
+        let mut counted_at = reserved.map_or(Timestamp::ZERO, |reserved| self.counted_as_spent_at(reserved));
         match (plan.spending_kind, plan.effect) {
             (SpendingKind::Reversal(at), BalanceEffect::Post) => {
                 (account, account_slot, counterparty) =

@@ -7,7 +7,7 @@ use crate::bank_ids::Originator;
 use crate::clearing::is_clearing;
 use crate::loan::money::MONEY_MAX;
 use crate::plan::PlanningView;
-use crate::purpose::LATE_ENTRY_CODE;
+use crate::purpose::BACKDATED_ENTRY_CODE;
 use crate::quantity::{AccountSlot, Amount, Timestamp};
 use crate::reversal::reversed_payment_id;
 use crate::status::CreateTransferStatus as Status;
@@ -173,7 +173,7 @@ impl PlanningView<'_> {
         let exceeds_control_max = |account: &Account| {
             amount.get() > MONEY_MAX
                 && request.initiator == Originator::Client
-                && self.book.loans.controls(account.id)
+                && self.book.loans.is_control_account(account.id)
         };
         if !fits(debit.debits_posted) || exceeds_control_max(debit) {
             return request.reject_with(Status::OverflowsDebitsPosted);
@@ -201,7 +201,7 @@ impl PlanningView<'_> {
         {
             return request.reject_with(Status::ExceedsDebits);
         }
-        if request.transfer.code.get() == LATE_ENTRY_CODE && self.is_in_closed_period(request) {
+        if request.transfer.code.get() == BACKDATED_ENTRY_CODE && self.is_in_closed_period(request) {
             return request.reject_with(Status::PeriodIsClosed);
         }
         if !debit

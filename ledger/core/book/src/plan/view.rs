@@ -92,8 +92,8 @@ impl PlannedChainChanges {
     /// Makes a repayment from a sale, or its refund if negative, visible to later events of the chain.
     pub(crate) fn record_takings_repayment(&mut self, book: &Book, slot: AccountSlot, amount: Money) {
         let account = self.accounts.entry(slot).or_insert_with(|| *book.accounts.get(slot));
-        BalanceEffect::Post.apply_to_debit_account(account, amount.or_zero().to_amount());
-        BalanceEffect::Post.apply_to_credit_account(account, (-amount).or_zero().to_amount());
+        BalanceEffect::Post.apply_to_debit_account(account, amount.clamp_to_non_negative().to_amount());
+        BalanceEffect::Post.apply_to_credit_account(account, (-amount).clamp_to_non_negative().to_amount());
         let (repaid, has_refund) = self.takings_loan_repayments.entry(slot).or_default();
         *repaid += amount;
         *has_refund |= amount < Money::ZERO;

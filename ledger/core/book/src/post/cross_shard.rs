@@ -42,7 +42,7 @@ impl Book {
             if is_customer_initiated { plan.spending_kind } else { SpendingKind::Exempt(Timestamp::ZERO) };
         self.move_planned_funds(&TransferPlan { spending_kind, ..*plan });
         if let Some(paid_at) = self.deposits.sparse_details.end_payment_return(id) {
-            self.restore_non_compounding_interest(
+            self.reinstate_non_compounding_interest(
                 plan,
                 [self.deposits.index_of_account(plan.debit), None],
                 paid_at,

@@ -54,7 +54,7 @@ impl Book {
             return;
         }
         if let SpendingKind::Reversal(paid_at) = plan.spending_kind {
-            self.restore_non_compounding_interest(
+            self.reinstate_non_compounding_interest(
                 plan,
                 [debited_deposit, credited_deposit],
                 paid_at.posted_at,
@@ -69,7 +69,7 @@ impl Book {
         }
         let [payer, payee] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         let is_counted = |index: &u32| {
-            customer_id_of(payer) != customer_id_of(payee) && self.deposits.charges_for_payments(*index)
+            customer_id_of(payer) != customer_id_of(payee) && self.deposits.has_payment_charge(*index)
         };
         if let Some(index) = debited_deposit.filter(is_counted) {
             if self.behaviour().counts_free_payments_by_month() {
@@ -86,7 +86,7 @@ impl Book {
 
     /// Handles a reversed payment: the non-compounding interest that it withdrew becomes non-compounding
     /// interest again.
-    pub(super) fn restore_non_compounding_interest(
+    pub(super) fn reinstate_non_compounding_interest(
         &mut self,
         plan: &TransferPlan,
         [payee, payer]: [Option<u32>; 2],
@@ -107,7 +107,7 @@ impl Book {
     fn reverse_chargeable_payment(&mut self, plan: &TransferPlan, payer: Option<u32>, paid_at: Timestamp) {
         let [payee_id, payer_id] = [plan.debit, plan.credit].map(|slot| self.accounts.get(slot).id);
         let is_counted = |index: &u32| {
-            customer_id_of(payee_id) != customer_id_of(payer_id) && self.deposits.charges_for_payments(*index)
+            customer_id_of(payee_id) != customer_id_of(payer_id) && self.deposits.has_payment_charge(*index)
         };
         if let Some(index) = payer.filter(is_counted).filter(|_| !paid_at.is_zero()) {
             let (paid_on, today) = (self.booking_date_of(paid_at), self.loans.today());

@@ -19,7 +19,7 @@ use crate::transfer::{Transfer, TransferFlags};
 
 impl Book {
     /// Opens the planned account.
-    pub(crate) fn open(&mut self, plan: &AccountPlan) {
+    pub(crate) fn open_planned_account(&mut self, plan: &AccountPlan) {
         let slot = self.accounts.open_account(plan.account);
         if !self.account_restrictions.customers.is_empty()
             && self.account_restrictions.customers.register_account(plan.account.id, slot)

@@ -17,7 +17,7 @@ pub mod register;
 pub mod rule;
 
 use crate::quantity::{AccountId, Code, Timestamp, TransferId};
-pub use crate::transfer::{LATE_ENTRY_CODE, LATE_ENTRY_REFERENCE};
+pub use crate::transfer::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER};
 
 /// The code of the transfer that moves the remaining balance when a rule ends.
 pub const RULE_REMAINDER_TRANSFER_CODE: u16 = 9_411;
@@ -46,7 +46,10 @@ pub enum PaymentStep {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::RemotePayee as PayeeElsewhere;
+pub use self::{
+    BACKDATED_ENTRY_CODE as LATE_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER as LATE_ENTRY_REFERENCE,
+    RemotePayee as PayeeElsewhere,
+};
 
 #[doc(hidden)]
 pub use self::RULE_REMAINDER_TRANSFER_CODE as REST_CODE;

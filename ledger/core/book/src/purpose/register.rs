@@ -102,7 +102,7 @@ impl AccountRestrictions {
 
 /// The spending rules and holds of all accounts. See the module documentation.
 #[derive(Default)]
-pub struct Purposes {
+pub struct AccountRestrictionRegister {
     by_account: BTreeMap<AccountSlot, AccountRestrictions>,
     /// The day after each rule's last day, for rules with a remainder to transfer.
     remainder_payout_dates: BTreeSet<(Day, AccountSlot)>,
@@ -116,7 +116,7 @@ pub struct Purposes {
     pub(crate) cross_shard_remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
 }
 
-impl Purposes {
+impl AccountRestrictionRegister {
     /// Returns whether any account has a rule or a hold.
     pub fn has_any(&self) -> bool {
         !self.by_account.is_empty()
@@ -128,7 +128,7 @@ impl Purposes {
     }
 
     /// Returns the last day of the last closed period. Value dates up to that day are not accepted.
-    pub fn closed_through(&self) -> Option<Day> {
+    pub fn closed_period_end(&self) -> Option<Day> {
         self.periods_closed_through
     }
 
@@ -194,13 +194,13 @@ impl Purposes {
             writer.u128(restrictions.spent_today);
             writer.optional(restrictions.day, FieldWriter::day);
         }
-        self.write_format_extension(&mut writer);
+        self.write_fields_added_later(&mut writer);
         writer.bytes
     }
 
     /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
     /// releases' format.
-    fn write_format_extension(&self, writer: &mut FieldWriter) {
+    fn write_fields_added_later(&self, writer: &mut FieldWriter) {
         let has_rules_since = self
             .by_account
             .values()
@@ -229,7 +229,7 @@ impl Purposes {
         });
     }
 
-    fn read_format_extension(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
+    fn read_fields_added_later(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
         if reader.has_only_zeros() || !reader.flag()? {
             return Some(());
         }
@@ -265,14 +265,14 @@ impl Purposes {
                 let restrictions = read_restrictions(reader)?;
                 purposes.update_restrictions(slot, |empty| *empty = restrictions);
             }
-            purposes.read_format_extension(reader)?;
+            purposes.read_fields_added_later(reader)?;
             reader.has_only_zeros().then_some(purposes)
         };
         read(&mut reader).ok_or(RestoreError::CorruptSpendingRules)
     }
 
     /// Passes the serialised state to the callback. Equal books produce equal bytes.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
         sink(&self.to_bytes());
     }
 }
@@ -313,4 +313,6 @@ fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::{AccountHold as Held, AccountRestrictions as Standing};
+pub use self::{
+    AccountHold as Held, AccountRestrictionRegister as Purposes, AccountRestrictions as Standing,
+};

@@ -1,7 +1,7 @@
 //! Deposit queries, and the balances on which deposits earn interest.
 
 use crate::book::Book;
-use crate::deposit::product::{DepositProduct, OverdrawnDays};
+use crate::deposit::product::{ChargedOverdraftDays, DepositProduct};
 use crate::deposit::register::{Deposits, NO_PROCESSING_DAY, day_from_number, holder_balance};
 use crate::deposit::view::DepositView;
 use crate::quantity::{AccountId, BusinessDate, TransferId};
@@ -14,9 +14,9 @@ impl Book {
     pub fn deposit_products(&self) -> Vec<(u32, &DepositProduct)> {
         let versions = (0_u32..).take(self.deposits.version_count());
         let newest: BTreeMap<u128, u32> =
-            versions.map(|index| (self.deposits.product_version_at(index).id, index)).collect();
+            versions.map(|index| (self.deposits.product_version_by_index(index).id, index)).collect();
         let numbered =
-            |index: u32| (self.deposits.version_number(index), self.deposits.product_version_at(index));
+            |index: u32| (self.deposits.version_number(index), self.deposits.product_version_by_index(index));
         newest.into_values().map(numbered).collect()
     }
 
@@ -25,7 +25,7 @@ impl Book {
         let slot = self.accounts.slot_of(account_id)?;
         let index = self.deposits.index_of_account(slot)?;
         let record = self.deposits.record(index);
-        let agreed_product = self.deposits.product_version_at(record.product_version_index);
+        let agreed_product = self.deposits.product_version_by_index(record.product_version_index);
         // Savings follow their product's newest version, so accrued interest is calculated as it will be
         // posted.
         let newest = self
@@ -84,7 +84,7 @@ impl Book {
         let (mut from, mut earned) = (from, 0_i128);
         while from < today {
             let period = self.next_period_to_settle_at_close(index, from, today);
-            let charged = &mut OverdrawnDays::default();
+            let charged = &mut ChargedOverdraftDays::default();
             let due = self.interest_and_charges(index, &period, balances, charged).unwrap_or_default().0;
             earned = earned.saturating_add(due.total_interest());
             from = period.to;
@@ -113,7 +113,7 @@ impl Book {
         let record = self.deposits.record(index);
         let current = holder_balance(self.accounts.get(record.account))
             .saturating_sub(self.deposits.non_earning_balance(index));
-        (self.deposits.last_closing_balance(index), current)
+        (self.deposits.previous_earning_balance(index), current)
     }
 
     /// Returns the calculator for open savings under the current behaviour version.
@@ -139,7 +139,7 @@ impl Book {
         let mut balances = self.earning_balance_history(index);
         balances.truncate(balances.partition_point(|(on, _)| *on < before));
         let terms =
-            &self.deposits.product_version_at(self.deposits.record(index).product_version_index).terms;
+            &self.deposits.product_version_by_index(self.deposits.record(index).product_version_index).terms;
         if terms.term.is_some() && terms.early.is_some() {
             let (mut after, mut withdrawn) = (balances.last().map_or(0, |(_, balance)| *balance), 0_i128);
             for (_, balance) in balances.iter_mut().rev() {

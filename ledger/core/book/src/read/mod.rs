@@ -8,7 +8,7 @@ mod receivables;
 use crate::account::{Account, Balances};
 use crate::accounts::{account_without_internal_fields, slot_to_index};
 use crate::book::Book;
-use crate::command::{AccountFilter, BalanceLine, OpenPending, QueryFilter};
+use crate::command::{AccountFilter, BalancesAfterEntry, OpenPending, QueryFilter};
 use crate::customer::Customer;
 use crate::decision::performance::ModelPerformance;
 use crate::journal::Chunk;
@@ -66,7 +66,7 @@ impl AccountFilter {
     pub fn matches(&self, record: &Transfer) -> bool {
         let side = (self.debits && record.debit_account_id == self.account_id)
             || (self.credits && record.credit_account_id == self.account_id);
-        side && record.is_transfer()
+        side && record.is_money_transfer()
             && field_matches(self.user_data_128, record.user_data_128)
             && field_matches(self.user_data_64, record.user_data_64)
             && field_matches(self.user_data_32, record.user_data_32)
@@ -95,7 +95,7 @@ impl QueryFilter {
     /// Returns whether a journal record is a transfer that matches the filter, ignoring its timestamp. A
     /// cross-shard payment is returned only by the payer's shard.
     pub fn matches_transfer(&self, record: &Transfer) -> bool {
-        record.is_transfer()
+        record.is_money_transfer()
             && !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
             && field_matches(self.user_data_128, record.user_data_128)
             && field_matches(self.user_data_64, record.user_data_64)
@@ -107,7 +107,7 @@ impl QueryFilter {
 
 /// One entry of an account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct Entry {
+pub struct AccountJournalEntry {
     /// The record's position in the journal.
     pub number: RecordNumber,
     /// The transfer.
@@ -118,7 +118,7 @@ pub struct Entry {
 
 /// A consistent snapshot of an account and its reservations.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Position {
+pub struct AccountWithReservations {
     /// The account.
     pub account: Account,
     /// The amount by which the account may exceed the balance constraint of its flags.
@@ -135,7 +135,7 @@ impl Book {
     }
 
     /// Returns every model with its decisions and loans, in order of first use.
-    pub fn model_performance(&self) -> Vec<ModelPerformance> {
+    pub fn credit_model_performance(&self) -> Vec<ModelPerformance> {
         self.credit_decisions.performance_by_model(&self.loans, &self.accounts)
     }
 
@@ -157,14 +157,14 @@ impl Book {
     }
 
     /// Returns the account with this id and all its reservations, in one read.
-    pub fn position(&self, id: AccountId) -> Option<Position> {
+    pub fn account_with_reservations(&self, id: AccountId) -> Option<AccountWithReservations> {
         let slot = self.accounts.slot_of(id)?;
         let open = |pending: &crate::pendings::Pending| OpenPending {
             id: pending.transfer.id,
             amount: pending.transfer.amount,
             expires_at: pending.expires_at().unwrap_or(Timestamp::ZERO),
         };
-        Some(Position {
+        Some(AccountWithReservations {
             account: account_without_internal_fields(self.accounts.get(slot)),
             limit: self.accounts.limit(slot),
             pendings: self
@@ -234,8 +234,11 @@ impl Book {
     }
 
     /// Returns one account's balances after each matching transfer in the tail.
-    pub fn tail_account_balances(&self, filter: &AccountFilter) -> Vec<BalanceLine> {
-        let line = |entry: Entry| BalanceLine { timestamp: entry.record.timestamp, balances: entry.balances };
+    pub fn tail_account_balances(&self, filter: &AccountFilter) -> Vec<BalancesAfterEntry> {
+        let line = |entry: AccountJournalEntry| BalancesAfterEntry {
+            timestamp: entry.record.timestamp,
+            balances: entry.balances,
+        };
         let numbers = RecordNumber::ZERO..RecordNumber::MAX;
         self.tail_entries(filter, &numbers, |_| true).into_iter().map(line).collect()
     }
@@ -247,7 +250,7 @@ impl Book {
         filter: &AccountFilter,
         numbers: &Range<RecordNumber>,
         predicate: impl Fn(&Transfer) -> bool,
-    ) -> Vec<Entry> {
+    ) -> Vec<AccountJournalEntry> {
         let (Some(range), Some(slot)) = (filter.range(), self.accounts.slot_of(filter.account_id)) else {
             return Vec::new();
         };
@@ -259,14 +262,14 @@ impl Book {
         let mut collect = |number, record: &Transfer, balances| {
             let is_in_range = numbers.contains(&number) && range.holds(record.timestamp);
             if is_in_range && filter.matches(record) && predicate(record) {
-                entries.push(Entry { number, record: *record, balances });
+                entries.push(AccountJournalEntry { number, record: *record, balances });
             }
             if entries.len() < limit { ControlFlow::Continue(()) } else { ControlFlow::Break(()) }
         };
         if filter.reversed {
             // Walk back from the current balances, so that a page costs only the records after its last
             // entry.
-            let mut closing = self.recorded_balances(slot);
+            let mut closing = self.journal_balances(slot);
             for chunk in self.journal_tail.chunks().rev() {
                 match (AccountEntryScan { chunk, slot }).for_each_entry_rev(closing, &mut collect) {
                     ControlFlow::Continue(opening) => closing = opening,
@@ -285,7 +288,7 @@ impl Book {
 
     /// Returns the number of the tail's first record, or of the next record if the tail is empty.
     pub fn tail_start(&self) -> RecordNumber {
-        self.journal_tail.chunks().next().map_or(self.journal_tail.next_number(), Chunk::first)
+        self.journal_tail.chunks().next().map_or(self.journal_tail.next_number(), Chunk::first_record_number)
     }
 
     /// Returns an account's balances before a record, or `None` if the record is older than the tail.
@@ -295,13 +298,13 @@ impl Book {
         }
         for chunk in self.journal_tail.chunks() {
             let records = u64::try_from(chunk.records.len()).unwrap_or(u64::MAX);
-            let end = chunk.first().get().saturating_add(records);
+            let end = chunk.first_record_number().get().saturating_add(records);
             if end <= number.get() {
                 continue;
             }
             let Some(touch) = chunk.touches.iter().find(|touch| touch.slot == slot) else { continue };
             let mut before = touch.opening;
-            if chunk.first() < number {
+            if chunk.first_record_number() < number {
                 // Whether or not the walk stops early, `before` ends up with the balances after the last
                 // earlier entry.
                 let _flow = (AccountEntryScan { chunk, slot }).for_each_entry(
@@ -316,15 +319,15 @@ impl Book {
             }
             return Some(before);
         }
-        Some(self.recorded_balances(slot))
+        Some(self.journal_balances(slot))
     }
 
     /// Calls the callback with the balances before record `number` of each account that has an entry in the
     /// tail from that record on. An account may be reported several times; the first report is the valid one.
     pub fn visit_balances_before(&self, number: RecordNumber, mut visit: impl FnMut(AccountSlot, Balances)) {
         for chunk in self.journal_tail.chunks() {
-            let preceding =
-                usize::try_from(number.get().saturating_sub(chunk.first().get())).unwrap_or(usize::MAX);
+            let preceding = usize::try_from(number.get().saturating_sub(chunk.first_record_number().get()))
+                .unwrap_or(usize::MAX);
             if preceding >= chunk.records.len() {
                 continue;
             }
@@ -351,8 +354,8 @@ impl Book {
 
     /// Returns the tail's record with this number.
     pub fn tail_record(&self, number: RecordNumber) -> Option<&Transfer> {
-        let chunk = self.journal_tail.chunks().rev().find(|chunk| chunk.first() <= number)?;
-        let position = number.get().saturating_sub(chunk.first().get());
+        let chunk = self.journal_tail.chunks().rev().find(|chunk| chunk.first_record_number() <= number)?;
+        let position = number.get().saturating_sub(chunk.first_record_number().get());
         chunk.records.get(usize::try_from(position).ok()?)
     }
 
@@ -365,7 +368,7 @@ impl Book {
             let position = chunk.records.partition_point(is_below);
             if position > 0 {
                 let position = u64::try_from(position).unwrap_or(u64::MAX);
-                found = Some(RecordNumber::new(chunk.first().get().saturating_add(position)));
+                found = Some(RecordNumber::new(chunk.first_record_number().get().saturating_add(position)));
             }
         }
         found
@@ -393,7 +396,10 @@ fn account_side_at(index: usize) -> AccountSide {
 /// Applies a record to the balances of the account on the given side. If the record resolves a reservation,
 /// `released` is the amount released.
 fn apply_record_to_balances(balances: &mut Balances, side: AccountSide, record: &Transfer, released: Amount) {
-    assert!(Movement::of(record.flags, record.amount, released).post(balances, side), "{REPLAY_INVARIANT}");
+    assert!(
+        Movement::from_flags_and_amounts(record.flags, record.amount, released).post(balances, side),
+        "{REPLAY_INVARIANT}"
+    );
 }
 
 /// The inverse of [`apply_record_to_balances`].
@@ -403,7 +409,10 @@ fn revert_record_from_balances(
     record: &Transfer,
     released: Amount,
 ) {
-    assert!(Movement::of(record.flags, record.amount, released).revert(balances, side), "{REPLAY_INVARIANT}");
+    assert!(
+        Movement::from_flags_and_amounts(record.flags, record.amount, released).revert(balances, side),
+        "{REPLAY_INVARIANT}"
+    );
 }
 
 /// A walk over one account's entries in one chunk.
@@ -462,10 +471,12 @@ impl AccountEntryScan<'_> {
 
     fn record_number_at(&self, position: usize) -> RecordNumber {
         let position = u64::try_from(position).unwrap_or(u64::MAX);
-        RecordNumber::new(self.chunk.first().get().saturating_add(position))
+        RecordNumber::new(self.chunk.first_record_number().get().saturating_add(position))
     }
 }
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::TimestampRange as StampRange;
+pub use self::{
+    AccountJournalEntry as Entry, AccountWithReservations as Position, TimestampRange as StampRange,
+};

@@ -8,7 +8,7 @@ use crate::purpose::register::SpendingRuleRemainderPayment;
 use crate::quantity::{AccountId, Amount, Code, TransferId};
 use crate::receivables::register::{Receivables, day_from_number};
 use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
-use crate::receivables::view::{Holding, ReceivableView, assignment_view};
+use crate::receivables::view::{ReceivableHolding, ReceivableView, assignment_view};
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::transfer::{Transfer, TransferFlags, VALUE_DATE_USER_DATA_MARKER};
 
@@ -27,7 +27,7 @@ impl Book {
         let claim = self.receivables.claim_at(index);
         self.accounts.slot_of(claim.debtor)?;
         let days_past_due = if claim.outstanding == 0 { 0 } else { self.days_past_due(claim.due_on) };
-        let holdings = self.receivables.parts_of(index).map(|part| Holding {
+        let holdings = self.receivables.parts_of(index).map(|part| ReceivableHolding {
             account_id: part.holder,
             amount: Amount::new(part.amount),
             recourse_to: self.receivables.guarantors_of(part.guarantor_link).collect(),

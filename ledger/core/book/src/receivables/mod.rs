@@ -36,17 +36,17 @@ pub const SALE_CODE: u16 = 9_422;
 
 /// The code of the transfer that recognises the discount and penalty interest on bought parts as income.
 pub const DISCOUNT_CODE: u16 = 9_424;
-/// The code of the accounts for that income; see [`discount_income`].
+/// The code of the accounts for that income; see [`discount_income_account`].
 pub const DISCOUNT_INCOME_CODE: u16 = 9_056;
 
 /// Returns the bank's income account for bought receivables in a ledger. Every shard stores its own part of
 /// it.
-pub fn discount_income(ledger: LedgerCode) -> AccountId {
+pub fn discount_income_account(ledger: LedgerCode) -> AccountId {
     AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(ledger.get()) << 8 | DISCOUNT_INCOME_ROLE)
 }
 
 /// Returns whether an account is a discount income account.
-pub fn is_discount_income(account: AccountId) -> bool {
+pub fn is_discount_income_account(account: AccountId) -> bool {
     let id = account.get();
     id >> 64 == LOW_64_BITS_MASK && id & 0xff == DISCOUNT_INCOME_ROLE
 }
@@ -66,4 +66,5 @@ pub const AMOUNT_MAX: Amount = Amount::new(1 << 62);
 #[doc(hidden)]
 pub use self::{
     CLAIM_DUE_PAYMENT_CODE as DUE_CODE, CLAIM_PARTS_MAX as PARTS_MAX, CLAIM_PAYMENT_CODES as CODES,
+    discount_income_account as discount_income, is_discount_income_account as is_discount_income,
 };

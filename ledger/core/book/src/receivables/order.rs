@@ -7,14 +7,14 @@ use fen_terms::Day;
 
 /// An operation on one receivable.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct ReceivableOrder {
+pub struct ReceivableOperation {
     /// The id of the receivable.
     pub receivable_id: u128,
     /// The action to perform.
     pub act: ReceivableAction,
 }
 
-/// The action of a [`ReceivableOrder`].
+/// The action of a [`ReceivableOperation`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ReceivableAction {
     /// The debtor confirms a debt.
@@ -96,7 +96,7 @@ pub struct ReceivableAssignment {
 
 impl ReceivableAction {
     /// Returns the id of a sale, which is also the id of its payment.
-    pub fn sale(&self) -> Option<u128> {
+    pub fn sale_id(&self) -> Option<u128> {
         match self {
             Self::Sell { passing: assignment, .. } => Some(assignment.id),
             Self::Confirm { .. } | Self::Pass(_) | Self::Settle { .. } => None,
@@ -160,7 +160,7 @@ impl FieldWriter {
         self.flag(assignment.is_elsewhere);
     }
 
-    pub(crate) fn write_receivable_operation(&mut self, operation: &ReceivableOrder) {
+    pub(crate) fn write_receivable_operation(&mut self, operation: &ReceivableOperation) {
         self.u128(operation.receivable_id);
         match &operation.act {
             ReceivableAction::Confirm { supplier, amount, due_on, is_elsewhere, late } => {
@@ -205,7 +205,7 @@ impl FieldReader<'_> {
         })
     }
 
-    pub(crate) fn read_receivable_operation(&mut self) -> Option<ReceivableOrder> {
+    pub(crate) fn read_receivable_operation(&mut self) -> Option<ReceivableOperation> {
         let receivable_id = self.u128()?;
         let action = match self.u8()? {
             kind @ (TAG_CONFIRM_CLAIM | TAG_CONFIRM_WITH_TERMS) => ReceivableAction::Confirm {
@@ -226,7 +226,7 @@ impl FieldReader<'_> {
             TAG_SETTLE_ASSIGNMENT => ReceivableAction::Settle { id: self.u128()?, is_paid: self.flag()? },
             _ => return None,
         };
-        Some(ReceivableOrder { receivable_id, act: action })
+        Some(ReceivableOperation { receivable_id, act: action })
     }
 }
 
@@ -234,4 +234,5 @@ impl FieldReader<'_> {
 #[doc(hidden)]
 pub use self::{
     LatePaymentTerms as LateTerms, ReceivableAction as ReceivableAct, ReceivableAssignment as Passing,
+    ReceivableOperation as ReceivableOrder,
 };

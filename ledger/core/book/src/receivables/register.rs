@@ -460,7 +460,7 @@ impl Receivables {
     }
 
     /// Serializes the table lengths. Empty for a book without receivables.
-    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+    pub(crate) fn encode_checkpoint_metadata(&self) -> Vec<u8> {
         let mut writer = FieldWriter::default();
         if !self.claims.is_empty() {
             let lengths =
@@ -571,16 +571,16 @@ impl Receivables {
     }
 
     /// Passes the complete receivables state to a callback as bytes. Equal books produce equal bytes.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
         self.write_digest_input(Behaviour::V1, sink);
     }
 
-    /// Like [`Receivables::feed`], in the form of a behaviour version. From version 6 on, retired pages are not read.
+    /// Like [`Receivables::visit_state_bytes`], in the form of a behaviour version. From version 6 on, retired pages are not read.
     pub fn write_digest_input(&self, behaviour: Behaviour, sink: &mut dyn FnMut(&[u8])) {
         if self.claims.is_empty() {
             return;
         }
-        sink(&self.to_bytes());
+        sink(&self.encode_checkpoint_metadata());
         self.claims.visit_content_bytes(first_hashed_page(behaviour), sink);
         self.claim_parts.iter().for_each(|record| sink(record.as_bytes()));
         self.assignments.visit_content_bytes(first_hashed_page(behaviour), sink);

@@ -33,14 +33,14 @@ pub struct ReceivableView {
     /// The risk class, using the days-past-due thresholds of loans.
     pub class: Class,
     /// The current holders.
-    pub holdings: Vec<Holding>,
+    pub holdings: Vec<ReceivableHolding>,
     /// The assignment history, oldest first.
     pub handovers: Vec<AssignmentView>,
 }
 
 /// One holder's share of a receivable.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Holding {
+pub struct ReceivableHolding {
     /// The holder's account.
     pub account_id: AccountId,
     /// The amount held.
@@ -93,4 +93,4 @@ pub(crate) fn assignment_view(assignment: &Assignment) -> AssignmentView {
 
 // Deprecated names from earlier releases.
 #[doc(hidden)]
-pub use self::AssignmentView as HandoverView;
+pub use self::{AssignmentView as HandoverView, ReceivableHolding as Holding};

@@ -123,9 +123,9 @@ impl SimulatedDisk {
         self.checkpoint_in_progress = None;
         sealed.truncate(self.checkpoint.header.chunk);
         let mut restore =
-            Restore::of(&self.checkpoint.header).expect("the checkpoint is from the same release");
+            Restore::for_header(&self.checkpoint.header).expect("the checkpoint is from the same release");
         for ((table, page), bytes) in &self.checkpoint.pages {
-            restore.page(*table, *page, bytes).expect("a checkpointed page can be restored");
+            restore.add_page_bytes(*table, *page, bytes).expect("a checkpointed page can be restored");
         }
         let mut book = restore.finish().expect("a complete checkpoint can be restored");
         for (logged, timestamp, reply) in &self.log {

@@ -274,7 +274,7 @@ impl Harness {
 
     /// Sequences never refer to each other's records, so a full chunk can be evicted.
     fn evict_oldest_chunk(&mut self) {
-        let oldest = self.book.tail().full_chunks().next().map(|chunk| chunk.number);
+        let oldest = self.book.journal_tail().full_chunks().next().map(|chunk| chunk.number);
         if let Some(number) = oldest {
             self.book.evict_sealed_chunk(number);
         }

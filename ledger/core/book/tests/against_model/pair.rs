@@ -2,7 +2,7 @@
 
 use super::crash::SimulatedDisk;
 use fen_book::{
-    Account, AccountFilter, AccountFlags, AccountId, BalanceLine, Book, Chunk, Command, Prefetch,
+    Account, AccountFilter, AccountFlags, AccountId, BalancesAfterEntry, Book, Chunk, Command, Prefetch,
     QueryFilter, ReferencedKeys, Reply, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_model::Model;
@@ -68,7 +68,7 @@ impl SealedChunks {
 
     pub(crate) fn transfers(&self) -> impl Iterator<Item = Transfer> + '_ {
         let records = self.chunks.iter().flat_map(|chunk| chunk.records.iter());
-        records.filter(|record| record.is_transfer()).copied()
+        records.filter(|record| record.is_money_transfer()).copied()
     }
 }
 
@@ -100,7 +100,7 @@ impl BookAndModel {
     /// Starts or continues a checkpoint. All full chunks must be sealed before it completes.
     pub(crate) fn checkpoint(&mut self, pages_max: usize) {
         if !self.disk.is_writing() {
-            while self.book.tail().full_chunks().next().is_some() {
+            while self.book.journal_tail().full_chunks().next().is_some() {
                 self.seal_oldest_chunk();
             }
         }
@@ -125,7 +125,8 @@ impl BookAndModel {
     pub(crate) fn compare_accounts(&self, ids: &[AccountId]) {
         for (id, model_result) in ids.iter().zip(self.model.lookup_accounts(ids)) {
             assert_eq!(self.book.account(*id), model_result, "book (left) and model differ in account {id}");
-            let book_result = self.book.position(*id).map(|position| (position.limit, position.pendings));
+            let book_result =
+                self.book.account_with_reservations(*id).map(|position| (position.limit, position.pendings));
             let model_result =
                 model_result.map(|_| (self.model.account_limit(*id), self.model.account_open_pendings(*id)));
             assert_eq!(
@@ -138,8 +139,8 @@ impl BookAndModel {
     /// Asserts that these transfers are identical in both.
     pub(crate) fn compare_transfers(&self, ids: &[TransferId]) {
         for (id, model_result) in ids.iter().zip(self.model.lookup_transfers(ids)) {
-            let record = self.book.tail().find(*id).or_else(|| self.sealed_chunks.records.get(id));
-            let book_result = record.filter(|record| record.is_transfer()).copied();
+            let record = self.book.journal_tail().find(*id).or_else(|| self.sealed_chunks.records.get(id));
+            let book_result = record.filter(|record| record.is_money_transfer()).copied();
             assert_eq!(book_result, model_result, "book (left) and model differ in transfer {id}");
         }
     }
@@ -165,7 +166,7 @@ impl BookAndModel {
         let book_result = self.book.tail_account_transfers(filter);
         let model_result = self.model.account_transfers(filter);
         self.assert_agree(&book_result, &model_result, filter.reversed, filter.limit, &format!("{filter:?}"));
-        let book_result: Vec<BalanceLine> = self.book.tail_account_balances(filter);
+        let book_result: Vec<BalancesAfterEntry> = self.book.tail_account_balances(filter);
         let history = self.model.lookup_accounts(&[filter.account_id])[0]
             .is_some_and(|account| account.flags.contains(AccountFlags::HISTORY));
         if history {
@@ -205,7 +206,7 @@ impl BookAndModel {
 
     /// Moves the oldest full chunk, if any, to storage and evicts it from the book.
     pub(crate) fn seal_oldest_chunk(&mut self) {
-        let oldest = self.book.tail().full_chunks().next().cloned();
+        let oldest = self.book.journal_tail().full_chunks().next().cloned();
         if let Some(chunk) = oldest {
             self.book.evict_sealed_chunk(chunk.number);
             self.sealed_chunks.add(chunk);
@@ -223,7 +224,7 @@ impl BookAndModel {
             chunk.records.iter().any(is_side)
         };
         let mut chunks: Vec<&Chunk> = self.sealed_chunks.chunks.iter().map(|chunk| &**chunk).collect();
-        chunks.extend(self.book.tail().chunks());
+        chunks.extend(self.book.journal_tail().chunks());
         let expected: Vec<u32> =
             chunks.iter().rev().filter(|chunk| touches_account(chunk)).map(|chunk| chunk.number).collect();
         let mut found = Vec::new();

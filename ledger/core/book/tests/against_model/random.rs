@@ -5,8 +5,8 @@ use super::pair::BookAndModel;
 use super::products::{BANK_RESERVED_ID, BANK_RESERVED_ID_PLACEHOLDER, widen_id};
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, Code,
-    Command, CreateTransferStatus, LedgerCode, LimitChange, Outcome, QueryFilter, Reply, TimeoutSeconds,
-    Timestamp, Transfer, TransferFlags, TransferId,
+    Command, CreateTransferStatus, LedgerCode, LimitChange, QueryFilter, Reply, TimeoutSeconds, Timestamp,
+    TimestampedStatus, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 
@@ -273,7 +273,7 @@ impl Scenario {
     }
 
     /// Sends a batch, occasionally requesting the balances after each transfer.
-    fn send(&mut self, events: &[Transfer]) -> Vec<Outcome<CreateTransferStatus>> {
+    fn send(&mut self, events: &[Transfer]) -> Vec<TimestampedStatus<CreateTransferStatus>> {
         if self.rng.once_in(4) {
             let Reply::Receipts(receipts) =
                 self.book_and_model.apply(&Command::CreateTransfersWithBalances(events))

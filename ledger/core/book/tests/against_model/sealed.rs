@@ -2,8 +2,8 @@
 
 use super::random::{PrintSeedOnPanic, Scenario, seeds};
 use fen_book::{
-    AccountId, CHUNK_RECORDS, Code, Command, CreateTransferStatus, EVENTS_MAX, LedgerCode, Outcome, Reply,
-    Timestamp, Transfer, TransferId,
+    AccountId, CHUNK_RECORDS, Code, Command, CreateTransferStatus, EVENTS_MAX, LedgerCode, Reply, Timestamp,
+    TimestampedStatus, Transfer, TransferId,
 };
 
 /// An account that never exists. A transfer from it burns an id, which adds a record to the journal.
@@ -14,12 +14,12 @@ const FILLER_ID_BASE: u128 = 1 << 100;
 /// know.
 fn fill_open_chunk(scenario: &mut Scenario, free_records: usize) {
     let pair = &mut scenario.book_and_model;
-    let in_chunk = pair.book.tail().open_chunk().records.len();
+    let in_chunk = pair.book.journal_tail().open_chunk().records.len();
     let mut missing = (CHUNK_RECORDS - free_records).saturating_sub(in_chunk);
     while missing > 0 {
         let count = missing.min(EVENTS_MAX);
         missing -= count;
-        let next = u128::from(pair.book.tail().next_number().get());
+        let next = u128::from(pair.book.journal_tail().next_number().get());
         let filler = |index: usize| Transfer {
             id: TransferId::new(FILLER_ID_BASE + next + index as u128),
             debit_account_id: MISSING_ACCOUNT,
@@ -34,7 +34,8 @@ fn fill_open_chunk(scenario: &mut Scenario, free_records: usize) {
         let command = Command::CreateTransfers(&events);
         let reply = pair.book.apply(&command, timestamp, &pair.sealed_chunks.prefetch(&command));
         let Reply::Transfers(outcomes) = &reply else { panic!("expected a reply to transfers") };
-        let is_burned = |outcome: &Outcome<_>| outcome.status == CreateTransferStatus::DebitAccountNotFound;
+        let is_burned =
+            |outcome: &TimestampedStatus<_>| outcome.status == CreateTransferStatus::DebitAccountNotFound;
         assert!(outcomes.iter().all(is_burned));
         pair.disk.append(&command, timestamp, &reply);
         pair.clock = timestamp;

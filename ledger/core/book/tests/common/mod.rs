@@ -32,9 +32,9 @@ impl InMemoryCheckpoint {
 
     /// Restores the book from the last checkpoint.
     pub(crate) fn restore(&self) -> Book {
-        let mut restore = Restore::of(&self.header).unwrap();
+        let mut restore = Restore::for_header(&self.header).unwrap();
         for ((table, page), bytes) in &self.pages {
-            restore.page(*table, *page, bytes).unwrap();
+            restore.add_page_bytes(*table, *page, bytes).unwrap();
         }
         restore.finish().unwrap()
     }
@@ -43,6 +43,6 @@ impl InMemoryCheckpoint {
 /// Serializes the entire loan state of a book.
 pub(crate) fn loan_state_bytes(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
-    book.loans().feed(&mut |part| bytes.extend_from_slice(part));
+    book.loans().visit_state_bytes(&mut |part| bytes.extend_from_slice(part));
     bytes
 }

@@ -21,7 +21,7 @@ fn bank_postings_cannot_be_reversed_or_revalued() {
     let payable = deposit_control_account(5, DepositRole::InterestPayable);
     let before = [SAVINGS, payable].map(|account| bank.balance(account));
     for code in [ACCRUED_CODE, INTEREST_CODE, CHARGES_CODE] {
-        let records = &bank.book.tail().open_chunk().records;
+        let records = &bank.book.journal_tail().open_chunk().records;
         let posted = *records.iter().rfind(|record| record.code.get() == code).unwrap();
         let reversal = Transfer {
             id: reversal_id(posted.id),

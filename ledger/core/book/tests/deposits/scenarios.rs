@@ -9,9 +9,10 @@ use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::reversal::reversal_id;
 use fen_deposits::{
     AnnualRate, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Deposit, DepositDayCount,
-    DepositTerms, EarlyWay, EarlyWithdrawalTerms, HeldRate, IntroductoryRates, MinimumBalance, MinimumBy,
-    Movement, Overdraft, Posting, PostingEvery, RateChange, ReversedPayment, RoundingUnit, RunningDeposit,
-    Term, Tier, TierRule, Withholding, interest_with_reversals,
+    DepositTerms, EarlyWay, EarlyWithdrawalTerms, HoldingPeriodRate, InterestPostingSchedule,
+    IntroductoryRates, MinimumBalance, MinimumBy, Movement, Overdraft, PostingEvery, RateChange,
+    ReversedPayment, RoundingUnit, RunningDeposit, Term, Tier, TierRule, Withholding,
+    interest_with_reversals,
 };
 use fen_terms::{Day, DayCount, Money, Percent, RoundingMode};
 use proptest::prelude::*;
@@ -86,7 +87,7 @@ fn savings() -> impl Strategy<Value = DepositTerms> {
             charged_overdraft: overdraft.map_or(ChargedOverdraft::BeyondFree, |(.., charged)| charged),
             day_count: DepositDayCount::Days(count),
             compounding,
-            posting: Posting {
+            posting: InterestPostingSchedule {
                 every: if follows_months && is_short { PostingEvery::Month } else { every },
                 last_day: last_day.filter(|_| !follows_months),
                 booked,
@@ -298,7 +299,7 @@ proptest! {
         let terms = DepositTerms {
             day_count: DepositDayCount::Days(count),
             compounding: Compounding::None,
-            posting: Posting { every, last_day: None, booked },
+            posting: InterestPostingSchedule { every, last_day: None, booked },
             ..DepositTerms::simple(AnnualRate::parse("12").unwrap())
         };
         let after = |days| opened_on().plus_days(days).unwrap();
@@ -332,8 +333,8 @@ proptest! {
         let terms = DepositTerms {
             term: Some(Term::Months(12)),
             early: Some(early),
-            held_rates: vec![HeldRate { months: 3, annual_rate: rate("1") }],
-            posting: Posting { every, last_day: None, booked: None },
+            held_rates: vec![HoldingPeriodRate { months: 3, annual_rate: rate("1") }],
+            posting: InterestPostingSchedule { every, last_day: None, booked: None },
             compounding,
             withholding: tax,
             ..DepositTerms::simple(annual_rate)

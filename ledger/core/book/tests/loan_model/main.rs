@@ -8,7 +8,7 @@ use crate::world;
 
 mod model;
 
-use fen_book::loan::allocation::{Age, Allocation, Direction, InAdvance, Target};
+use fen_book::loan::allocation::{Age, Allocation, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::control::Role;
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::money::Component;
@@ -56,7 +56,7 @@ fn model_terms() -> impl Strategy<Value = ModelTerms> {
         Just(RepaymentMethod::Bullet)
     ];
     let numbers = (50_000..30_000_000_i128, 0..3_000_i32, 1..13_u16, 0..1_000_u32, 0..31_u32);
-    let order = Just(Target::all().collect::<Vec<_>>()).prop_shuffle();
+    let order = Just(AllocationTarget::all().collect::<Vec<_>>()).prop_shuffle();
     (numbers, repayment_method, any::<[bool; 3]>(), order).prop_map(
         |(numbers, repayment_method, flags, order)| {
             let (principal, day, periods, daily_rate_millionths, late_rate_tenths) = numbers;
@@ -82,10 +82,10 @@ fn model_terms() -> impl Strategy<Value = ModelTerms> {
 }
 
 fn product(model_terms: &ModelTerms, funders: Vec<Funder>) -> Product {
-    let order: Vec<Target> = model_terms
+    let order: Vec<AllocationTarget> = model_terms
         .allocation_order
         .iter()
-        .map(|(age, component)| Target { age: Age::ALL[usize::from(*age)], component: *component })
+        .map(|(age, component)| AllocationTarget { age: Age::ALL[usize::from(*age)], component: *component })
         .collect();
     let direction =
         if model_terms.allocates_by_component { Direction::Vertical } else { Direction::Horizontal };

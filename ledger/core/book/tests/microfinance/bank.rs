@@ -1,7 +1,7 @@
 //! A bank with one loan product, and the checks that must hold after every command.
 
 use crate::common::InMemoryCheckpoint;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::loan::classes::Classes;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
@@ -141,16 +141,16 @@ impl Bank {
 
     pub(super) fn submit(&mut self, account: u128, action: Action) -> &'static str {
         let (account_id, act) = (AccountId::new(account), AgreementAction::Microfinance(action));
-        let order = AgreementOrder { account_id, effective_on: BusinessDate::default(), act };
+        let order = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
         let command = AgreementCommand::Orders(vec![order]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
-        let records = self.book.tail().next_number();
+        let records = self.book.journal_tail().next_number();
         let Reply::Agreements(outcomes) = self.apply(&Command::Agreements(&command.encode())) else {
             panic!("unexpected reply")
         };
         let status = outcomes[0].status.name();
         assert!(
-            status == "created" || self.book.tail().next_number() == records,
+            status == "created" || self.book.journal_tail().next_number() == records,
             "{status} posted something"
         );
         status
@@ -178,7 +178,8 @@ impl Bank {
     /// Returns the amount on hold on an account.
     pub(super) fn held(&self, account: u128) -> i128 {
         let slot = self.book.accounts().slot_of(AccountId::new(account)).unwrap();
-        let holds = self.book.purposes().get(slot).into_iter().flat_map(|account| account.holds.values());
+        let holds =
+            self.book.account_restrictions().get(slot).into_iter().flat_map(|account| account.holds.values());
         holds.map(|hold| hold.amount.get().cast_signed()).sum()
     }
 
@@ -197,10 +198,10 @@ impl Bank {
 
     /// Checks that every transfer has its own timestamp, and that none is ahead of the clock.
     pub(super) fn check_timestamps(&self) {
-        let records = self.book.tail().chunks().flat_map(|chunk| &chunk.records);
-        let timestamps = records.filter(|record| record.is_transfer()).map(|record| record.timestamp);
+        let records = self.book.journal_tail().chunks().flat_map(|chunk| &chunk.records);
+        let timestamps = records.filter(|record| record.is_money_transfer()).map(|record| record.timestamp);
         assert!(timestamps.is_sorted_by(|earlier, later| earlier < later));
-        assert!(self.book.tail().last_transfer_timestamp() <= self.book.clock());
+        assert!(self.book.journal_tail().last_transfer_timestamp() <= self.book.clock());
     }
 
     /// Returns a second bank in the same state.

@@ -82,7 +82,10 @@ fn fee_is_charged_once(loan: &TakingsLoanSummary) {
 
 fn check_income_is_backed_by_repayments(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
     let paid = if before.lost_principal.is_some() { Money::ZERO } else { after.repaid - before.repaid };
-    assert!(fee_earned(after) - fee_earned(before) <= paid.or_zero(), "L4: {before:?} became {after:?}");
+    assert!(
+        fee_earned(after) - fee_earned(before) <= paid.clamp_to_non_negative(),
+        "L4: {before:?} became {after:?}"
+    );
 }
 
 fn check_only_repayment_cures_arrears(before: &TakingsLoanSummary, after: &TakingsLoanSummary) {
@@ -99,7 +102,7 @@ fn check_new_loan_was_eligible(bank: &Bank, before: &[TakingsLoanSummary], loan:
         |earlier: &TakingsLoanSummary| earlier.account_id == loan.account_id && earlier.owed.is_positive();
     assert!(!before.iter().any(is_refinanced), "L5: {loan:?}");
     let band = bank.book.loans().product(PRODUCT).unwrap().amount;
-    assert!(!band.is_below(loan.amount) && !band.is_above(loan.amount), "L6: {loan:?}");
+    assert!(!band.is_value_below(loan.amount) && !band.is_value_above(loan.amount), "L6: {loan:?}");
 }
 
 fn check_write_off_equals_amount_owed(bank: &Bank, before: &TakingsLoanSummary, after: &TakingsLoanSummary) {

@@ -2,8 +2,8 @@
 
 use super::bank::{Bank, CASH, product, square_loans_example_terms};
 use super::security::{disburse_ordinary, loan_event, set_cover_policy_action};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
-use fen_book::home::{Home, SLOTS, Side, Slots, home};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanAction;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
@@ -23,7 +23,7 @@ const TAKINGS_LOAN_ID: u128 = 101;
 /// One book or two, and every message that they have delivered.
 struct ShardedTestBooks {
     banks: Vec<Bank>,
-    delivered_messages: Vec<AgreementOrder>,
+    delivered_messages: Vec<AgreementOperation>,
 }
 
 impl ShardedTestBooks {
@@ -51,11 +51,11 @@ impl ShardedTestBooks {
         &mut self.banks[index]
     }
 
-    fn replies(&mut self, order: &AgreementOrder) -> Vec<AgreementOrder> {
+    fn replies(&mut self, order: &AgreementOperation) -> Vec<AgreementOperation> {
         self.bank_of_account(order.account_id.get()).book.security_replies(order).unwrap()
     }
 
-    fn apply(&mut self, message: &AgreementOrder) {
+    fn apply(&mut self, message: &AgreementOperation) {
         let command = AgreementCommand::Orders(vec![message.clone()]);
         assert_eq!(AgreementCommand::decode(&command.encode()).as_ref(), Ok(&command));
         self.bank_of_account(message.account_id.get()).apply(&Command::Agreements(&command.encode()));
@@ -65,7 +65,7 @@ impl ShardedTestBooks {
     /// Submits an operation as a gateway does, but delivers none of the messages that it causes.
     fn submit(&mut self, account: u128, action: &Action) -> &'static str {
         let act = AgreementAction::Microfinance(action.clone());
-        let order = AgreementOrder {
+        let order = AgreementOperation {
             account_id: AccountId::new(account),
             effective_on: BusinessDate::default(),
             act,
@@ -81,7 +81,7 @@ impl ShardedTestBooks {
         self.bank_of_account(account).submit(account, action.clone())
     }
 
-    fn outbox(&self) -> Vec<AgreementOrder> {
+    fn outbox(&self) -> Vec<AgreementOperation> {
         self.banks.iter().flat_map(|bank| bank.book.security_outbox()).collect()
     }
 
@@ -319,10 +319,10 @@ fn guarantee_survives_a_split_that_separates_its_parties() {
     for number in 0..SLOTS {
         if number == slot.number() { moving.add(number) } else { staying.add(number) }
     }
-    let banks = [(Side::Child, moving), (Side::Parent, staying)].map(|(side, served)| {
+    let banks = [(ShardSplitSide::Child, moving), (ShardSplitSide::Parent, staying)].map(|(side, served)| {
         let mut bank = whole.copy();
         bank.book.split_loans(&moving, side);
-        bank.book.serve(&served, &served);
+        bank.book.set_visible_and_owned_slots(&served, &served);
         bank
     });
     let mut books = ShardedTestBooks { banks: banks.into(), delivered_messages: Vec::new() };

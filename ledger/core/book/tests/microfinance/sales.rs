@@ -1,7 +1,9 @@
 //! Sales in every form, their reversal, and the rejection of invalid loans.
 
 use super::bank::{Bank, CASH, LEDGER, PRODUCT, day, product, reversal, square_loans_example_terms};
-use fen_book::clearing::{clearing_account, incoming_leg, outgoing_reservation, reservation_outcome};
+use fen_book::clearing::{
+    build_reservation_resolution, clearing_account, incoming_leg, outgoing_reservation,
+};
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
@@ -93,7 +95,7 @@ fn sale_from_another_shard_repays_and_stands_if_its_reversal_is_rejected() {
         let reservation = outgoing_reservation(&reversal(&sale, attempt), outgoing);
         step(&mut bank, reservation);
         assert_eq!(repaid_and_balance(&bank), (0, 10_000));
-        step(&mut bank, reservation_outcome(&reservation, decision));
+        step(&mut bank, build_reservation_resolution(&reservation, decision));
         assert_eq!(repaid_and_balance(&bank), expected);
     }
 }

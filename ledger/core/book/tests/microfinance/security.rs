@@ -1,10 +1,10 @@
 //! Guarantees, collateral and groups, on takings loans and on ordinary loans.
 
 use super::bank::{Bank, CASH, PRODUCT, percent, product, square_loans_example_terms};
-use fen_book::home::{Home, SLOTS, Side, Slots, home};
+use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::Role;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action, ProvisionCoverPolicy};
 use fen_book::{AccountId, Amount, BusinessDate, Command, Reply};
@@ -16,7 +16,7 @@ const CHEN: u128 = 4;
 const LOAN: u128 = 100;
 
 pub(super) fn loan_event(bank: &mut Bank, loan_id: u128, act: LoanAction) -> &'static str {
-    let order = LoanOrder { id: bank.next_id(), loan_id, effective_on: BusinessDate::default(), act };
+    let order = LoanOperation { id: bank.next_id(), loan_id, effective_on: BusinessDate::default(), act };
     let reply = bank.apply(&Command::Loans(&LoanCommand::Orders(vec![order]).encode()));
     let Reply::Loans(LoanReply::Orders(outcomes)) = reply else { panic!("unexpected reply") };
     outcomes[0].status.name()
@@ -210,14 +210,14 @@ fn after_a_split_only_the_borrowers_shard_services_a_loan() {
     for number in 0..SLOTS {
         if number == slot.number() { moving.add(number) } else { staying.add(number) }
     }
-    for (side, served) in [(Side::Child, moving), (Side::Parent, staying)] {
+    for (side, served) in [(ShardSplitSide::Child, moving), (ShardSplitSide::Parent, staying)] {
         let mut shard = bank.copy();
         shard.book.split_loans(&moving, side);
-        shard.book.serve(&served, &served);
+        shard.book.set_visible_and_owned_slots(&served, &served);
         shard.close_days(61);
         assert_eq!(shard.book.audit_microfinance(), Vec::<String>::new());
         let repaid: Vec<i128> = shard.book.takings_loans().map(|loan| loan.repaid.get()).collect();
-        if side == Side::Child {
+        if side == ShardSplitSide::Child {
             assert_eq!(
                 (repaid, shard.submit(ANNA, call_guarantee_action(1))),
                 (vec![63_333], "nothing_overdue")

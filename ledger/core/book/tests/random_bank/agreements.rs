@@ -2,7 +2,7 @@
 //! claims, decisions and periods.
 
 use super::{Bank, PRODUCTS};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder, Correction};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation, Correction};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::decision::score::{Score, ScoreScale};
@@ -12,13 +12,13 @@ use fen_book::deposit::sweep::Sweep;
 use fen_book::loan::order::{LoanAction, Opening, OriginationData};
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{
-    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder,
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
 use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Code, Command, LedgerCode, TransferId};
 use fen_deposits::{
     AfterMaturity, AnnualRate, Backdated, BalanceRule, Booked, ChangeRule, Compounding, DepositDayCount,
-    DepositTerms, EarlyWay, EarlyWithdrawalTerms, MaturedOn, MinimumBalance, MinimumBy, Overdraft, Posting,
-    PostingEvery, RateChange, RoundedEach, Term, Tier, TierRule, Withholding,
+    DepositTerms, EarlyWay, EarlyWithdrawalTerms, InterestPostingSchedule, MaturedOn, MinimumBalance,
+    MinimumBy, Overdraft, PostingEvery, RateChange, RoundedEach, Term, Tier, TierRule, Withholding,
 };
 use fen_terms::{DayCount, Money, Percent, RoundingMode};
 
@@ -44,7 +44,7 @@ impl Bank {
     fn deposit_terms(&mut self) -> DepositTerms {
         let rng = &mut self.rng;
         let mut terms = DepositTerms::simple(AnnualRate::ZERO);
-        terms.posting = Posting {
+        terms.posting = InterestPostingSchedule {
             every: rng.choose(PostingEvery::ALL),
             last_day: if rng.once_in(3) { Some(rng.choose(&[1, 20, 31])) } else { None },
             booked: if rng.once_in(3) { Some(rng.choose(Booked::ALL)) } else { None },
@@ -158,7 +158,7 @@ impl Bank {
         }
     }
 
-    fn receivable(&mut self) -> ReceivableOrder {
+    fn receivable(&mut self) -> ReceivableOperation {
         let assignment = ReceivableAssignment {
             id: self.id(),
             from: self.account(),
@@ -182,7 +182,7 @@ impl Bank {
             5..=6 => ReceivableAction::Sell { passing: assignment, price: self.amount() },
             _ => ReceivableAction::Settle { id: self.random_recent_id(), is_paid: self.rng.once_in(2) },
         };
-        ReceivableOrder { receivable_id: self.rng.choose(&CLAIMS), act: action }
+        ReceivableOperation { receivable_id: self.rng.choose(&CLAIMS), act: action }
     }
 
     fn decision(&mut self) -> CreditDecision {
@@ -267,7 +267,7 @@ impl Bank {
         let mut operations = Vec::new();
         for _ in 0..count {
             let effective_on = if self.rng.once_in(6) { self.date() } else { BusinessDate::default() };
-            operations.push(AgreementOrder {
+            operations.push(AgreementOperation {
                 account_id: self.account(),
                 effective_on,
                 act: self.agreement(),

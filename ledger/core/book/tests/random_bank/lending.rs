@@ -1,15 +1,17 @@
 //! Generates random loan products and commands: every action, on any date and any loan.
 
 use super::{Bank, PRODUCTS};
-use fen_book::loan::allocation::{Allocation, Direction, InAdvance, Target};
+use fen_book::loan::allocation::{Allocation, AllocationTarget, Direction, InAdvance};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use fen_book::loan::event::ChargeKind;
 use fen_book::loan::fees::{FeeRule, Fees, LateFee};
 use fen_book::loan::holidays::{Holidays, Roll};
 use fen_book::loan::money::{Component, Money};
-use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder, Opening, OriginationData, Reschedule};
-use fen_book::loan::product::{Funder, Limits, LineKind, Product, SpecifiedTerms};
+use fen_book::loan::order::{
+    ALL_AMOUNTS_DUE, LoanAction, LoanOperation, Opening, OriginationData, Reschedule,
+};
+use fen_book::loan::product::{Funder, LendingLimits, LineKind, Product, SpecifiedTerms};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::subsidy::{Compensation, Subsidy};
 use fen_book::{AccountId, Amount, BusinessDate, Command, LedgerCode, Reply};
@@ -83,7 +85,7 @@ impl Bank {
     }
 
     pub(super) fn put_product(&mut self) {
-        let mut order: Vec<Target> = Target::all().collect();
+        let mut order: Vec<AllocationTarget> = AllocationTarget::all().collect();
         if self.rng.once_in(3) {
             order.sort_by_key(|target| (target.age, target.component != Component::Principal));
         }
@@ -101,7 +103,7 @@ impl Bank {
             penalty_multiple: self.maybe(2, |bank| bank.percent(&["1", "1.5", "0"])),
             collects: self.rng.once_in(2),
             collects_in_full: self.rng.once_in(4),
-            limits: Limits { borrowers: self.maybe(9, |_| 1), ..Limits::default() },
+            limits: LendingLimits { borrowers: self.maybe(9, |_| 1), ..LendingLimits::default() },
             funders: if self.rng.once_in(3) { self.funders() } else { Vec::new() },
             is_stopped: self.rng.once_in(30),
             fees: self.fees(),
@@ -212,11 +214,11 @@ impl Bank {
         }
     }
 
-    pub(super) fn loan_order(&mut self, loan_action: LoanAction) -> LoanOrder {
+    pub(super) fn loan_order(&mut self, loan_action: LoanAction) -> LoanOperation {
         let omits_loan_id =
             matches!(loan_action, LoanAction::Reverse { .. } | LoanAction::Waive { forgive: None, .. });
         let loan_id = if omits_loan_id && !self.rng.once_in(9) { 0 } else { self.rng.choose(&LOANS) };
-        LoanOrder { id: self.id(), loan_id, effective_on: self.date(), act: loan_action }
+        LoanOperation { id: self.id(), loan_id, effective_on: self.date(), act: loan_action }
     }
 
     pub(super) fn send_loan_commands(&mut self) {

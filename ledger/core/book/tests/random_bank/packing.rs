@@ -5,7 +5,7 @@ use super::{ACCOUNTS, Bank};
 use crate::common::InMemoryCheckpoint;
 use fen_book::home::{Home, SLOTS, Slots, home};
 use fen_book::pages::PageSourceError;
-use fen_book::{AccountId, AccountSlot, Book, Side, SpillStorage};
+use fen_book::{AccountId, AccountSlot, Book, ShardSplitSide, SpillStorage};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Mutex;
 
@@ -55,10 +55,10 @@ fn query_results(bank: &Bank) -> Vec<String> {
     for id in ACCOUNTS.map(AccountId::new) {
         let stored = accounts
             .slot_including_unserved(id)
-            .map(|slot: AccountSlot| (accounts.read(slot), accounts.get(slot)));
+            .map(|slot: AccountSlot| (accounts.get_copy(slot), accounts.get(slot)));
         results.push(format!(
             "{:?} {:?} {stored:?}",
-            book.position(id),
+            book.account_with_reservations(id),
             book.loans().of_account(id, accounts)
         ));
     }
@@ -76,10 +76,10 @@ fn query_results(bank: &Bank) -> Vec<String> {
 fn digest_input(book: &Book) -> Vec<u8> {
     let mut bytes = Vec::new();
     let mut sink = |part: &[u8]| bytes.extend_from_slice(part);
-    book.loans().feed(&mut sink);
-    book.deposits().feed(&mut sink);
-    book.decisions().feed(&mut sink);
-    book.receivables().feed(&mut sink);
+    book.loans().visit_state_bytes(&mut sink);
+    book.deposits().visit_state_bytes(&mut sink);
+    book.decisions().visit_state_bytes(&mut sink);
+    book.receivables().visit_state_bytes(&mut sink);
     bytes
 }
 
@@ -109,10 +109,10 @@ impl PlainAndPackedBanks {
         assert!(self.checkpoints[0] == self.checkpoints[1], "seed {seed}");
     }
 
-    fn split(&mut self, moving: &Slots, side: Side, served: &Slots) {
+    fn split(&mut self, moving: &Slots, side: ShardSplitSide, served: &Slots) {
         for bank in [&mut self.plain, &mut self.packed] {
             bank.book.split_loans(moving, side);
-            bank.book.serve(served, served);
+            bank.book.set_visible_and_owned_slots(served, served);
         }
         self.packed.book.pack_customers_of_other_shards();
         assert_ne!(
@@ -142,16 +142,16 @@ fn packing_customers_of_other_shards_changes_no_result() {
         };
         let [first, second, third] = [0, 1, 2].map(|offset| 7 + (seed + offset) % 3);
         let (moving, side, served) = if seed.is_multiple_of(2) {
-            (slots_of(&[first]), Side::Parent, all.without(&slots_of(&[first])))
+            (slots_of(&[first]), ShardSplitSide::Parent, all.without(&slots_of(&[first])))
         } else {
-            (slots_of(&[second, third]), Side::Child, slots_of(&[second, third]))
+            (slots_of(&[second, third]), ShardSplitSide::Child, slots_of(&[second, third]))
         };
         twins.run_phase();
         twins.run_phase();
         twins.split(&moving, side, &served);
         twins.run_phase();
         let moving = slots_of(&[second]);
-        twins.split(&moving, Side::Parent, &served.without(&moving));
+        twins.split(&moving, ShardSplitSide::Parent, &served.without(&moving));
         twins.run_phase();
     }
 }
@@ -160,7 +160,7 @@ fn packing_customers_of_other_shards_changes_no_result() {
 fn an_unreadable_spilled_record_is_a_storage_failure_and_never_a_result() {
     let mut book = Bank::new(0, false).book;
     book.set_spill_storage(Box::new(InMemorySpillStorage { fails_reads: true, ..Default::default() }));
-    book.serve(&slots_of(&[7]), &slots_of(&[7]));
+    book.set_visible_and_owned_slots(&slots_of(&[7]), &slots_of(&[7]));
     book.pack_customers_of_other_shards();
     assert_eq!(book.storage_failure(), None);
     assert!(catch_unwind(AssertUnwindSafe(|| book.accounts().scan().count())).is_err());

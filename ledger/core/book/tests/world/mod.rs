@@ -7,11 +7,11 @@
 use crate::common;
 
 use common::{InMemoryCheckpoint, loan_state_bytes};
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::money::Money;
-use fen_book::loan::order::{LoanAction, LoanOrder, Opening};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Band, Product, SpecifiedTerms};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
@@ -120,7 +120,8 @@ impl LoanFixture {
 
     /// Applies an agreement action to Anna's account.
     pub(crate) fn apply_agreement(&mut self, action: AgreementAction) {
-        let order = AgreementOrder { account_id: ANNA, effective_on: BusinessDate::default(), act: action };
+        let order =
+            AgreementOperation { account_id: ANNA, effective_on: BusinessDate::default(), act: action };
         let body = AgreementCommand::Orders(vec![order]).encode();
         let command = Command::Agreements(&body);
         self.clock += u64::try_from(command.timestamp_count()).unwrap();
@@ -138,7 +139,7 @@ impl LoanFixture {
         outcome.status
     }
 
-    pub(crate) fn submit(&mut self, order: LoanOrder) -> LoanStatus {
+    pub(crate) fn submit(&mut self, order: LoanOperation) -> LoanStatus {
         let reply = self.run(&LoanCommand::Orders(vec![order]));
         let LoanReply::Orders(outcomes) = reply else {
             panic!("expected a reply to loan operations, got {reply:?}")
@@ -148,7 +149,7 @@ impl LoanFixture {
 
     pub(crate) fn apply_action(&mut self, on: &str, action: LoanAction) -> LoanStatus {
         self.next_id += 1;
-        self.submit(LoanOrder { id: self.next_id, loan_id: 1, effective_on: date(on), act: action })
+        self.submit(LoanOperation { id: self.next_id, loan_id: 1, effective_on: date(on), act: action })
     }
 
     pub(crate) fn lend(&mut self, on: &str, amount: u128) -> LoanStatus {

@@ -28,8 +28,8 @@ pub fn change(on: &str, annual_rate: &str) -> RateChange {
     RateChange { on: day(on), tiers: vec![tier("0", annual_rate)] }
 }
 
-pub fn every(every: PostingEvery) -> Posting {
-    Posting { every, last_day: None, booked: None }
+pub fn every(every: PostingEvery) -> InterestPostingSchedule {
+    InterestPostingSchedule { every, last_day: None, booked: None }
 }
 
 pub fn parse_minor_units(text: &str) -> i128 {

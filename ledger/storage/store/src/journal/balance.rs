@@ -25,7 +25,7 @@ fn row_movement(block: &RecordBlock, row: usize) -> Movement {
     } else {
         amount
     };
-    Movement::of(flags, amount, reserved)
+    Movement::from_flags_and_amounts(flags, amount, reserved)
 }
 
 /// Applies a row to the balances of the account on `side`. Forged data can cause the balances to wrap around.

@@ -38,7 +38,7 @@ fn build_fixture(chunks: u32, accounts: u32, ids: TransferIdOrder) -> JournalFix
 impl JournalFixture {
     fn records(&self) -> impl DoubleEndedIterator<Item = (RecordNumber, &Transfer, [AccountSlot; 2])> {
         self.chunks.iter().flat_map(|(chunk, _)| {
-            let first = chunk.first().get();
+            let first = chunk.first_record_number().get();
             (0..CHUNK_RECORDS).map(move |index| {
                 let number = RecordNumber::new(first + u64::try_from(index).unwrap());
                 (number, &chunk.records[index], chunk.slots[index])
@@ -71,7 +71,7 @@ impl JournalFixture {
             } else {
                 *posted = posted.checked_add(record.amount).unwrap();
             }
-            if record.is_transfer() {
+            if record.is_money_transfer() {
                 lines.push((FoundRecord { number, record: *record }, account.balances()));
             }
         }
@@ -179,7 +179,7 @@ fn queries_match_a_full_scan() {
                 .records()
                 .filter(|(number, record, _)| {
                     *number < below
-                        && record.is_transfer()
+                        && record.is_money_transfer()
                         && (filter.code == 0 || record.code.get() == filter.code)
                         && (filter.ledger == 0 || record.ledger.get() == filter.ledger)
                         && (filter.user_data_64 == 0 || record.user_data_64 == filter.user_data_64)

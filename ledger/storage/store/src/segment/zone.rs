@@ -94,7 +94,7 @@ impl ZoneMap {
             if !record.id.is_zero() {
                 self.ids.get_or_insert(ValueSpan::from_value(record.id)).widen(record.id);
             }
-            if record.is_transfer() {
+            if record.is_money_transfer() {
                 self.transfer_count += 1;
                 self.field_ranges.get_or_insert_with(|| FieldSpans::from_record(record)).widen(record);
             }

@@ -4,7 +4,7 @@ use super::scenario::ObservedLoanState;
 use fen_book::loan::contract::{InterestOn, SettlementDay};
 use fen_book::loan::event::{Event, EventKind};
 use fen_book::loan::money::Money;
-use fen_book::loan::row::{Row, RowKind};
+use fen_book::loan::row::{RowKind, ScheduleRow};
 use fen_terms::{Accruing, Day, InterestMethod, Percent, Rate};
 
 /// Returns the events that set a rate, in the order in which they apply.
@@ -30,8 +30,8 @@ fn principal_paid_in_advance(state: &ObservedLoanState, day: Day) -> Money {
     let effects = state.view.effects.iter().filter(|(_, effect)| counts(effect.on));
     let paid = effects
         .map(|(id, effect)| if is_credit(*id) { -effect.parts.principal } else { effect.parts.principal });
-    let due = state.view.rows.iter().filter(|row| row.due_on <= day).map(Row::principal_scheduled);
-    (paid.sum::<Money>() - due.sum::<Money>()).or_zero()
+    let due = state.view.rows.iter().filter(|row| row.due_on <= day).map(ScheduleRow::principal_scheduled);
+    (paid.sum::<Money>() - due.sum::<Money>()).clamp_to_non_negative()
 }
 
 /// Returns whether the events, in the order in which they apply, ever left no principal. After backdating or a

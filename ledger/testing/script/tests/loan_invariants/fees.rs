@@ -5,7 +5,7 @@ use super::scenario::ObservedLoanState;
 use fen_book::Behaviour;
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
-use fen_book::loan::row::{Row, RowKind};
+use fen_book::loan::row::{RowKind, ScheduleRow};
 use fen_book::loan::view::LoanView;
 
 pub(crate) const FEE_INVARIANTS: [Invariant; 2] =
@@ -53,7 +53,7 @@ fn late_fee_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult {
             let charged_on = row.due_on.plus_days(late.after_days.into()).unwrap();
             row.kind == RowKind::Instalment && before.as_of < charged_on && charged_on <= after.as_of
         });
-        let unpaid = |row: &Row| (row.outstanding().principal + row.outstanding().interest).get();
+        let unpaid = |row: &ScheduleRow| (row.outstanding().principal + row.outstanding().interest).get();
         let range = late.map_or(0..=0, |late| {
             let (amount, percent) = (late.rule.amount.get(), late.rule.percent);
             let of =

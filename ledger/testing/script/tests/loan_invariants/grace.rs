@@ -4,18 +4,18 @@ use super::invariants::{Invariant, InvariantResult, LoanTransition};
 use super::scenario::ObservedLoanState;
 use fen_book::loan::control::Role;
 use fen_book::loan::event::EventKind;
-use fen_book::loan::row::{Row, RowKind};
+use fen_book::loan::row::{RowKind, ScheduleRow};
 use fen_terms::Day;
 
 pub(crate) const GRACE_INVARIANTS: [Invariant; 1] = [("L3", no_interest_in_interest_free_periods)];
 
-fn instalments(state: &ObservedLoanState) -> Vec<&Row> {
+fn instalments(state: &ObservedLoanState) -> Vec<&ScheduleRow> {
     state.view.rows.iter().filter(|row| row.kind == RowKind::Instalment).collect()
 }
 
 /// Returns whether an instalment may be among the first `count` of a schedule. A draw after the last due date
 /// starts a new schedule, which the rows do not distinguish from a draw on an earlier due date.
-fn may_be_in_first_instalments(state: &ObservedLoanState, row: &Row, count: u16) -> bool {
+fn may_be_in_first_instalments(state: &ObservedLoanState, row: &ScheduleRow, count: u16) -> bool {
     let rows = instalments(state);
     let draws = || {
         let draws = state.loan.events.iter().filter(|event| matches!(event.kind, EventKind::Disburse { .. }));
@@ -32,11 +32,11 @@ fn may_be_in_first_instalments(state: &ObservedLoanState, row: &Row, count: u16)
     (0..=ordinal).rev().take(usize::from(count)).any(may_start)
 }
 
-pub(crate) fn may_be_interest_free(state: &ObservedLoanState, row: &Row) -> bool {
+pub(crate) fn may_be_interest_free(state: &ObservedLoanState, row: &ScheduleRow) -> bool {
     may_be_in_first_instalments(state, row, state.loan.contract.terms.grace.interest_free)
 }
 
-pub(crate) fn may_defer_interest(state: &ObservedLoanState, row: &Row) -> bool {
+pub(crate) fn may_defer_interest(state: &ObservedLoanState, row: &ScheduleRow) -> bool {
     may_be_in_first_instalments(state, row, state.loan.contract.terms.grace.interest)
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn interest_free_until(state: &ObservedLoanState) -> Option<Day> {
 }
 
 /// Returns whether an instalment may bill the interest of days up to today that earlier ones deferred.
-pub(crate) fn may_bill_deferred_interest(state: &ObservedLoanState, row: &Row) -> bool {
+pub(crate) fn may_bill_deferred_interest(state: &ObservedLoanState, row: &ScheduleRow) -> bool {
     let earlier = instalments(state).into_iter().rev().filter(|earlier| earlier.due_on < row.due_on);
     let mut deferring = earlier.take_while(|earlier| may_defer_interest(state, earlier));
     deferring.any(|earlier| earlier.from <= state.view.as_of || earlier.interest_settled.is_positive())

@@ -13,7 +13,7 @@ use fen_book::loan::control::Role;
 use fen_book::loan::event::{Event, EventKind};
 use fen_book::loan::money::Money;
 use fen_book::loan::product::Product;
-use fen_book::loan::row::{Row, RowKind};
+use fen_book::loan::row::{RowKind, ScheduleRow};
 use fen_book::loan::status::LoanStatus;
 use fen_book::loan::view::{LoanState, LoanView};
 use fen_terms::{Accrual, Amortisation, Day, DayCount, InterestMethod, Percent, PeriodUnit, Rate, RateBasis};
@@ -107,8 +107,9 @@ impl LoanTransition<'_> {
             // Holidays can shorten the period that bills the deferred interest to a few days.
             let billing =
                 view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
-            let per_day =
-                |row: &Row| row.due.interest.get() / i128::from(row.from.days_until(row.due_on).max(1));
+            let per_day = |row: &ScheduleRow| {
+                row.due.interest.get() / i128::from(row.from.days_until(row.due_on).max(1))
+            };
             bound.max(billing.filter(|_| periods > 1).map_or(0, per_day))
         };
         if is_charged { of(&self.before.view).max(of(&self.after.view)) } else { 0 }
@@ -118,7 +119,7 @@ impl LoanTransition<'_> {
 /// Returns an upper bound on the interest of the current period.
 fn period_interest_max(view: &LoanView) -> i128 {
     let current = view.rows.iter().find(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
-    let of = |row: &Row| {
+    let of = |row: &ScheduleRow| {
         interest(view, view.drawn, row.from.days_until(row.due_on) + 3).max(row.due.interest.get())
     };
     current.map_or(0, of)
@@ -205,7 +206,8 @@ fn views_agree_with_ledger(step: &LoanTransition<'_>) -> InvariantResult {
 fn unbilled_subsidy_max(view: &LoanView) -> i128 {
     let future = || view.rows.iter().filter(|row| row.due_on > view.as_of);
     let billing = future().find(|row| row.kind == RowKind::Instalment && row.due.interest.is_positive());
-    let is_started = |row: &&Row| row.kind == RowKind::Arrears || Some(row.key) == billing.map(|row| row.key);
+    let is_started =
+        |row: &&ScheduleRow| row.kind == RowKind::Arrears || Some(row.key) == billing.map(|row| row.key);
     future().filter(is_started).map(|row| row.subsidised.get()).sum()
 }
 
@@ -237,7 +239,7 @@ fn billed_instalments_are_unchanged(step: &LoanTransition<'_>) -> InvariantResul
         || event.option("from").is_some_and(|from| Day::parse(from) < Some(event.effective_on));
     let billed = |view: &LoanView| -> Vec<(Day, Money, Money, Money)> {
         let rows = view.rows.iter().filter(|row| row.due_on < event.effective_on);
-        let amounts = |row: &Row| (row.due_on, row.due.principal, row.due.interest, row.subsidised);
+        let amounts = |row: &ScheduleRow| (row.due_on, row.due.principal, row.due.interest, row.subsidised);
         rows.filter(|row| row.kind != RowKind::Extra).map(amounts).collect()
     };
     let (before, after) = (billed(&step.before.view), billed(&step.after.view));
@@ -358,11 +360,11 @@ fn future_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult
     }
     let rows = || view.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > view.as_of);
     // An early settlement ends the interest on the principal that it paid, so only the rest must accrue.
-    let accruing = |row: &Row| {
+    let accruing = |row: &ScheduleRow| {
         row.principal_scheduled()
             - if step.was_settled { row.principal_scheduled_paid() } else { Money::ZERO }
     };
-    let mut balance: Money = rows().map(Row::principal_scheduled).sum();
+    let mut balance: Money = rows().map(ScheduleRow::principal_scheduled).sum();
     let mut balance_min: Money = rows().map(accruing).sum();
     // The bounds of an instalment that defers its interest pass to the next one.
     let (mut charged_min, mut charged_max) = (0, 0);
@@ -378,7 +380,8 @@ fn future_interest_is_charged_once(step: &LoanTransition<'_>) -> InvariantResult
         charged_max += interest(view, balance, days) * 110 / 100 + slack;
         // A waiver whose own day accrues leaves the interest up to today in an instalment that starts tomorrow.
         let starts_tomorrow = view.as_of.plus_days(1) == Some(row.from);
-        let earlier_days = if starts_tomorrow { row.interest_settled.or_zero().get() } else { 0 };
+        let earlier_days =
+            if starts_tomorrow { row.interest_settled.clamp_to_non_negative().get() } else { 0 };
         let is_deferred = charged == 0 && may_defer_interest(step.after, row);
         if !is_deferred || rows().next_back() == Some(row) {
             let is_started = row.from <= view.as_of || may_bill_deferred_interest(step.after, row);
@@ -463,13 +466,15 @@ fn no_unearned_income_is_booked(step: &LoanTransition<'_>) -> InvariantResult {
     let paid = after.view.paid - before.view.paid;
     // Money that moves from the interest of future instalments to that of arrears leaves the total unchanged.
     let arrears_paid = arrears_interest_paid(&after.view) - arrears_interest_paid(&before.view);
-    let newly_paid = (paid.interest.max(arrears_paid).or_zero() + paid.penalties.or_zero()).get();
+    let newly_paid = (paid.interest.max(arrears_paid).clamp_to_non_negative()
+        + paid.penalties.clamp_to_non_negative())
+    .get();
     // An instalment that is moved to today bills its subsidy, which the borrower does not owe.
     let is_moved_to_today =
         step.operation.and_then(|event| Day::parse(event.option("to")?)) == Some(after.view.as_of);
     let subsidy =
         after.control_balances[Role::SubsidyReceivable] - before.control_balances[Role::SubsidyReceivable];
-    let newly_billed = if is_moved_to_today { subsidy.or_zero().get() } else { 0 };
+    let newly_billed = if is_moved_to_today { subsidy.clamp_to_non_negative().get() } else { 0 };
     let gain =
         interest_and_penalty_income(after) - interest_and_penalty_income(before) - newly_paid - newly_billed;
     if step.is_one_of_events_today(&["repay", "prepay"]) && before.view.given_up.is_none() {

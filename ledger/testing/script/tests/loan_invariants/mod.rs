@@ -164,7 +164,8 @@ impl InvariantCheckedLoan {
         self.record("L1", if errors.is_empty() { Ok(()) } else { Err(errors.join("; ")) });
         // For an older loan, the review also reports what the earlier rules posted.
         if after.loan.contract.behaviour == Behaviour::NEWEST {
-            let finding = self.harness.book.loans().review_loans(self.harness.book.accounts(), 0, 1).pop();
+            let finding =
+                self.harness.book.loans().find_loans_needing_review(self.harness.book.accounts(), 0, 1).pop();
             self.record("verify", finding.map_or(Ok(()), |finding| Err(finding.to_string())));
         }
         self.was_settled |= after.view.outstanding.principal.is_zero();

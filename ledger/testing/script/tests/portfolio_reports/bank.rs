@@ -86,9 +86,9 @@ impl Bank {
         }
         self.checkpoint_pages
             .extend(pages.into_iter().map(|page| ((page.table.number(), page.page), page.bytes)));
-        let mut restore = Restore::of(&frozen.header).unwrap();
+        let mut restore = Restore::for_header(&frozen.header).unwrap();
         for ((table, page), bytes) in &self.checkpoint_pages {
-            restore.page(*table, *page, bytes).unwrap();
+            restore.add_page_bytes(*table, *page, bytes).unwrap();
         }
         let restored = Self {
             book: restore.finish().unwrap(),
@@ -104,7 +104,7 @@ impl Bank {
 
     fn encode_collections_state(&self) -> Vec<u8> {
         let mut bytes = Vec::new();
-        self.book.collections().register().feed(&mut |part| bytes.extend_from_slice(part));
+        self.book.collections().register().visit_state_bytes(&mut |part| bytes.extend_from_slice(part));
         bytes
     }
 }

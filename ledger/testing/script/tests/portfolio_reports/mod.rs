@@ -7,7 +7,7 @@ mod bank;
 mod naive;
 
 use bank::{Bank, query};
-use fen_book::home::{SLOTS, Side, Slots};
+use fen_book::home::{SLOTS, ShardSplitSide, Slots};
 use fen_terms::Day;
 use naive::{
     ExpectedLoan, MonthEndLoans, ReportSums, add_expected_month_figures, add_to_report_sum,
@@ -162,10 +162,10 @@ impl RandomLoanHistory {
         for slot in 0..SLOTS {
             if slot % 2 == 0 { staying.add(slot) } else { moving.add(slot) }
         }
-        for (side, served) in [(Side::Parent, staying), (Side::Child, moving)] {
+        for (side, served) in [(ShardSplitSide::Parent, staying), (ShardSplitSide::Child, moving)] {
             let mut half = self.banks[0].restore_from_checkpoint();
             half.book.split_loans(&moving, side);
-            half.book.serve(&served, &served);
+            half.book.set_visible_and_owned_slots(&served, &served);
             self.banks.push(half);
         }
     }

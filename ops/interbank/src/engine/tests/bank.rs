@@ -12,8 +12,8 @@ use crate::store::PaymentStore;
 use fen_api::ClientError;
 use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, Outcome, Timestamp, Transfer,
-    TransferId,
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, Timestamp, TimestampedStatus,
+    Transfer, TransferId,
 };
 use fen_connection::Connection;
 use fen_ledger::Ledger;
@@ -64,14 +64,14 @@ impl LedgerClient for FailingLedger {
     fn create_accounts<'a>(
         &'a self,
         accounts: &'a [Account],
-    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateAccountStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateAccountStatus>>> {
         Box::pin(async { Ok(self.ledger.create_accounts(accounts).unwrap()) })
     }
 
     fn create_transfers<'a>(
         &'a self,
         transfers: &'a [Transfer],
-    ) -> LedgerCallFuture<'a, Vec<Outcome<CreateTransferStatus>>> {
+    ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateTransferStatus>>> {
         self.write(|| self.ledger.create_transfers(transfers).unwrap())
     }
 

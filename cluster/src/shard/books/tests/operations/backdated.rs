@@ -98,7 +98,7 @@ fn reversing_a_sale_refunds_its_discount() {
         let earned = fixture
             .net_balances()
             .into_iter()
-            .filter(|(id, _)| fen_book::receivables::is_discount_income(*id));
+            .filter(|(id, _)| fen_book::receivables::is_discount_income_account(*id));
         assert!(earned.map(|(_, net)| net).sum::<i128>() > 0, "some discount has been earned by now");
         let reversal = reversal_request(CustomerAction::SellClaimPart)
             .unwrap()

@@ -3,8 +3,8 @@
 
 use super::*;
 use fen_api::wire;
-use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOrder};
-use fen_book::receivables::order::{ReceivableAction, ReceivableOrder};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_terms::Day;
 use prost::Message;
 
@@ -76,7 +76,9 @@ impl OperationFixture {
         let mut bank = TestBank::new();
         bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
         let customers_moving = |moves: bool| {
-            (0..CUSTOMER_COUNT).map(customer_account_id).filter(move |id| moving_slots().holds(*id) == moves)
+            (0..CUSTOMER_COUNT)
+                .map(customer_account_id)
+                .filter(move |id| moving_slots().contains_account(*id) == moves)
         };
         let (customer_account, mut others) =
             (customers_moving(moves).next().unwrap(), customers_moving(!moves));
@@ -228,7 +230,7 @@ impl OperationFixture {
         leak_status_name(wire::LoanCommandReply::decode(&response[..]).unwrap().results.remove(0).name)
     }
 
-    fn send_agreements(&mut self, mut commands: Vec<AgreementOrder>) -> &'static str {
+    fn send_agreements(&mut self, mut commands: Vec<AgreementOperation>) -> &'static str {
         let shards = if commands[0].act.is_bank_wide() {
             0..self.bank.shards.len()
         } else {
@@ -243,8 +245,9 @@ impl OperationFixture {
     }
 
     /// Marks whether a receivable's future holder is on another shard, as a gateway does.
-    fn mark_remote_receivable_holders(&self, commands: &mut [AgreementOrder], debtor_shard: usize) {
-        let AgreementAction::Receivable(ReceivableOrder { act: operation, .. }) = &mut commands[0].act else {
+    fn mark_remote_receivable_holders(&self, commands: &mut [AgreementOperation], debtor_shard: usize) {
+        let AgreementAction::Receivable(ReceivableOperation { act: operation, .. }) = &mut commands[0].act
+        else {
             return;
         };
         let is_elsewhere = |holder: AccountId| {
@@ -280,8 +283,8 @@ impl OperationFixture {
     /// Reports the outcome of a payment for a part to the shard that stores the receivable.
     pub(super) fn settle_receivable_payment(&mut self, payment: &Transfer, is_paid: bool) -> &'static str {
         let operation = ReceivableAction::Settle { id: payment.id.get(), is_paid };
-        let command = ReceivableOrder { receivable_id: payment.user_data_128, act: operation };
-        let command = AgreementOrder {
+        let command = ReceivableOperation { receivable_id: payment.user_data_128, act: operation };
+        let command = AgreementOperation {
             account_id: AccountId::ZERO,
             effective_on: fen_book::BusinessDate::default(),
             act: AgreementAction::Receivable(command),

@@ -9,7 +9,7 @@ use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
-use fen_deposits::Accruing;
+use fen_deposits::AccrualCalculator;
 use fen_terms::Day;
 use std::collections::BTreeSet;
 
@@ -29,10 +29,13 @@ impl Book {
         let (own_terms, terms) =
             (self.deposits.terms_since_opening(index), self.deposits.terms_for_accrual_key(key));
         let balances = self.balances_earning_agreed_interest(index, through);
-        let earned =
-            Accruing { terms: &own_terms }.earned_by(&balances, self.deposits.accrues_from(index), through);
+        let earned = AccrualCalculator { terms: &own_terms }.earned_by_account(
+            &balances,
+            self.deposits.accrues_from(index),
+            through,
+        );
         let closing = balances.last().map_or(0, |(_, balance)| *balance);
-        let shares = Accruing { terms: &terms }.shares(closing, before);
+        let shares = AccrualCalculator { terms: &terms }.split_by_tier(closing, before);
         drop((own_terms, terms));
         let accruals = &mut self.deposits.accruals;
         if let Some(sums) = accruals.groups.get_mut(&key) {
@@ -51,8 +54,8 @@ impl Book {
         self.deposits.end_introductory_rates(today);
         let keys: Vec<_> = self.deposits.accruals.groups.keys().copied().collect();
         for key in keys {
-            let has_same_tiers =
-                Accruing { terms: &self.deposits.terms_for_accrual_key(key) }.has_same_tiers(before, today);
+            let has_same_tiers = AccrualCalculator { terms: &self.deposits.terms_for_accrual_key(key) }
+                .has_same_tiers(before, today);
             if !has_same_tiers {
                 self.deposits.requeue_accrual_group(key.0);
             }
@@ -62,23 +65,29 @@ impl Book {
             (self.deposits.terms_cache(), self.deposits.terms_cache());
         for (key, sums) in &mut accruals.groups {
             let terms = self.deposits.terms_for_accrual_key(*key);
-            sums.accrued_interest
-                .add(&Accruing { terms: &terms }.earned(&sums.balances_by_tier, through, today), true);
+            sums.accrued_interest.add(
+                &AccrualCalculator { terms: &terms }.earned(&sums.balances_by_tier, through, today),
+                true,
+            );
         }
         for index in core::mem::take(&mut accruals.changed_deposits) {
             if accruals.is_in_accrual_totals(index) {
                 let key = self.deposits.accrual_key(index, today);
-                let accruing = Accruing { terms: group_terms_cache.get(key) };
+                let accruing = AccrualCalculator { terms: group_terms_cache.get(key) };
                 let (closing, current) = self.previous_and_current_balance(index);
                 let sums = accruals.groups.entry(key).or_default();
-                sums.balances_by_tier.add(&accruing.shares(closing, before), false);
-                sums.balances_by_tier.add(&accruing.shares(current, today), true);
+                sums.balances_by_tier.add(&accruing.split_by_tier(closing, before), false);
+                sums.balances_by_tier.add(&accruing.split_by_tier(current, today), true);
             }
         }
         for (key, sums) in &mut accruals.groups {
             let terms = self.deposits.terms_for_accrual_key(*key);
             sums.accrued_interest.add(
-                &Accruing { terms: &terms }.earned(&sums.balances_by_tier, through.max(today), next_day),
+                &AccrualCalculator { terms: &terms }.earned(
+                    &sums.balances_by_tier,
+                    through.max(today),
+                    next_day,
+                ),
                 true,
             );
         }
@@ -95,7 +104,7 @@ impl Book {
                 self.balances_earning_agreed_interest(index, next_day),
             );
             let own_terms = deposit_terms_cache.get((key.0, self.deposits.record(index).opened_on));
-            let earned = Accruing { terms: own_terms }.earned_by(
+            let earned = AccrualCalculator { terms: own_terms }.earned_by_account(
                 &balances,
                 self.deposits.accrues_from(index),
                 next_day,
@@ -105,7 +114,7 @@ impl Book {
                 index,
                 key,
                 &earned,
-                &Accruing { terms: group_terms_cache.get(key) }.shares(current, today),
+                &AccrualCalculator { terms: group_terms_cache.get(key) }.split_by_tier(current, today),
             );
             // These balances exclude amounts whose value date is the day that is starting. If the deposit has
             // changed for that day, mark it so that the next day-end updates its totals.
@@ -156,7 +165,7 @@ impl Book {
     ) -> usize {
         let accruals = &self.deposits.accruals;
         let product = self.deposits.accrual_product(group);
-        let earned: [i128; 2] = Accruing { terms: &product.terms }
+        let earned: [i128; 2] = AccrualCalculator { terms: &product.terms }
             .in_minor_units(&accruals.unpaid_interest_of_group(group))
             .into();
         let mut posted: [i128; 2] = accruals.posted_by_group.get(&group).copied().unwrap_or_default().into();

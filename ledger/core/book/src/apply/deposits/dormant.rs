@@ -13,10 +13,10 @@ impl Book {
     pub(super) fn run_dormancy_checks(&mut self, next_day: Day, budget: usize) -> usize {
         let mut count = 0_usize;
         while count < budget {
-            let Some(index) = self.deposits.next_dormancy_check(next_day) else { break };
+            let Some(index) = self.deposits.pop_due_dormancy_check(next_day) else { break };
             self.current_day_end_task = Some(DayEndItem::Deposit(index).into());
             count = count.saturating_add(1);
-            let dormancy_date = self.deposits.would_be_dormant_on(index);
+            let dormancy_date = self.deposits.projected_dormancy_date(index);
             if dormancy_date.is_some_and(|date| date <= next_day) {
                 let record = self.deposits.record_mut(index);
                 (record.flags, record.dormant_on) = (record.flags | FLAG_DORMANT, next_day.number());

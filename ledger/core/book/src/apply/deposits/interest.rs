@@ -86,7 +86,7 @@ impl Book {
         let account_id = self.accounts.get(record.account).id;
         let customer = self.account_restrictions.customers.owner_of(account_id);
         let is_closed = customer.is_some_and(|customer| customer.record.state == CustomerState::Closed);
-        let product = self.deposits.product_version_at(record.product_version_index);
+        let product = self.deposits.product_version_by_index(record.product_version_index);
         let refunds_charges = self.behaviour().refunds_charges_of_reversed_payments();
         let reversed_payments = if refunds_charges { record.charge_and_refund_counts().1 } else { 0 };
         let refund = Amount::new(product.charges.payment.get().saturating_mul(u128::from(reversed_payments)));
@@ -133,7 +133,7 @@ impl Book {
             previous_balance = balance;
             Movement { on: on.max(opened_on), amount, booked_on: None }
         });
-        let terms = self.deposits.product_version_at(record.product_version_index).terms.clone();
+        let terms = self.deposits.product_version_by_index(record.product_version_index).terms.clone();
         Deposit { opened_on, through, closed_on: None, movements: movements.collect(), terms }
     }
 
@@ -201,7 +201,7 @@ impl Book {
     fn period_end_dates(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
         let record = self.deposits.record(index);
         let running = self.savings_calculator(
-            &self.deposits.product_version_at(record.product_version_index).terms,
+            &self.deposits.product_version_by_index(record.product_version_index).terms,
             day_from_number(record.opened_on),
         );
         let first = running.end_after(self.deposits.accrues_from(index));
@@ -287,7 +287,7 @@ impl Book {
     /// Returns whether a withdrawal is taken first from paid interest that does not compound.
     pub(crate) fn withdraws_paid_interest_first(&self, index: u32) -> bool {
         let terms =
-            &self.deposits.product_version_at(self.deposits.record(index).product_version_index).terms;
+            &self.deposits.product_version_by_index(self.deposits.record(index).product_version_index).terms;
         let compounds_after_maturity = self.behaviour().compounds_interest_after_maturity();
         let is_earning = terms.after_maturity.is_some_and(|after| after.on == MaturedOn::DepositAndInterest)
             && self.deposits.maturity_date(index).is_some_and(|matures_on| matures_on <= self.loans.today());
@@ -308,7 +308,7 @@ impl Book {
                 non_earning_interest.saturating_sub(non_earning_interest.min(amount));
         }
         let record = self.deposits.record(index);
-        let terms = &self.deposits.product_version_at(record.product_version_index).terms;
+        let terms = &self.deposits.product_version_by_index(record.product_version_index).terms;
         let is_settled_early =
             terms.term.is_some() && terms.early.is_some() && self.deposits.earns_interest_on(index, today);
         if non_earning_interest.saturating_sub(record.non_earning_interest) < amount && is_settled_early {
@@ -319,12 +319,12 @@ impl Book {
 
     /// Renews a term deposit with its entire balance, under the product's current terms.
     fn renew_term_deposit(&mut self, index: u32, from: Day) {
-        let id = self.deposits.product_version_at(self.deposits.record(index).product_version_index).id;
+        let id = self.deposits.product_version_by_index(self.deposits.record(index).product_version_index).id;
         let (version, _) =
             self.deposits.current_product_version(id).expect("a deposit's product is never removed");
         self.deposits.prune_balance_history_before(index, Day::MAX);
         self.deposits.sparse_details.early_withdrawal_penalties.remove(&index);
-        self.deposits.remove_paid_interest(index);
+        self.deposits.remove_non_earning_interest_state(index);
         self.deposits.accruals.enqueue(index);
         let record = self.deposits.record_mut(index);
         (record.product_version_index, record.opened_on, record.period_start) =
@@ -375,7 +375,7 @@ impl Book {
     ) -> bool {
         let record = *self.deposits.record(index);
         let account = *self.accounts.get(record.account);
-        let product = self.deposits.product_version_at(record.product_version_index).id;
+        let product = self.deposits.product_version_by_index(record.product_version_index).id;
         self.record_closing_balance(record.account);
         // Reversed interest is booked against interest expense, and refunded overdraft interest against
         // interest income.

@@ -10,7 +10,7 @@ mod sweeps;
 mod value_dates;
 
 use crate::account::{Account, AccountFlags};
-use crate::agreement::command::AgreementOrder;
+use crate::agreement::command::AgreementOperation;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
 use crate::command_batch::{AccountBatch, run};
@@ -41,7 +41,7 @@ impl Book {
         if let Some(status) = product.first_validation_error() {
             return status;
         }
-        if let Err(status) = product.terms.check_end()
+        if let Err(status) = product.terms.check_withdrawal_and_maturity_terms()
             && self.behaviour().validates_deposit_end_terms()
         {
             return Status::Terms(status);
@@ -105,7 +105,7 @@ impl Book {
 
     pub(crate) fn open_deposit(
         &mut self,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         product_id: u128,
         renews_at_maturity: bool,
         previous_timestamp: Timestamp,
@@ -121,7 +121,7 @@ impl Book {
             self.loans.business_days.last_timestamp_before_day(on, previous_timestamp),
         );
         self.loans.business_date = Some(on);
-        let terms = &self.deposits.product_version_at(product_version_index).terms;
+        let terms = &self.deposits.product_version_by_index(product_version_index).terms;
         let from = self.savings_calculator(terms, on).first_day();
         let record = DepositRecord {
             account: account_slot,
@@ -150,7 +150,7 @@ impl Book {
 
     fn plan_deposit_opening(
         &self,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         product_id: u128,
         renews: bool,
     ) -> Result<DepositOpeningPlan, Status> {
@@ -171,7 +171,7 @@ impl Book {
             .filter(|index| self.deposits.record(*index).is_open())
         {
             let record = self.deposits.record(index);
-            let is_identical = self.deposits.product_version_at(record.product_version_index).id
+            let is_identical = self.deposits.product_version_by_index(record.product_version_index).id
                 == product_id
                 && on.is_ok_and(|on| on.number() == record.opened_on);
             return Err(if is_identical { Status::Exists } else { Status::AccountIsADeposit });
@@ -200,7 +200,7 @@ impl Book {
 
     /// Returns the date of an operation, which must be the business date. A bank's first operation sets that
     /// date.
-    fn deposit_operation_date(&self, operation: &AgreementOrder) -> Result<Day, Status> {
+    fn deposit_operation_date(&self, operation: &AgreementOperation) -> Result<Day, Status> {
         let requested = Some(operation.effective_on.get()).filter(|number| *number != 0);
         let requested =
             requested.map(|number| Day::from_number(number).ok_or(Status::DateOutOfRange)).transpose()?;
@@ -214,7 +214,7 @@ impl Book {
 
     pub(crate) fn close_deposit(
         &mut self,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         previous_timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> Status {
@@ -241,7 +241,7 @@ impl Book {
         self.remove_sweep(index);
         self.deposits.prune_balance_history_before(index, Day::MAX);
         self.deposits.sparse_details.clear_deposit(index);
-        self.deposits.remove_paid_interest(index);
+        self.deposits.remove_non_earning_interest_state(index);
         let charges_month_once = self.behaviour().charges_each_month_once();
         let state = if charges_month_once { self.monthly_fee_flag_at_closure(index, today) } else { 0 };
         let record = self.deposits.record_mut(index);

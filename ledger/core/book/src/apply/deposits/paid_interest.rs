@@ -26,10 +26,12 @@ impl Book {
         let (is_withdrawn_first, is_term) =
             (self.withdraws_paid_interest_first(index), self.deposits.is_term_deposit(index));
         if !is_withdrawn_first {
-            self.deposits.remove_paid_interest(index);
-        } else if (uncompounded != 0 || !is_term) && !self.deposits.tracks_paid_interest(index) {
-            self.deposits
-                .store_paid_interest(index, &NonEarningInterestState::new(today, opening, uncompounded));
+            self.deposits.remove_non_earning_interest_state(index);
+        } else if (uncompounded != 0 || !is_term) && !self.deposits.tracks_non_earning_interest(index) {
+            self.deposits.store_non_earning_interest_state(
+                index,
+                &NonEarningInterestState::new(today, opening, uncompounded),
+            );
         }
     }
 
@@ -43,10 +45,9 @@ impl Book {
     pub(super) fn add_uncompounded_interest(&mut self, index: u32, net: i128) {
         let (today, current_balance) = (self.loans.today(), self.value_dated_balance(index));
         self.track_paid_interest(index, current_balance.saturating_sub(net));
-        if self
-            .deposits
-            .update_paid_interest(index, |paid| paid.record_posted_interest(today, current_balance, net))
-        {
+        if self.deposits.update_non_earning_interest_state(index, |paid| {
+            paid.record_posted_interest(today, current_balance, net)
+        }) {
             self.refresh_uncompounded_interest(index);
         } else {
             let record = self.deposits.record_mut(index);
@@ -63,11 +64,10 @@ impl Book {
         }
         let record = *self.deposits.record(index);
         let has_overdraft_interest =
-            self.deposits.product_version_at(record.product_version_index).terms.overdraft.is_some();
-        if self
-            .deposits
-            .update_paid_interest(index, |paid| paid.clamp_non_earning_interest(has_overdraft_interest))
-        {
+            self.deposits.product_version_by_index(record.product_version_index).terms.overdraft.is_some();
+        if self.deposits.update_non_earning_interest_state(index, |paid| {
+            paid.clamp_non_earning_interest(has_overdraft_interest)
+        }) {
             return self.refresh_uncompounded_interest(index);
         }
         let lower_bound = if has_overdraft_interest { 0 } else { record.non_earning_interest.min(0) };
@@ -91,7 +91,7 @@ impl Book {
         let before = self.value_dated_balance(index).saturating_sub(posted_now);
         let Some(paid) = self.deposits.non_earning_interest_state(index) else { return Vec::new() };
         let (corrected, balance_changes) = paid.with_value_date_change(before, change, posted);
-        self.deposits.store_paid_interest(index, &corrected);
+        self.deposits.store_non_earning_interest_state(index, &corrected);
         self.refresh_uncompounded_interest(index);
         balance_changes
     }
@@ -120,7 +120,7 @@ impl Book {
         let Some(paid) = self.deposits.non_earning_interest_state(index) else { return };
         let reversal = ReversedPayment { paid_on: paid_on.max(opened_on), back_on: today, amount };
         let paid = paid.with_payment_reversed(self.value_dated_balance(index), payment.get(), reversal);
-        self.deposits.store_paid_interest(index, &paid);
+        self.deposits.store_non_earning_interest_state(index, &paid);
         self.refresh_uncompounded_interest(index);
     }
 }

@@ -7,7 +7,7 @@
 use super::interest::DepositAmountsToPost;
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
-use crate::deposit::product::{Charges, DepositProduct, OverdrawnDays, year_month_number};
+use crate::deposit::product::{ChargedOverdraftDays, Charges, DepositProduct, year_month_number};
 use crate::deposit::register::{DepositRecord, FLAG_MONTHLY_FEE_CHARGED, day_from_number};
 use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp};
@@ -59,7 +59,7 @@ impl Book {
         from: Day,
         ends_on: Option<Day>,
     ) -> Option<UnpostedInterestPeriod> {
-        let id = self.deposits.product_version_at(self.deposits.record(index).product_version_index).id;
+        let id = self.deposits.product_version_by_index(self.deposits.record(index).product_version_index).id;
         let (newest, _) = self.deposits.current_product_version(id)?;
         let in_force_since = |version| self.deposits.sparse_details.version_effective_date(version);
         if !self.behaviour().uses_product_version_of_period() || in_force_since(newest) <= from {
@@ -87,7 +87,7 @@ impl Book {
         from: Day,
         ends_on: Option<Day>,
     ) -> (Option<UnpostedInterestPeriod>, Day) {
-        let terms = &self.deposits.product_version_at(product_version_index).terms;
+        let terms = &self.deposits.product_version_by_index(product_version_index).terms;
         let end = self
             .savings_calculator(terms, day_from_number(self.deposits.record(index).opened_on))
             .end_after(from);
@@ -106,9 +106,9 @@ impl Book {
         index: u32,
         period: &UnpostedInterestPeriod,
         balances: &[(Day, i128)],
-        charged: &mut OverdrawnDays,
+        charged: &mut ChargedOverdraftDays,
     ) -> Result<(DepositAmountsToPost, Amount), DepositStatus> {
-        let product = self.deposits.product_version_at(period.product_version_index);
+        let product = self.deposits.product_version_by_index(period.product_version_index);
         let (from, to) = (period.from, period.to);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let overdrawn = product.charges.overdraft_charges(free, balances, (from, to), charged);
@@ -118,7 +118,7 @@ impl Book {
         let is_complete = period.scheduled_end.is_some();
         let due = if self.behaviour().posts_overdraft_interest_separately() {
             let EarnedInPeriod { on_credit, on_overdraft, tax } =
-                running.earned_separately(from, to, is_complete, balances)?;
+                running.credit_and_overdraft_interest(from, to, is_complete, balances)?;
             DepositAmountsToPost {
                 interest: on_credit,
                 overdraft_interest: on_overdraft,
@@ -241,7 +241,7 @@ impl Book {
     /// half-month balance rule, that is the day before the period starts.
     fn first_balance_day_needed(&self, version: u32, period_start: Day) -> Day {
         let uses_previous_day =
-            self.deposits.product_version_at(version).terms.balance == BalanceRule::HalfMonths;
+            self.deposits.product_version_by_index(version).terms.balance == BalanceRule::HalfMonths;
         if uses_previous_day && self.behaviour().deducts_withdrawals_from_half_months() {
             day_before(period_start)
         } else {
@@ -257,11 +257,11 @@ impl Book {
         period: &UnpostedInterestPeriod,
         balances: &[(Day, i128)],
     ) -> (DepositAmountsToPost, Amount) {
-        let product = self.deposits.product_version_at(period.product_version_index);
+        let product = self.deposits.product_version_by_index(period.product_version_index);
         let free = product.terms.overdraft.map_or(Money::ZERO, |overdraft| overdraft.free);
         let days = (period.from, period.to);
         let overdrawn =
-            product.charges.overdraft_charges(free, balances, days, &mut OverdrawnDays::default());
+            product.charges.overdraft_charges(free, balances, days, &mut ChargedOverdraftDays::default());
         (
             DepositAmountsToPost::default(),
             self.periodic_charges(index, product, days).saturating_add(overdrawn),
@@ -325,8 +325,9 @@ impl Book {
         if self.behaviour().uses_product_version_of_period() {
             return self.interest_period_from(index, from, Some(today)).unwrap_or(remainder);
         }
-        let newest =
-            self.deposits.current_product_version(self.deposits.product_version_at(product_version_index).id);
+        let newest = self
+            .deposits
+            .current_product_version(self.deposits.product_version_by_index(product_version_index).id);
         let newest = newest.filter(|_| self.behaviour().closes_under_newest_product_version());
         UnpostedInterestPeriod {
             product_version_index: newest.map_or(product_version_index, |(newest, _)| newest),
@@ -340,7 +341,7 @@ impl Book {
         let record = self.deposits.record(index);
         let opened_on = day_from_number(record.opened_on);
         let is_charged =
-            !self.deposits.product_version_at(record.product_version_index).charges.monthly.is_zero();
+            !self.deposits.product_version_by_index(record.product_version_index).charges.monthly.is_zero();
         let is_opening_month = year_month_number(day_before(today)) <= year_month_number(opened_on);
         if today > opened_on && is_charged {
             FLAG_MONTHLY_FEE_CHARGED

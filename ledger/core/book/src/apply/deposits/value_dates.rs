@@ -19,7 +19,7 @@
 
 use super::interest::DepositAmountsToPost;
 use super::periods::day_before;
-use crate::agreement::command::{AgreementOrder, Correction};
+use crate::agreement::command::{AgreementOperation, Correction};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::is_bank_generated_id;
 use crate::book::Book;
@@ -113,7 +113,7 @@ impl Book {
     /// Sets the value date of a transfer on a deposit.
     pub(crate) fn set_transfer_value_date(
         &mut self,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         (transfer_id, value_on, correction): (TransferId, Day, Option<Correction>),
         before: Timestamp,
         prefetch: &Prefetch,
@@ -169,7 +169,7 @@ impl Book {
         if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
             return Status::InterestRefused;
         }
-        if self.deposits.product_version_at(record.product_version_index).terms.compounding
+        if self.deposits.product_version_by_index(record.product_version_index).terms.compounding
             != Compounding::None
         {
             // Interest that was overpaid or underpaid has itself earned interest since then.
@@ -214,7 +214,7 @@ impl Book {
     ) -> Result<(DepositAmountsToPost, Vec<(Day, i128)>), Status> {
         let record = self.deposits.record(movement_change.deposit_index);
         let (current, from) = (
-            &self.deposits.product_version_at(record.product_version_index).terms,
+            &self.deposits.product_version_by_index(record.product_version_index).terms,
             day_from_number(record.period_start),
         );
         let (_, (first, _)) = movement_change.balance_delta();
@@ -285,7 +285,7 @@ impl Book {
     fn terms_of_posted_periods(&self, index: u32, first: Day) -> Option<DepositTerms> {
         let record = self.deposits.record(index);
         let (current, end) = (
-            &self.deposits.product_version_at(record.product_version_index).terms,
+            &self.deposits.product_version_by_index(record.product_version_index).terms,
             day_from_number(record.period_start),
         );
         let mut terms = current.clone();
@@ -294,10 +294,10 @@ impl Book {
             let period =
                 self.interest_period_from(index, from, Some(end)).filter(|period| period.to > from)?;
             let version = period.product_version_index.min(record.product_version_index);
-            let DepositTerms { tiers, changes, .. } = &self.deposits.product_version_at(version).terms;
+            let DepositTerms { tiers, changes, .. } = &self.deposits.product_version_by_index(version).terms;
             let with_rates =
                 DepositTerms { tiers: tiers.clone(), changes: changes.clone(), ..current.clone() };
-            if with_rates != self.deposits.product_version_at(version).terms {
+            if with_rates != self.deposits.product_version_by_index(version).terms {
                 return None;
             }
             if previous.is_none() {

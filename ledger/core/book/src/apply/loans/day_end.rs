@@ -19,12 +19,12 @@ use crate::loan::day_end::{
 };
 use crate::loan::loans::ProductVersions;
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::product::ProductId;
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::outcome::Outcome;
+use crate::outcome::TimestampedStatus;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 use fen_terms::Day;
@@ -41,7 +41,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> DayEndReply {
         let reply = |book: &Self, status, is_done, loans| DayEndReply {
-            outcome: Outcome { timestamp: last, status },
+            outcome: TimestampedStatus { timestamp: last, status },
             is_done,
             business_date: book.loans.business_date().unwrap_or_default(),
             loans,
@@ -51,7 +51,7 @@ impl Book {
         };
         // Recording a month-end has a separate budget, so that `loans_max` does not affect where the recording pauses.
         let (was_recording, mut month_end_budget) =
-            (self.collections.pending_month_end_as_of().is_some(), CHUNK_LOANS);
+            (self.collections.day_after_pending_month_end().is_some(), CHUNK_LOANS);
         if !self.resume_month_end(&mut month_end_budget) {
             return reply(self, LoanStatus::Created, false, 0);
         }
@@ -349,7 +349,7 @@ impl Book {
         // The event's id is derived from the first of its reserved timestamps. Its transfers use the last ones.
         let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
-        let mut operation = LoanOrder {
+        let mut operation = LoanOperation {
             id,
             loan_id: self.loans.register.record(slot).id,
             effective_on: BusinessDate::new(yesterday.number()),
@@ -400,7 +400,7 @@ impl Book {
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         let (loan_id, effective_on) = (self.loans.register.record(slot).id, BusinessDate::new(day.number()));
         self.loans.business_date = Some(day.max(self.loans.today()));
-        let mut operation = LoanOrder { id, loan_id, effective_on, act: LoanAction::WriteOff };
+        let mut operation = LoanOperation { id, loan_id, effective_on, act: LoanAction::WriteOff };
         self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
     }
 
@@ -412,6 +412,6 @@ impl Book {
         let loan = self.loans.loan_at(slot, &self.accounts);
         let state = self.loans.life(&loan);
         let due = state.rows.iter().filter(|row| row.due_on <= day);
-        due.map(|row| row.outstanding().total().or_zero()).sum()
+        due.map(|row| row.outstanding().total().clamp_to_non_negative()).sum()
     }
 }

@@ -8,7 +8,7 @@
 use super::precalculation::PrecalculatedLoan;
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
-use crate::loan::order::{LoanAction, LoanOrder, Opening};
+use crate::loan::order::{LoanAction, LoanOperation, Opening};
 use crate::loan::register::{BorrowerKey, LoanSlot, customer_id_of};
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::quantity::{Timestamp, TransferId};
@@ -19,7 +19,7 @@ pub(super) const LOANS_PER_PREFETCH: usize = 32;
 
 impl Book {
     /// Prefetches the data that the next loan operations will read.
-    pub(super) fn prefetch_loan_operations(&self, operations: &[LoanOrder]) {
+    pub(super) fn prefetch_loan_operations(&self, operations: &[LoanOperation]) {
         let Self { loans, accounts, journal_tail, .. } = self;
         let register = &loans.register;
         let operations = operations.get(..LOANS_PER_PREFETCH).unwrap_or(operations);
@@ -85,7 +85,7 @@ impl Book {
 
     /// If this operation, which ends at timestamp `last`, is a repayment, assumes that the next one is too and prefetches
     /// the index entries for the ids of its last two transfers.
-    pub(super) fn prefetch_next_repayment_ids(&self, operation: &LoanOrder, last: Timestamp) {
+    pub(super) fn prefetch_next_repayment_ids(&self, operation: &LoanOperation, last: Timestamp) {
         if matches!(operation.act, LoanAction::Repay { .. }) {
             for offset in [TIMESTAMPS_PER_EVENT - 1, TIMESTAMPS_PER_EVENT] {
                 let timestamp = Timestamp::new(last.get().saturating_add(offset));

@@ -18,14 +18,14 @@ use crate::loan::command::{DECODE_INVARIANT_MESSAGE, LoanCommand, LoanOperationD
 use crate::loan::compact::PrecalculatedRepayment;
 use crate::loan::control::{Position, Role, control_account};
 use crate::loan::money::Money;
-use crate::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOrder};
+use crate::loan::order::{ALL_AMOUNTS_DUE, LoanAction, LoanOperation};
 use crate::loan::product::Product;
 use crate::loan::product_status::ProductStatus;
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
-use crate::outcome::Outcome;
-use crate::plan::loan::{CompactLoanTarget, LoanPlan, LoanPlanner, LoanRegisterUpdate, LoanRejection};
+use crate::outcome::TimestampedStatus;
+use crate::plan::loan::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegisterUpdate, LoanRejection};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountSlot, Amount, Code, Timestamp, TransferId};
 use fen_terms::Day;
@@ -50,7 +50,7 @@ impl Book {
         match LoanCommand::decode(body).expect(DECODE_INVARIANT_MESSAGE) {
             LoanCommand::PutProduct(product) => {
                 let status = self.put_product(&product, timestamp, prefetch);
-                LoanReply::Product(Outcome { timestamp, status })
+                LoanReply::Product(TimestampedStatus { timestamp, status })
             }
             LoanCommand::Orders(_) => unreachable!("loan operations are handled above"),
             LoanCommand::DayEnd { through, loans_max } => {
@@ -98,7 +98,7 @@ impl Book {
         mut operations: LoanOperationDecoder<'_>,
         last: Timestamp,
         prefetch: &Prefetch,
-    ) -> Vec<Outcome<LoanStatus>> {
+    ) -> Vec<TimestampedStatus<LoanStatus>> {
         let count = u64::from(operations.remaining());
         let before = last.get().saturating_sub(count.saturating_mul(TIMESTAMPS_PER_EVENT));
         let mut outcomes = Vec::with_capacity(usize::try_from(count).unwrap_or(0));
@@ -126,11 +126,11 @@ impl Book {
 
     pub(crate) fn apply_loan_operation(
         &mut self,
-        operation: &mut LoanOrder,
+        operation: &mut LoanOperation,
         initiator: Originator,
         timestamp: Timestamp,
         prefetch: &Prefetch,
-    ) -> Outcome<LoanStatus> {
+    ) -> TimestampedStatus<LoanStatus> {
         self.apply_precalculated_operation(operation, initiator, (timestamp, prefetch), None)
     }
 
@@ -138,15 +138,15 @@ impl Book {
     /// check still runs.
     fn apply_precalculated_operation(
         &mut self,
-        operation: &mut LoanOrder,
+        operation: &mut LoanOperation,
         initiator: Originator,
         (timestamp, prefetch): (Timestamp, &Prefetch),
         precalculated_repayment: Option<(LoanSlot, &PrecalculatedRepayment)>,
-    ) -> Outcome<LoanStatus> {
+    ) -> TimestampedStatus<LoanStatus> {
         if self.microfinance.takings_loans_by_id.contains_key(&operation.loan_id) {
             let opens = matches!(operation.act, LoanAction::OpenLine(_) | LoanAction::Disburse(_));
             let status = if opens { LoanStatus::LoanExists } else { LoanStatus::LoanNotFound };
-            return Outcome { timestamp, status };
+            return TimestampedStatus { timestamp, status };
         }
         self.loans.fill_defaults(operation, timestamp);
         self.record_month_end_before_change(operation.loan_id);
@@ -170,11 +170,11 @@ impl Book {
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
                     }
-                    Outcome { timestamp, status: LoanStatus::Created }
+                    TimestampedStatus { timestamp, status: LoanStatus::Created }
                 }
                 Err(status) => {
                     self.mark_event_id_rejected(operation.id, status);
-                    Outcome { timestamp, status }
+                    TimestampedStatus { timestamp, status }
                 }
             },
             Err(rejection) => rejected_outcome(rejection, timestamp),
@@ -183,7 +183,7 @@ impl Book {
 
     /// Resolves a repayment of the amount due to a concrete amount. If the account has less and the product
     /// allows partial collection, uses the available balance.
-    fn resolve_due_amount(&self, operation: &mut LoanOrder) {
+    fn resolve_due_amount(&self, operation: &mut LoanOperation) {
         let LoanAction::Repay { account_id, amount, .. } = &mut operation.act else { return };
         if *amount != ALL_AMOUNTS_DUE {
             return;
@@ -215,7 +215,7 @@ impl Book {
     /// if the payer is not allowed to make that payment.
     fn check_payer_and_post(
         &mut self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         plan: &LoanPlan,
         initiator: Originator,
         (timestamp, prefetch): (Timestamp, &Prefetch),
@@ -241,7 +241,7 @@ impl Book {
     /// Posts a plan's changes to the product's control accounts and to the external account.
     fn post_loan_plan(
         &mut self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         plan: &LoanPlan,
         counted_spending: u64,
         (timestamp, prefetch): (Timestamp, &Prefetch),
@@ -285,7 +285,12 @@ impl Book {
     }
 
     /// Records a posted event in the loan register.
-    fn record_event_in_loan_register(&mut self, operation: &LoanOrder, plan: LoanPlan, timestamp: Timestamp) {
+    fn record_event_in_loan_register(
+        &mut self,
+        operation: &LoanOperation,
+        plan: LoanPlan,
+        timestamp: Timestamp,
+    ) {
         let before = Timestamp::new(timestamp.get().saturating_sub(TIMESTAMPS_PER_EVENT));
         self.begin_business_date(
             plan.today,
@@ -304,8 +309,8 @@ impl Book {
                 unbilled: (before, after),
             } => {
                 let slot = match target {
-                    CompactLoanTarget::Existing(slot) => slot,
-                    CompactLoanTarget::New { agreement, account } => {
+                    CompactLoanDestination::Existing(slot) => slot,
+                    CompactLoanDestination::New { agreement, account } => {
                         loans.open_with_agreement(operation, agreement, account)
                     }
                 };
@@ -358,6 +363,6 @@ pub(super) fn accrued_interest_change(interest: Money) -> Position {
     position
 }
 
-fn rejected_outcome((status, timestamp): LoanRejection, now: Timestamp) -> Outcome<LoanStatus> {
-    Outcome { timestamp: timestamp.unwrap_or(now), status }
+fn rejected_outcome((status, timestamp): LoanRejection, now: Timestamp) -> TimestampedStatus<LoanStatus> {
+    TimestampedStatus { timestamp: timestamp.unwrap_or(now), status }
 }

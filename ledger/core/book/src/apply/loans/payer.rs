@@ -10,7 +10,7 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::loan::codes::CONTROL_CODE;
 use crate::loan::control::{Role, control_account};
-use crate::loan::order::{LoanAction, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::register::customer_id_of;
 use crate::plan::loan::LoanPlan;
 use crate::plan::{PaymentToCheck, PlanningView};
@@ -34,7 +34,7 @@ impl Book {
     /// Returns the voluntary part of a client's repayment, if the paying account or its customer is restricted.
     pub(super) fn voluntary_payment(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         plan: &LoanPlan,
         initiator: Originator,
     ) -> Option<VoluntaryPayment> {
@@ -62,7 +62,7 @@ impl Book {
             // A written-off loan is due in full.
             return None;
         } else {
-            (moved - self.unpaid_amount_due_through(loan, plan.today)).or_zero()
+            (moved - self.unpaid_amount_due_through(loan, plan.today)).clamp_to_non_negative()
         };
         let payee = control_account(plan.product_id, Role::Principal);
         voluntary.is_positive().then(|| VoluntaryPayment {
@@ -104,7 +104,7 @@ impl Book {
     /// Reverses the spending that was counted for a repayment when that repayment is reversed.
     pub(super) fn remove_repayment_from_spending(
         &mut self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) {

@@ -2,7 +2,7 @@
 
 use crate::bank_ids::Originator;
 use crate::book::Book;
-use crate::loan::order::{LoanAction, LoanId, LoanOrder, Reschedule};
+use crate::loan::order::{LoanAction, LoanId, LoanOperation, Reschedule};
 use crate::loan::status::LoanStatus;
 use crate::loan::view::LoanView;
 use crate::plan::loan::{LoanPlanner, LoanRegisterUpdate};
@@ -30,7 +30,7 @@ impl Book {
         }
         let unused =
             (FIRST_PREVIEW_EVENT_ID..u128::MAX).find(|id| loans.register.events.find_slot(*id).is_none());
-        let operation = LoanOrder {
+        let operation = LoanOperation {
             id: unused.unwrap_or(FIRST_PREVIEW_EVENT_ID),
             loan_id,
             effective_on: BusinessDate::new(effective_on.unwrap_or(loans.today()).number()),

@@ -2,7 +2,7 @@
 
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
-use crate::loan::order::{LoanAction, LoanOrder, Reschedule};
+use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
@@ -57,7 +57,8 @@ impl Book {
             self.loans.repricing_attempts(&self.loans.loan_at(slot, &self.accounts), earliest, yesterday);
         for (on, rate) in attempts {
             let act = LoanAction::Reschedule(Reschedule { rate: Some(rate), ..Reschedule::default() });
-            let mut operation = LoanOrder { id, loan_id, effective_on: BusinessDate::new(on.number()), act };
+            let mut operation =
+                LoanOperation { id, loan_id, effective_on: BusinessDate::new(on.number()), act };
             let outcome = self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
             if outcome.status == LoanStatus::Created {
                 return Some(on);

@@ -5,7 +5,7 @@ use crate::book::Book;
 use crate::loan::classes::Class;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
-use crate::loan::portfolio::{AGEING_BUCKETS, Portfolio, ProductPortfolio, Slice};
+use crate::loan::portfolio::{AGEING_BUCKETS, LoanGroupTotals, Portfolio, ProductPortfolio};
 use crate::loan::product::ProductId;
 use crate::loan::register::{BorrowerKey, customer_id_of};
 use crate::microfinance::view::TakingsLoanSummary;
@@ -25,7 +25,7 @@ const MICROFINANCE_CONTROL_ROLES: [Role; 6] = [
 fn add_to_portfolio_slices(
     product: &mut ProductPortfolio,
     classification: (u32, Class, u8, bool),
-    added: Slice,
+    added: LoanGroupTotals,
 ) {
     let (days_past_due, class, stage, is_non_accrual) = classification;
     let class = Class::ALL.iter().position(|candidate| *candidate == class);
@@ -63,7 +63,7 @@ fn add_takings_loan(product: &mut ProductPortfolio, loan: &TakingsLoanSummary) {
         vintage.principal += loan.principal;
         vintage.principal_past_due_30 += past_due(30);
         vintage.principal_past_due_90 += past_due(90);
-        let added = Slice { loans: 1, principal: loan.principal, provision: loan.provision };
+        let added = LoanGroupTotals { loans: 1, principal: loan.principal, provision: loan.provision };
         add_to_portfolio_slices(
             product,
             (loan.days_past_due, loan.class, loan.stage, loan.is_non_accrual),
@@ -100,7 +100,8 @@ impl Book {
             let classification = self
                 .secured_loan_summary(*id)
                 .map_or((0, Class::Normal, 1, false), |loan| loan.classification);
-            let relief = Slice { provision: -security.provision_relief, ..Slice::default() };
+            let relief =
+                LoanGroupTotals { provision: -security.provision_relief, ..LoanGroupTotals::default() };
             add_to_portfolio_slices(
                 product_portfolio_mut(&mut portfolio, security.product_id),
                 classification,

@@ -11,7 +11,7 @@ use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::loan::control::{Role, control_account};
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanId, LoanOrder};
+use crate::loan::order::{LoanAction, LoanId, LoanOperation};
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
 use crate::microfinance::MicrofinanceStatus as Status;
@@ -86,7 +86,8 @@ impl Book {
         let funds_of = |member: &AccountId| {
             let link = loan.security_link(*member, SecurityProviderRole::GroupMember);
             let state = self.microfinance.cross_shard_security.security_link_state(&link);
-            let remote = (state.available_cover.unwrap_or_default() - state.called_uncollected).or_zero();
+            let remote = (state.available_cover.unwrap_or_default() - state.called_uncollected)
+                .clamp_to_non_negative();
             (
                 self.accounts
                     .slot_of(*member)
@@ -140,7 +141,7 @@ impl Book {
                 LoanAction::Repay { account_id, amount: amount.to_amount(), in_advance: None }
             };
             let effective_on = BusinessDate::new(self.loans.today().number());
-            let mut operation = LoanOrder { id, loan_id: loan.id, effective_on, act };
+            let mut operation = LoanOperation { id, loan_id: loan.id, effective_on, act };
             let last = Timestamp::new(after.get().saturating_add(TIMESTAMPS_PER_EVENT));
             let status = self.apply_loan_operation(&mut operation, Originator::Bank, last, prefetch).status;
             require(status == LoanStatus::Created, AgreementStatus::Loan(status))?;
@@ -179,9 +180,10 @@ impl Book {
             // Clamping to the guaranteed amount matters only if the guarantee was released and given again between
             // a payment and its reversal.
             guarantee.paid_by_guarantor =
-                (guarantee.paid_by_guarantor + amount).or_zero().min(guarantee.amount);
-            guarantee.baseline_liability =
-                (liability - amount).or_zero().min(guarantee.amount - guarantee.paid_by_guarantor);
+                (guarantee.paid_by_guarantor + amount).clamp_to_non_negative().min(guarantee.amount);
+            guarantee.baseline_liability = (liability - amount)
+                .clamp_to_non_negative()
+                .min(guarantee.amount - guarantee.paid_by_guarantor);
             guarantee.baseline_loan_debt = debt;
         }
         self.update_security(link.loan_id);
@@ -190,7 +192,7 @@ impl Book {
     /// Updates a loan's security after an event. Reversing a called repayment refunds the party and restores their
     /// liability.
     #[inline]
-    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOrder) {
+    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOperation) {
         if let LoanAction::Reverse { event_id } = &operation.act
             && let Some((link, amount)) = self.microfinance.security_call_repayments.remove(event_id)
         {

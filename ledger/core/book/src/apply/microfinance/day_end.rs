@@ -70,7 +70,7 @@ impl Book {
             preceding_timestamp,
         };
         let closed = evaluation_date.plus_days(-1).unwrap_or(evaluation_date);
-        let mut last = self.change_takings_loan(key, details, &|loan| {
+        let mut last = self.update_and_post_takings_loan(key, details, &|loan| {
             if amount.is_positive() {
                 loan.repay(amount, closed);
             }

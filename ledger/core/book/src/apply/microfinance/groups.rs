@@ -32,7 +32,7 @@ impl Book {
         member: AccountId,
         ledger: LedgerCode,
     ) -> Result<(), Status> {
-        let slot = self.microfinance_account_slot(member).ok();
+        let slot = self.eligible_customer_account_slot(member).ok();
         slot.filter(|slot| self.accounts.get(*slot).ledger == ledger).ok_or(Status::MemberNotFound)?;
         let is_free = self.microfinance.group_leader_of(member).is_none_or(|other| other == leader);
         if is_free { Ok(()) } else { Err(Status::MemberIsInAGroup) }
@@ -49,7 +49,7 @@ impl Book {
     }
 
     pub(super) fn set_group(&mut self, leader: AccountId, others: &[AccountId]) -> OperationResult {
-        let ledger = self.accounts.get(self.microfinance_account_slot(leader)?).ledger;
+        let ledger = self.accounts.get(self.eligible_customer_account_slot(leader)?).ledger;
         let members: Vec<AccountId> =
             if others.is_empty() { Vec::new() } else { [leader].iter().chain(others).copied().collect() };
         let previous = self.microfinance.group_members_of(leader).to_vec();

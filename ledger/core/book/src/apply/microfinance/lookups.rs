@@ -71,8 +71,8 @@ impl Book {
     }
 
     /// Returns a takings loan's summary, unless it has moved to another shard.
-    fn takings_summary(&self, key: TakingsLoanKey) -> Option<TakingsLoanSummary> {
-        let (loan, account) = (self.microfinance.loan(key), self.accounts.read(key.0));
+    fn takings_loan_summary(&self, key: TakingsLoanKey) -> Option<TakingsLoanSummary> {
+        let (loan, account) = (self.microfinance.loan(key), self.accounts.get_copy(key.0));
         if !self.accounts.serves(account.id) {
             return None;
         }
@@ -104,7 +104,7 @@ impl Book {
 
     /// Iterates over the takings loans of the customers that this book serves, in order of id.
     pub fn takings_loans(&self) -> impl Iterator<Item = TakingsLoanSummary> + '_ {
-        self.microfinance.takings_loans_by_id.values().filter_map(|key| self.takings_summary(*key))
+        self.microfinance.takings_loans_by_id.values().filter_map(|key| self.takings_loan_summary(*key))
     }
 
     /// Returns a takings loan as of the business date.
@@ -112,7 +112,7 @@ impl Book {
         let key = *self.microfinance.takings_loans_by_id.get(&id)?;
         let loan = self.microfinance.loan(key);
         Some(TakingsLoanView {
-            summary: self.takings_summary(key)?,
+            summary: self.takings_loan_summary(key)?,
             terms: loan.terms,
             fee_earned: loan.fee_earned,
             written_off: loan
@@ -141,7 +141,7 @@ impl Book {
         let Some(key) = self.microfinance.takings_loans_by_id.get(&id) else {
             return self.ordinary_loan_summary(id);
         };
-        let loan = self.takings_summary(*key)?;
+        let loan = self.takings_loan_summary(*key)?;
         Some(SecuredLoanSummary {
             id,
             account_id: loan.account_id,
@@ -160,7 +160,7 @@ impl Book {
         let (slot, loan) = (self.loans.register.slot_of(id)?, self.loans.view(id, &self.accounts)?);
         let (debt, overdue) = match (loan.state, loan.given_up) {
             (LoanState::WrittenOff, Some(lost)) => {
-                let claim = (lost.parts.total() - lost.recovered).or_zero();
+                let claim = (lost.parts.total() - lost.recovered).clamp_to_non_negative();
                 (claim.min(lost.parts.principal), claim)
             }
             (LoanState::Active | LoanState::ChargedOff, _) => {

@@ -11,7 +11,7 @@ mod sales;
 mod security;
 mod takings;
 
-use crate::agreement::command::AgreementOrder;
+use crate::agreement::command::AgreementOperation;
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
 use crate::loan::status::LoanStatus;
@@ -42,7 +42,7 @@ impl Book {
     /// Applies a microfinance operation. Its records get the timestamps that follow `after`.
     pub(crate) fn apply_microfinance(
         &mut self,
-        operation: &AgreementOrder,
+        operation: &AgreementOperation,
         action: &Action,
         after: Timestamp,
         prefetch: &Prefetch,

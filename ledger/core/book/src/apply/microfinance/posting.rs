@@ -134,7 +134,7 @@ impl Book {
 
     /// Changes a takings loan, posts the difference in its position and updates everything that depends on
     /// it. Returns the last timestamp used.
-    pub(super) fn change_takings_loan(
+    pub(super) fn update_and_post_takings_loan(
         &mut self,
         key: TakingsLoanKey,
         details: PostingDetails,
@@ -144,7 +144,7 @@ impl Book {
         self.post_takings_loan(key, &before, details, change)
     }
 
-    /// Like [`Book::change_takings_loan`], given the position that was posted before.
+    /// Like [`Book::update_and_post_takings_loan`], given the position that was posted before.
     pub(super) fn post_takings_loan(
         &mut self,
         key: TakingsLoanKey,
@@ -162,7 +162,8 @@ impl Book {
         );
         let (ids, next_processing_day) = ((loan.product_id, loan.id), loan.next_processing_day);
         let mut difference = loan.ledger_position().since(before);
-        let repaid = details.external_account_change.map_or(Money::ZERO, |(_, amount)| amount.or_zero());
+        let repaid =
+            details.external_account_change.map_or(Money::ZERO, |(_, amount)| amount.clamp_to_non_negative());
         account.update_repayment_intervals(details.preceding_timestamp, repaid);
         if next_processing_day != woke_on {
             if let Some(day) = woke_on {

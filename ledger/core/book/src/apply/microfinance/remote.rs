@@ -4,7 +4,7 @@ mod borrower;
 mod inquiries;
 mod party;
 
-use crate::agreement::command::{AgreementAction, AgreementOrder};
+use crate::agreement::command::{AgreementAction, AgreementOperation};
 use crate::book::Book;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
@@ -15,9 +15,9 @@ use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
 
 /// Builds the operation that delivers a message.
-fn message_delivery_operation(from: AccountId, to: AccountId, payload: Payload) -> AgreementOrder {
+fn message_delivery_operation(from: AccountId, to: AccountId, payload: Payload) -> AgreementOperation {
     let act = AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage { from, payload })));
-    AgreementOrder { account_id: to, effective_on: BusinessDate::default(), act }
+    AgreementOperation { account_id: to, effective_on: BusinessDate::default(), act }
 }
 
 fn reply_payload(result: Result<(), MicrofinanceStatus>) -> Payload {
@@ -80,7 +80,7 @@ impl Book {
 
     /// Returns the replies to a message. For a client's operation, returns the inquiries that other shards must
     /// confirm before it is submitted. Returns `None` if the operation's account has moved to another shard.
-    pub fn security_replies(&self, operation: &AgreementOrder) -> Option<Vec<AgreementOrder>> {
+    pub fn security_replies(&self, operation: &AgreementOperation) -> Option<Vec<AgreementOperation>> {
         let to = Some(operation.account_id).filter(|account| self.accounts.serves(*account))?;
         let Some(action) = operation.act.as_microfinance() else { return Some(Vec::new()) };
         let Some(SecurityMessage { from, payload }) = action.message() else {
@@ -112,7 +112,7 @@ impl Book {
 
     /// Returns all messages that other shards have not acknowledged. Each is an operation for the shard of its
     /// account.
-    pub fn security_outbox(&self) -> Vec<AgreementOrder> {
+    pub fn security_outbox(&self) -> Vec<AgreementOperation> {
         let remote = &self.microfinance.cross_shard_security;
         let requests =
             remote.unacknowledged_links.iter().filter_map(|link| self.security_request_message(link));
@@ -125,7 +125,7 @@ impl Book {
     }
 
     /// Returns the part of the outbox that an operation on an account and a loan can have added.
-    fn outbox_for_account_and_loan(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOrder> {
+    fn outbox_for_account_and_loan(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOperation> {
         let remote = &self.microfinance.cross_shard_security;
         let links = remote.unacknowledged_links.range(SecurityLink::first_key_for_loan(loan_id)..);
         let links = links.take_while(|link| link.loan_id == loan_id);
@@ -141,7 +141,7 @@ impl Book {
 
     // After a split, both books have a copy of the outbox. Each sends only the messages of its own customers.
 
-    fn security_request_message(&self, link: &SecurityLink) -> Option<AgreementOrder> {
+    fn security_request_message(&self, link: &SecurityLink) -> Option<AgreementOperation> {
         let payload = Payload::LinkRequest(
             *link,
             self.microfinance.cross_shard_security.security_link_state(link).request,
@@ -150,7 +150,10 @@ impl Book {
             .then(|| message_delivery_operation(link.borrower, link.provider_account, payload))
     }
 
-    fn group_membership_message(&self, (leader, member): (AccountId, AccountId)) -> Option<AgreementOrder> {
+    fn group_membership_message(
+        &self,
+        (leader, member): (AccountId, AccountId),
+    ) -> Option<AgreementOperation> {
         let payload = Payload::GroupUpdate(
             self.group_version(leader),
             self.microfinance.group_members_of(leader).to_vec(),
@@ -158,7 +161,7 @@ impl Book {
         self.is_local_account(leader).then(|| message_delivery_operation(leader, member, payload))
     }
 
-    fn security_report_message(&self, key: &SecurityCommitmentKey) -> Option<AgreementOrder> {
+    fn security_report_message(&self, key: &SecurityCommitmentKey) -> Option<AgreementOperation> {
         let link = self.microfinance.cross_shard_security.provider_commitments.get(key)?.link;
         let payload = Payload::LinkReport(link, self.build_security_report(&link));
         self.is_local_account(link.provider_account)

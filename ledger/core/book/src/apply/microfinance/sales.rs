@@ -21,8 +21,8 @@ use crate::command_batch::{BatchProcessor, EventPosition, run};
 use crate::loan::money::Money;
 use crate::microfinance::takings::TakingsLoan;
 use crate::microfinance::takings_account::{SaleReversalRefund, TakingsAccount};
-use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_SALE};
-use crate::outcome::Outcome;
+use crate::microfinance::{TAKINGS_REFUND_CODE, TAKINGS_SHARE_CODE, TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS};
+use crate::outcome::TimestampedStatus;
 use crate::plan::{
     BalanceEffect, PlannedChainChanges, PlanningView, SpendingKind, TransferPlan, TransferRequest,
 };
@@ -32,9 +32,9 @@ use crate::reversal::reversed_payment_id;
 use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
 
-/// [`TIMESTAMPS_PER_SALE`] as a number of timestamps.
+/// [`TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS`] as a number of timestamps.
 const TIMESTAMPS_PER_SALE_U64: u64 = 8;
-const _: () = assert!(TIMESTAMPS_PER_SALE == 8, "the two constants must be equal");
+const _: () = assert!(TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS == 8, "the two constants must be equal");
 
 /// The number of a transfer's timestamps that precede its own.
 const REFUND_TIMESTAMP_COUNT: u64 = 3;
@@ -70,7 +70,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         view: PlanningView<'_>,
         events: &[Transfer],
         position: EventPosition,
-    ) -> Result<Self::Plan, Outcome<B::Status>> {
+    ) -> Result<Self::Plan, TimestampedStatus<B::Status>> {
         let transfer = &events[position.index];
         let refund =
             if transfer.user_data_128 == 0 { None } else { plan_sale_reversal_refund(view, transfer) };
@@ -102,8 +102,11 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         let share =
             loans.map(|loan| loan.loan_share_of_incoming_transfer(&plan.record)).max().unwrap_or_default();
         // After a refund in the chain, any of the loans may be owed again.
-        let repayment =
-            if may_reopen { share } else { share.min((account.total_owed() - planned).or_zero()) };
+        let repayment = if may_reopen {
+            share
+        } else {
+            share.min((account.total_owed() - planned).clamp_to_non_negative())
+        };
         overlay.record_takings_repayment(book, plan.credit, repayment);
     }
 
@@ -131,7 +134,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
         B::record_rejection(book, event, status);
     }
 
-    fn rejected(outcome: Outcome<B::Status>) -> B::Output {
+    fn rejected(outcome: TimestampedStatus<B::Status>) -> B::Output {
         B::rejected(outcome)
     }
 
@@ -249,7 +252,7 @@ impl Book {
             evaluation_date,
             preceding_timestamp,
         };
-        self.change_takings_loan((slot, share.loan_index), details, &|loan: &mut TakingsLoan| {
+        self.update_and_post_takings_loan((slot, share.loan_index), details, &|loan: &mut TakingsLoan| {
             loan.repay(amount, share.sale_date.unwrap_or(evaluation_date));
             if share.sale_date.is_none() {
                 loan.repaid_via_other_shards += amount;
@@ -269,9 +272,10 @@ impl Book {
             evaluation_date,
             preceding_timestamp,
         };
-        self.change_takings_loan((slot, refund.loan_index), details, &|loan: &mut TakingsLoan| {
+        self.update_and_post_takings_loan((slot, refund.loan_index), details, &|loan: &mut TakingsLoan| {
             if refund.sale_date.is_none() {
-                loan.repaid_via_other_shards = (loan.repaid_via_other_shards - amount).or_zero();
+                loan.repaid_via_other_shards =
+                    (loan.repaid_via_other_shards - amount).clamp_to_non_negative();
             }
             loan.reverse_repayment(amount, refund.sale_date.unwrap_or(evaluation_date));
         });
@@ -304,6 +308,10 @@ impl Command<'_> {
             self,
             Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) | Self::EndChains(_)
         );
-        self.timestamp_count().saturating_mul(if has_transfers { TIMESTAMPS_PER_SALE } else { 1 })
+        self.timestamp_count().saturating_mul(if has_transfers {
+            TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS
+        } else {
+            1
+        })
     }
 }

@@ -121,7 +121,7 @@ impl Book {
         ledger: LedgerCode,
         amount: Money,
     ) -> Result<(), Status> {
-        let slot = self.microfinance_account_slot(link.provider_account).ok();
+        let slot = self.eligible_customer_account_slot(link.provider_account).ok();
         let slot = slot.filter(|slot| self.accounts.get(*slot).ledger == ledger);
         let slot = slot.ok_or(Status::GuarantorNotFound)?;
         let holds = self.account_restrictions.get(slot).map(|restrictions| &restrictions.holds);
@@ -215,7 +215,7 @@ impl Book {
         value: Amount,
     ) -> OperationResult {
         check_id(key.1)?;
-        self.microfinance_account_slot(key.0)?;
+        self.eligible_customer_account_slot(key.0)?;
         let value = Money::from_amount(value).ok_or(Status::ValueOutOfRange)?;
         let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
         if let Some(item) = self.microfinance.collateral.get(&key) {

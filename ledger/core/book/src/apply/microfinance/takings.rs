@@ -32,7 +32,10 @@ pub(super) fn require_positive(amount: Amount) -> Result<Money, AgreementStatus>
 
 impl Book {
     /// Returns the slot of an open customer account that can hold a credit balance.
-    pub(super) fn microfinance_account_slot(&self, id: AccountId) -> Result<AccountSlot, AgreementStatus> {
+    pub(super) fn eligible_customer_account_slot(
+        &self,
+        id: AccountId,
+    ) -> Result<AccountSlot, AgreementStatus> {
         let slot = self.accounts.slot_of(id).ok_or(AgreementStatus::AccountNotFound)?;
         let flags = self.accounts.get(slot).flags;
         let is_closed =
@@ -64,7 +67,7 @@ impl Book {
             return Err(status.into());
         }
         let product = self.loans.product(product_id).ok_or(AgreementStatus::ProductNotFound)?;
-        let slot = self.microfinance_account_slot(account_id)?;
+        let slot = self.eligible_customer_account_slot(account_id)?;
         let has_same_ledger = self.accounts.get(slot).ledger == product.ledger;
         require(has_same_ledger, AgreementStatus::AccountMustHaveTheProductsLedger)?;
         let today = self.loans.business_date.ok_or(Status::NoBusinessDate)?;
@@ -130,8 +133,8 @@ impl Book {
         );
         let rules = [
             (product.is_stopped, LoanStatus::ProductStopped),
-            (product.amount.is_below(amount), LoanStatus::AmountBelowProductMinimum),
-            (product.amount.is_above(amount), LoanStatus::AmountAboveProductMaximum),
+            (product.amount.is_value_below(amount), LoanStatus::AmountBelowProductMinimum),
+            (product.amount.is_value_above(amount), LoanStatus::AmountAboveProductMaximum),
             (limits.ends_on.is_some_and(|last| today > last), LoanStatus::ProductEnded),
             (is_new && limits.borrowers.is_some_and(|limit| count >= limit), LoanStatus::ExceedsBorrowers),
             (limits.exposure.is_some_and(|limit| exposure > limit), LoanStatus::ExceedsExposure),
@@ -168,7 +171,7 @@ impl Book {
             (self.microfinance.loan(key), require_positive(amount)?, self.loans.today());
         require(amount <= loan.amount_owed(), Status::ExceedsOwed)?;
         require(amount <= self.unencumbered_balance(key.0, Money::ZERO), Status::ExceedsFreeFunds)?;
-        let voluntary = (amount - loan.arrears(today).0).or_zero().to_amount();
+        let voluntary = (amount - loan.arrears(today).0).clamp_to_non_negative().to_amount();
         let (payee, payer) = (control_account(loan.product_id, Role::Principal), self.accounts.get(key.0));
         if !voluntary.is_zero() && payer.flags.contains(AccountFlags::RESTRICTED) {
             let check = PaymentToCheck {
@@ -207,7 +210,7 @@ impl Book {
             evaluation_date,
             preceding_timestamp,
         };
-        self.change_takings_loan(key, details, &|loan| loan.repay(amount, evaluation_date));
+        self.update_and_post_takings_loan(key, details, &|loan| loan.repay(amount, evaluation_date));
     }
 
     pub(super) fn write_off_takings_loan(
@@ -235,6 +238,6 @@ impl Book {
             evaluation_date,
             preceding_timestamp,
         };
-        self.change_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid))
+        self.update_and_post_takings_loan(key, details, &|loan| loan.repaid_at_write_off = Some(loan.repaid))
     }
 }

@@ -12,7 +12,7 @@ use crate::customer::available_balance;
 use crate::day_end_item::DayEndItem;
 use crate::home::{Home, home};
 use crate::loan::control::ROLES;
-use crate::loan::order::{LoanAction, LoanOrder, Opening};
+use crate::loan::order::{LoanAction, LoanOperation, Opening};
 use crate::loan::product::SpecifiedTerms;
 use crate::loan::status::LoanStatus;
 use crate::loan::timestamps::TIMESTAMPS_PER_EVENT;
@@ -227,7 +227,7 @@ impl Book {
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
         // Use the receivable's id so that users can find the loan, unless a loan with that id exists.
         let is_id_unused = self.loans.loan(claim.id, &self.accounts).is_none();
-        let mut operation = LoanOrder {
+        let mut operation = LoanOperation {
             id,
             loan_id: if is_id_unused { claim.id } else { id },
             effective_on: BusinessDate::new(on.number()),

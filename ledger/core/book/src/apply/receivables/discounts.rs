@@ -7,7 +7,7 @@ use crate::command_batch::{AccountBatch, InternalTransferBatch, run};
 use crate::loan::day_end::PRODUCT_ACCRUALS_PER_WORK_UNIT;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
-use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income};
+use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income_account};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
@@ -59,7 +59,7 @@ impl Book {
         if self.accounts.serves(holder) || !self.behaviour().accrues_discounts_across_splits() {
             return None;
         }
-        let account = self.accounts.read(self.accounts.slot_including_unserved(holder)?);
+        let account = self.accounts.get_copy(self.accounts.slot_including_unserved(holder)?);
         (!account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)).then_some(account)
     }
 
@@ -82,7 +82,7 @@ impl Book {
         }
         let Some(slot) = self.accounts.slot_of(holder) else { return false };
         let ledger = self.accounts.get(slot).ledger;
-        let (income, code) = (discount_income(ledger), Code::new(DISCOUNT_INCOME_CODE));
+        let (income, code) = (discount_income_account(ledger), Code::new(DISCOUNT_INCOME_CODE));
         self.open_account_if_missing(
             Account { id: income, ledger, code, ..Account::default() },
             timestamp,

@@ -11,7 +11,9 @@ use crate::command_batch::{TransferBatch, run};
 use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
-use crate::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOrder};
+use crate::receivables::order::{
+    LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
+};
 use crate::receivables::register::{ClaimPartFilter, day_from_number};
 use crate::receivables::status::ReceivableStatus as Status;
 use crate::receivables::tables::{
@@ -37,7 +39,7 @@ impl Book {
     pub(crate) fn apply_receivable_operation(
         &mut self,
         debtor: AccountId,
-        operation: &ReceivableOrder,
+        operation: &ReceivableOperation,
         timestamp: Timestamp,
         prefetch: &Prefetch,
     ) -> AgreementStatus {
@@ -101,7 +103,7 @@ impl Book {
     fn claim_party_rejection(
         &self,
         debtor: AccountId,
-        operation: &ReceivableOrder,
+        operation: &ReceivableOperation,
     ) -> Option<CreateTransferStatus> {
         let (parties, is_retry) = match &operation.act {
             ReceivableAction::Confirm { supplier, .. } => {

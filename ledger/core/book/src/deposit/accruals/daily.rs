@@ -3,7 +3,7 @@
 use super::{AccrualKey, STANDARD_RATES_KEY};
 use crate::deposit::product::DepositProduct;
 use crate::deposit::register::{Deposits, day_from_number};
-use fen_deposits::{Accruing, DepositTerms};
+use fen_deposits::{AccrualCalculator, DepositTerms};
 use fen_terms::Day;
 use std::borrow::Cow;
 
@@ -28,13 +28,13 @@ impl Deposits {
     /// product share one group, while term deposits are grouped by their own version.
     pub(crate) fn accrual_group_of(&self, index: u32) -> u32 {
         let version = self.record(index).product_version_index;
-        let product = self.product_version_at(version);
+        let product = self.product_version_by_index(version);
         if product.terms.term.is_some() { version } else { self.first_savings_version(product.id) }
     }
 
     /// Returns the product version under which a group accrues.
     pub(crate) fn accrual_product(&self, group: u32) -> &DepositProduct {
-        let product = self.product_version_at(group);
+        let product = self.product_version_by_index(group);
         if product.terms.term.is_some() {
             return product;
         }
@@ -45,7 +45,7 @@ impl Deposits {
     pub(crate) fn accrual_key(&self, index: u32, today: Day) -> AccrualKey {
         let (group, opened_on) = (self.accrual_group_of(index), self.record(index).opened_on);
         let has_introductory_rates =
-            self.accrual_product(group).terms.has_introductory_rates(day_from_number(opened_on), today);
+            self.accrual_product(group).terms.is_in_introductory_period(day_from_number(opened_on), today);
         (group, if has_introductory_rates { opened_on } else { STANDARD_RATES_KEY })
     }
 
@@ -55,7 +55,7 @@ impl Deposits {
         if opened_on == STANDARD_RATES_KEY {
             Cow::Borrowed(terms)
         } else {
-            terms.since_opening(day_from_number(opened_on))
+            terms.with_dated_introductory_rates(day_from_number(opened_on))
         }
     }
 
@@ -68,7 +68,7 @@ impl Deposits {
     pub(crate) fn terms_since_opening(&self, index: u32) -> Cow<'_, DepositTerms> {
         self.accrual_product(self.accrual_group_of(index))
             .terms
-            .since_opening(day_from_number(self.record(index).opened_on))
+            .with_dated_introductory_rates(day_from_number(self.record(index).opened_on))
     }
 
     /// Requeues the deposits whose introductory period has ended by `today`.
@@ -78,7 +78,7 @@ impl Deposits {
                 && !self
                     .accrual_product(*group)
                     .terms
-                    .has_introductory_rates(day_from_number(*opened_on), today)
+                    .is_in_introductory_period(day_from_number(*opened_on), today)
         };
         let expired: Vec<AccrualKey> =
             self.accruals.groups.keys().filter(|key| is_expired(key)).copied().collect();
@@ -99,12 +99,12 @@ impl Deposits {
     /// Returns the first day whose interest has not been posted yet.
     pub(crate) fn accrues_from(&self, index: u32) -> Day {
         let record = self.record(index);
-        let terms = &self.product_version_at(record.product_version_index).terms;
+        let terms = &self.product_version_by_index(record.product_version_index).terms;
         let from = day_from_number(record.period_start);
         if terms.term.is_none() || record.period_start <= record.opened_on {
             return from;
         }
-        Accruing { terms }.first_unposted_day(from.plus_days(-1).unwrap_or(from))
+        AccrualCalculator { terms }.first_unposted_day(from.plus_days(-1).unwrap_or(from))
     }
 
     /// Returns whether a deposit earns interest on a day.
@@ -128,7 +128,7 @@ impl Deposits {
     /// effect.
     pub(crate) fn prepare_product_change(&mut self, product: &DepositProduct, today: Day) {
         let Some((_, current)) = self.current_product_version(product.id) else { return };
-        if !(Accruing { terms: &current.terms }).is_unaffected_by(&product.terms, today) {
+        if !(AccrualCalculator { terms: &current.terms }).is_unaffected_by(&product.terms, today) {
             let group = self.first_savings_version(product.id);
             self.requeue_accrual_group(group);
         }

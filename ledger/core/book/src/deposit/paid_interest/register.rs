@@ -6,7 +6,7 @@ use fen_terms::Day;
 
 impl Deposits {
     /// Returns whether non-earning interest is tracked for a deposit.
-    pub(crate) fn tracks_paid_interest(&self, index: u32) -> bool {
+    pub(crate) fn tracks_non_earning_interest(&self, index: u32) -> bool {
         self.value_date_movements.contains(index)
     }
 
@@ -17,30 +17,30 @@ impl Deposits {
     }
 
     /// Stores a deposit's tracked state.
-    pub(crate) fn store_paid_interest(&mut self, index: u32, paid: &NonEarningInterestState) {
+    pub(crate) fn store_non_earning_interest_state(&mut self, index: u32, paid: &NonEarningInterestState) {
         self.value_date_movements.insert(index, paid);
         let mut reversals = paid.reversals.clone();
         if !reversals.is_empty() {
             let first = self.value_date_movements.first_day(index);
-            reversals.retain(|(_, reversal)| Some(reversal.since()) >= first);
+            reversals.retain(|(_, reversal)| Some(reversal.disregarded_from()) >= first);
         }
         self.sparse_details.set_reversals(index, &reversals);
     }
 
     /// Updates a deposit's state if it is tracked.
-    pub(crate) fn update_paid_interest(
+    pub(crate) fn update_non_earning_interest_state(
         &mut self,
         index: u32,
         change: impl FnOnce(&mut NonEarningInterestState),
     ) -> bool {
         let Some(mut paid) = self.non_earning_interest_state(index) else { return false };
         change(&mut paid);
-        self.store_paid_interest(index, &paid);
+        self.store_non_earning_interest_state(index, &paid);
         true
     }
 
     /// Stops tracking a deposit.
-    pub(crate) fn remove_paid_interest(&mut self, index: u32) {
+    pub(crate) fn remove_non_earning_interest_state(&mut self, index: u32) {
         self.value_date_movements.remove(index);
         self.sparse_details.set_reversals(index, &[]);
     }
@@ -66,7 +66,9 @@ impl Deposits {
         self.refresh_non_earning_interest(index, balance);
         if self.value_date_movements.has_day_ended(index, today) {
             let value_dated_balance = balance.saturating_sub(self.sparse_details.future_dated_amount(index));
-            self.update_paid_interest(index, |paid| paid.advance_to_day(today, value_dated_balance));
+            self.update_non_earning_interest_state(index, |paid| {
+                paid.advance_to_day(today, value_dated_balance)
+            });
         }
     }
 }

@@ -9,7 +9,7 @@ use crate::deposit::overdrafts::PastOverdrafts;
 use crate::deposit::paid_interest::NonEarningInterestState;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweeps;
-use crate::deposit::value_days::{PackedValueDaysTable, ValueDays};
+use crate::deposit::value_days::{NonEarningInterestStore, PackedValueDaysTable};
 use crate::error::RestoreError;
 use crate::pages::PageCopy;
 use crate::tables::{Table, TablePage};
@@ -20,13 +20,13 @@ impl Deposits {
         self.product_versions.is_empty()
     }
 
-    pub(crate) fn freeze(&mut self) {
+    pub(crate) fn freeze_pages(&mut self) {
         self.records.freeze();
         self.closing_balances.freeze();
         self.value_date_movements.table.freeze();
     }
 
-    pub(crate) fn take_frozen(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
+    pub(crate) fn take_frozen_pages(&mut self, pages_max: usize, pages: &mut Vec<TablePage>) {
         let to_page = |table| move |copy: PageCopy| TablePage { table, page: copy.page, bytes: copy.bytes };
         let remaining = pages_max.saturating_sub(pages.len());
         pages.extend(self.records.take_frozen(remaining).into_iter().map(to_page(Table::DepositRecords)));
@@ -40,7 +40,7 @@ impl Deposits {
         );
     }
 
-    pub(crate) fn has_frozen(&self) -> bool {
+    pub(crate) fn has_frozen_pages(&self) -> bool {
         self.records.has_frozen()
             || self.closing_balances.has_frozen()
             || self.value_date_movements.table.has_frozen()
@@ -138,7 +138,7 @@ impl Deposits {
         if !value_days.restore_len(to_usize(len)) {
             return None;
         }
-        self.value_date_movements = ValueDays::restore(value_days)?;
+        self.value_date_movements = NonEarningInterestStore::restore(value_days)?;
         if format_version == 2 {
             // In this format, each deposit's value days were stored inline rather than in their own pages.
             let paid = reader.map(|reader| Some((reader.u32()?, NonEarningInterestState::read(reader)?)))?;
@@ -216,7 +216,7 @@ impl Deposits {
     }
 
     /// Passes the complete deposit state to a callback as bytes. Equal books produce equal bytes.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
         if self.is_empty() {
             return;
         }

@@ -8,7 +8,7 @@ impl Deposits {
     pub(crate) fn sweepable_deposit(&self, slot: AccountSlot) -> Option<u32> {
         let index = self.index_of_account(slot)?;
         let record = self.record(index);
-        (record.is_open() && self.product_version_at(record.product_version_index).terms.term.is_none())
+        (record.is_open() && self.product_version_by_index(record.product_version_index).terms.term.is_none())
             .then_some(index)
     }
 }

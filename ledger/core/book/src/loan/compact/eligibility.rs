@@ -151,7 +151,7 @@ impl CompactLoanTerms {
     }
 
     /// Returns the rate per tick of an instalment and the amount on which its interest accrues.
-    pub(super) fn accrual_basis(&self, row: &Instalment) -> (TickRate, Money) {
+    pub(super) fn accrual_rate_and_base(&self, row: &Instalment) -> (TickRate, Money) {
         let (rate, sum) = self.schedule_terms.accrual_rate_and_base(row);
         (rate, crate::loan::conversion::from_schedule_money(sum))
     }

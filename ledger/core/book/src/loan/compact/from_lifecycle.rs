@@ -12,7 +12,7 @@ use crate::loan::contract::Contract;
 use crate::loan::conversion::from_schedule_money;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::{Money, Parts};
-use crate::loan::row::{Row, RowKind};
+use crate::loan::row::{RowKind, ScheduleRow};
 use fen_terms::{Day, Instalment};
 use num_bigint::BigInt;
 use num_rational::BigRational;
@@ -101,7 +101,7 @@ fn compact_from_rows(
     contract: &Contract,
     compact_terms: &CompactLoanTerms,
     (disbursed_principal, disbursed_on): (Money, Day),
-    rows: &[Row],
+    rows: &[ScheduleRow],
     as_of: Day,
 ) -> Option<CompactLoanState> {
     let settled = rows.iter().take_while(|row| row.outstanding().total().is_zero()).count();
@@ -109,7 +109,7 @@ fn compact_from_rows(
     let paid: Parts = rows.iter().map(|row| row.paid).sum();
     let current = rest.first();
     let later_rows = rest.get(1..).unwrap_or_default();
-    let is_unpaid_later_row = |row: &Row| {
+    let is_unpaid_later_row = |row: &ScheduleRow| {
         let has_penalty_interest = compact_terms.has_penalty_interest();
         let days =
             if has_penalty_interest { principal_days(row.due.principal, row.due_on, as_of) } else { 0 };
@@ -135,8 +135,8 @@ fn compact_from_rows(
 }
 
 /// Returns whether a row matches the schedule and was affected only by payments and penalty interest.
-fn matches_planned_instalment(row: &Row, plan: &Instalment) -> bool {
-    let Row {
+fn matches_planned_instalment(row: &ScheduleRow, plan: &Instalment) -> bool {
+    let ScheduleRow {
         key: _,
         kind,
         span: _,
@@ -178,7 +178,11 @@ fn matches_planned_instalment(row: &Row, plan: &Instalment) -> bool {
 
 /// Returns the overdue principal multiplied by days from which a row's penalty interest results, or `None` if
 /// that is not an integer.
-fn overdue_principal_days(contract: &Contract, row: &Row, compact_terms: &CompactLoanTerms) -> Option<u128> {
+fn overdue_principal_days(
+    contract: &Contract,
+    row: &ScheduleRow,
+    compact_terms: &CompactLoanTerms,
+) -> Option<u128> {
     if row.late_exact.is_zero() {
         // Fast path for nearly every row, without rational arithmetic: zero stays zero under any rounding.
         return (compact_terms.penalty_rate.is_none() || row.late_interest.is_zero()).then_some(0);

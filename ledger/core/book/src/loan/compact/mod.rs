@@ -97,7 +97,7 @@ fn interest_of(row: &Instalment) -> Money {
 /// Returns the principal multiplied by the number of days from `from` to `to`.
 fn principal_days(principal: Money, from: Day, to: Day) -> u128 {
     let days = u128::try_from(from.days_until(to)).unwrap_or(0);
-    principal.or_zero().to_amount().get().saturating_mul(days)
+    principal.clamp_to_non_negative().to_amount().get().saturating_mul(days)
 }
 
 impl<'a> CompactLoan<'a> {
@@ -129,7 +129,7 @@ impl<'a> CompactLoan<'a> {
 
     /// Returns the outstanding amounts of the current instalment.
     #[inline]
-    fn outstanding(&self, row: &CompactInstalment) -> Parts {
+    fn current_instalment_outstanding(&self, row: &CompactInstalment) -> Parts {
         let compact = &self.state;
         Parts {
             principal: row.principal + self.settled_principal_interest.0
@@ -163,7 +163,7 @@ impl<'a> CompactLoan<'a> {
             && self.compact_terms.has_penalty_interest()
         {
             let from = row.due_on.max(self.state.as_of);
-            let days = principal_days(self.outstanding(row).principal, from, to);
+            let days = principal_days(self.current_instalment_outstanding(row).principal, from, to);
             self.state.overdue_principal_days = self.state.overdue_principal_days.saturating_add(days);
         }
         self.state.as_of = to;
@@ -173,7 +173,7 @@ impl<'a> CompactLoan<'a> {
     /// Advances past the instalments that are settled.
     fn skip_settled_instalments(&mut self) {
         while let Some(&row) = self.current_instalment()
-            && self.outstanding(&row).total().is_zero()
+            && self.current_instalment_outstanding(&row).total().is_zero()
         {
             self.settled_principal_interest.0 += row.principal;
             self.settled_principal_interest.1 += row.interest;
@@ -206,7 +206,7 @@ impl<'a> CompactLoan<'a> {
                 core::cmp::Ordering::Greater if in_advance != InAdvance::NextInstalments => return None,
                 core::cmp::Ordering::Greater => Age::InAdvance,
             };
-            let outstanding = self.outstanding(&row);
+            let outstanding = self.current_instalment_outstanding(&row);
             for component in self.compact_terms.allocation_order(age) {
                 let part = outstanding[component].min(rest);
                 rest -= part;
@@ -228,7 +228,7 @@ impl<'a> CompactLoan<'a> {
         let mut sum = Money::ZERO;
         for (index, row) in self.unsettled_instalments().take_while(|row| row.due_on <= day).enumerate() {
             sum += if index == 0 {
-                self.outstanding(row).total()
+                self.current_instalment_outstanding(row).total()
             } else {
                 row.principal + row.interest + self.penalty_interest_of_later_row(row)
             };
@@ -294,7 +294,7 @@ impl<'a> CompactLoan<'a> {
             .take_while(|row| row.due_on <= compact.as_of)
             .map(|row| row.interest)
             .sum::<Money>();
-        let interest = (billed - compact.interest_paid).or_zero();
+        let interest = (billed - compact.interest_paid).clamp_to_non_negative();
         let penalty_interest = self.total_penalty_interest();
         let penalties = penalty_interest - compact.settled_penalty_interest - compact.current_penalty_paid;
         let days = self.days_past_due();
@@ -314,7 +314,7 @@ impl<'a> CompactLoan<'a> {
             interest_in_suspense: -(suspended_interest + suspended_penalties),
             provision: accrual::calculate_provision(
                 compact.outstanding_principal,
-                self.compact_terms.classification_rules.provision_of(class),
+                self.compact_terms.classification_rules.provision_rate(class),
             ),
         }
     }
@@ -331,15 +331,15 @@ impl<'a> CompactLoan<'a> {
         let Some(current) = self.instalments.iter().find(|row| row.due_on > compact.as_of) else {
             return UnbilledAccrual::default();
         };
-        let (rate, amount) = self.compact_terms.accrual_basis(&current.build_instalment());
+        let (rate, amount) = self.compact_terms.accrual_rate_and_base(&current.build_instalment());
         UnbilledAccrual::from_balance(
             AccruingBalance { rate, amount, accrues_from: current.period_start },
-            (compact.interest_paid - billed).or_zero(),
+            (compact.interest_paid - billed).clamp_to_non_negative(),
         )
     }
 
     /// Returns the next day on which the position changes without an event; see
-    /// [`next_change`](super::position::next_change).
+    /// [`next_position_change_date`](super::position::next_position_change_date).
     pub(crate) fn next_change_date(&self) -> Option<Day> {
         let as_of = self.state.as_of;
         let billed = self.instalments.iter().map(|row| row.due_on).find(|due| *due > as_of);

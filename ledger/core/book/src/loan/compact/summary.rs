@@ -35,7 +35,7 @@ impl CompactLoanState {
         };
         let days = due.map_or(0, |due| due.days_until(today.max(self.as_of)));
         let classification = compact_terms.classify_days_past_due(days.max(0).unsigned_abs());
-        let rate = compact_terms.classification_rules.provision_of(classification.class);
+        let rate = compact_terms.classification_rules.provision_rate(classification.class);
         CompactLoanSummary {
             classification,
             provision: accrual::calculate_provision(self.outstanding_principal, rate),

@@ -3,9 +3,9 @@
 use super::WaivedInterest;
 use crate::loan::contract::SettlementDay;
 use crate::loan::event::WaivedDebtKind;
-use crate::loan::lifecycle::{Effect, LoanLifecycle};
+use crate::loan::lifecycle::{LoanEventEffect, LoanLifecycle};
 use crate::loan::money::{Component, Money, Parts};
-use crate::loan::row::{ConstantAmount, Row, RowKind};
+use crate::loan::row::{ConstantAmount, RowKind, ScheduleRow};
 use crate::loan::status::LoanStatus;
 use fen_terms::Day;
 
@@ -20,7 +20,7 @@ impl LoanLifecycle<'_> {
         &mut self,
         kind: WaivedDebtKind,
         amount: Money,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Result<(), LoanStatus> {
         if self.sold.is_some() {
             return Err(LoanStatus::LoanSold);
@@ -34,9 +34,9 @@ impl LoanLifecycle<'_> {
         self.freeze_billed_subsidies(on);
         let mut rest = amount;
         for index in 0..self.rows.len() {
-            let is_billed = |row: &&Row| row.due_on <= on || row.kind == RowKind::Arrears;
+            let is_billed = |row: &&ScheduleRow| row.due_on <= on || row.kind == RowKind::Arrears;
             let Some(row) = self.rows.get(index).filter(is_billed) else { continue };
-            let part = row.outstanding()[component].or_zero().min(rest);
+            let part = row.outstanding()[component].clamp_to_non_negative().min(rest);
             self.waive_on_row(index, Parts::of(component, part), 0);
             rest -= part;
         }
@@ -81,10 +81,10 @@ impl LoanLifecycle<'_> {
         let counts_from = on.plus_days(1).filter(|_| is_day_charged).unwrap_or(on);
         let accrued = (self.instalment_interest_to(current, on)
             - self.interest_from_earlier_periods(current))
-        .or_zero();
+        .clamp_to_non_negative();
         self.freeze_interest_before(current, counts_from, accrued);
         self.principal_movements.push((counts_from, amount));
-        let mut row = Row::new(self.allocate_row_key(), RowKind::Prepayment, on, on);
+        let mut row = ScheduleRow::new(self.allocate_row_key(), RowKind::Prepayment, on, on);
         row.due.principal = amount;
         row.level = ConstantAmount::Principal(amount);
         self.rows.push(row);
@@ -101,7 +101,7 @@ impl LoanLifecycle<'_> {
     pub(in crate::loan) fn settle_by_agreement(
         &mut self,
         payment: Money,
-        effect: &mut Effect,
+        effect: &mut LoanEventEffect,
     ) -> Result<(), LoanStatus> {
         if self.sold.is_some() {
             return Err(LoanStatus::LoanSold);
@@ -122,14 +122,14 @@ impl LoanLifecycle<'_> {
                 let Some(row) = self.rows.get_mut(index) else { continue };
                 let earlier = before.iter().find(|earlier| earlier.key == row.key);
                 let newly_paid = row.paid[component] - earlier.map_or(Money::ZERO, |row| row.paid[component]);
-                let part = newly_paid.min(shortfall).or_zero();
+                let part = newly_paid.min(shortfall).clamp_to_non_negative();
                 row.undo_payment(component, part, on);
                 effect.parts[component] -= part;
                 shortfall -= part;
             }
         }
         for index in 0..self.rows.len() {
-            let unpaid = self.rows.get(index).map_or(Parts::ZERO, Row::outstanding);
+            let unpaid = self.rows.get(index).map_or(Parts::ZERO, ScheduleRow::outstanding);
             self.waive_on_row(index, unpaid, days_past_due);
         }
         self.add_overpayment(-shortfall, on);

@@ -19,7 +19,8 @@ impl LoanLifecycle<'_> {
     pub(in crate::loan) fn schedule_fee_amortisation(&mut self, fee: Money, on: Day) {
         if fee.is_positive() {
             let future = self.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > on);
-            let instalments = future.map(|row| (row.due_on, row.outstanding().principal.or_zero())).collect();
+            let instalments =
+                future.map(|row| (row.due_on, row.outstanding().principal.clamp_to_non_negative())).collect();
             self.fee_amortisations.push(FeeAmortisation { fee, drawn_on: on, instalments });
         }
     }

@@ -6,7 +6,7 @@
 
 use super::super::allocation::InAdvance;
 use super::super::event::EventId;
-use super::super::order::{LoanAction, LoanOrder};
+use super::super::order::{LoanAction, LoanOperation};
 use super::blobs::BlobStore;
 use super::record::{EventRecord, EventSlot, EventTable};
 use crate::bank_ids::{HighestIds, is_bank_generated_id};
@@ -168,14 +168,14 @@ impl LoanEventStore {
     }
 
     /// Reads a command whose fields are in the blob store.
-    pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOrder {
+    pub(super) fn read_from_blobs(&self, event: &EventRecord) -> LoanOperation {
         let read = self.blobs.read(event.amount);
         let order = read.and_then(|(bytes, _)| FieldReader::new(&bytes).read_loan_operation());
         order.expect("the event blob store must contain only valid loan commands")
     }
 
     /// Writes a command to the blob store.
-    pub(super) fn write_command_blob(&mut self, order: &LoanOrder) -> u64 {
+    pub(super) fn write_command_blob(&mut self, order: &LoanOperation) -> u64 {
         let mut writer = FieldWriter::default();
         writer.write_loan_operation(order);
         self.blobs.write(&writer.bytes)

@@ -35,7 +35,7 @@ use super::compact::{CompactLoan, CompactLoanState, CompactLoanSummary};
 use super::event::Event;
 use super::event_behaviours::EventBehaviourVersions;
 use super::money::Money;
-use super::order::{LoanAction, LoanId, LoanOrder, Opening, event_kind};
+use super::order::{LoanAction, LoanId, LoanOperation, Opening, event_kind};
 use super::record::Loan;
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
@@ -133,7 +133,7 @@ impl LoanRegister {
         let current = self.current_day_end_slot.filter(|slot| is_match(&self.record(*slot)));
         let found = current.or_else(|| self.index.find(hash, |slot| is_match(&self.record(slot))));
         let found = found.or_else(|| self.packed_index.find(hash, is_match_at));
-        found.or_else(|| self.stored_slots_of(id).find(|slot| is_match_at(*slot)))
+        found.or_else(|| self.stored_slots_for_loan_id(id).find(|slot| is_match_at(*slot)))
     }
 
     /// Returns the in-memory index of loan ids, which omits packed and retired loans.
@@ -246,7 +246,7 @@ impl LoanRegister {
     }
 
     /// Returns the accepted command in a slot.
-    pub(crate) fn operation_at(&self, event: EventSlot, accounts: &Accounts) -> LoanOrder {
+    pub(crate) fn operation_at(&self, event: EventSlot, accounts: &Accounts) -> LoanOperation {
         let event_record = *self.events.record(event);
         let slot = event_record.loan_slot;
         let record = self.record(slot);
@@ -266,7 +266,7 @@ impl LoanRegister {
             _ => return self.events.read_from_blobs(&event_record),
         };
         let effective_on = BusinessDate::new(event_record.value_date);
-        LoanOrder { id: event_record.id, loan_id: record.id, effective_on, act: action }
+        LoanOperation { id: event_record.id, loan_id: record.id, effective_on, act: action }
     }
 
     /// Returns the slots of a loan's commands, newest first.
@@ -338,7 +338,7 @@ impl LoanRegister {
     pub(crate) fn append_event(
         &mut self,
         slot: LoanSlot,
-        order: &LoanOrder,
+        order: &LoanOperation,
         (timestamp, behaviour): (Timestamp, Behaviour),
         accounts: &Accounts,
     ) {

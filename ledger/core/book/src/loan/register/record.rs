@@ -163,7 +163,7 @@ impl LoanRecord {
             ..Self::default()
         };
         (self.last_event_link_low, self.last_event_link_high) = (last_event_link_low, last_event_link_high);
-        self.outstanding_principal = to_minor_units(owed.or_zero());
+        self.outstanding_principal = to_minor_units(owed.clamp_to_non_negative());
         self.principal = to_minor_units(subsidy_allowance);
         self.as_of = as_of.number();
         self.settled_count_or_behaviour =

@@ -18,7 +18,7 @@ struct AgreementLoanSummary {
 
 /// A summary of the loan records restored so far.
 #[derive(Default)]
-pub(super) struct RestoredLoans {
+pub(super) struct RestoredLoansSummary {
     /// The hash of each account's customer, by slot.
     customer_hashes: Vec<u32>,
     /// The loans with outstanding principal, by customer.
@@ -41,7 +41,7 @@ pub(super) struct DerivedLoanState {
     pub(super) expanded_loan_slots: Vec<LoanSlot>,
 }
 
-impl RestoredLoans {
+impl RestoredLoansSummary {
     /// Creates a summary of `count` loans.
     pub(super) fn for_loan_count(count: u64) -> Self {
         Self {
@@ -54,7 +54,7 @@ impl RestoredLoans {
     }
 
     /// Adds the next accounts. All accounts must be added before the first loan.
-    pub(super) fn add_accounts(&mut self, ids: impl Iterator<Item = AccountId>) {
+    pub(super) fn record_account_customers(&mut self, ids: impl Iterator<Item = AccountId>) {
         self.customer_hashes.extend(ids.map(|id| hash_of(customer_id_of(id))));
     }
 

@@ -45,7 +45,7 @@ impl LoanRegister {
 
     /// Returns the slots that the stored index has for a loan id.
     #[inline]
-    pub(super) fn stored_slots_of(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
+    pub(super) fn stored_slots_for_loan_id(&self, id: u128) -> impl Iterator<Item = LoanSlot> {
         to_loan_slots(self.records.stored_id_indexes[INDEX_BY_ID].find_slots(id))
     }
 

@@ -8,7 +8,7 @@ use super::super::money::Money;
 use super::super::product::Product;
 use super::super::unbilled::{ProductUnbilledInterest, SameRateAccrualGroup};
 use super::events::{slot_to_index_value, to_event_slot};
-use super::restored_loans::{DerivedLoanState, RestoredLoans};
+use super::restored_loans::{DerivedLoanState, RestoredLoansSummary};
 use super::retirement::to_slot;
 use super::{
     BlobStore, EventTable, InternedLoanAgreements, LoanDayEndSchedule, LoanEventStore, LoanRegister,
@@ -45,7 +45,7 @@ pub(crate) struct LoanTables {
     records: LoanTable,
     loan_index_builder: RestoreIndexBuilder,
     day_end_schedule: LoanDayEndSchedule,
-    summary: RestoredLoans,
+    summary: RestoredLoansSummary,
     pub(crate) origination_records: OriginationTable,
     events: EventTable,
     event_index_builder: RestoreIndexBuilder,
@@ -67,7 +67,7 @@ impl LoanTables {
             counts,
             loan_index_builder,
             event_index_builder,
-            summary: RestoredLoans::for_loan_count(counts.loans),
+            summary: RestoredLoansSummary::for_loan_count(counts.loans),
             ..Self::default()
         }
     }
@@ -86,7 +86,7 @@ impl LoanTables {
         let count = |len: usize| u64::try_from(len).unwrap_or(u64::MAX);
         let loans = self.counts.loans.saturating_sub(count(self.records.count_left_on_disk_by_restore()));
         (self.loan_index_builder, self.summary) =
-            (RestoreIndexBuilder::for_id_count(loans), RestoredLoans::for_loan_count(loans));
+            (RestoreIndexBuilder::for_id_count(loans), RestoredLoansSummary::for_loan_count(loans));
         self.event_index_builder = RestoreIndexBuilder::for_id_count(
             self.counts.events.saturating_sub(count(self.events.indexed_slot_count)),
         );
@@ -100,9 +100,9 @@ impl LoanTables {
     }
 
     /// Notes the owners of the next accounts, which precede the loans in a checkpoint.
-    pub(crate) fn add_accounts(&mut self, ids: impl Iterator<Item = AccountId>) {
+    pub(crate) fn record_account_customers(&mut self, ids: impl Iterator<Item = AccountId>) {
         if self.counts.loans > 0 {
-            self.summary.add_accounts(ids);
+            self.summary.record_account_customers(ids);
         }
     }
 
@@ -315,14 +315,14 @@ impl FieldReader<'_> {
 
 impl Loans {
     /// Serializes the products and dates. Empty for a book without products.
-    pub(crate) fn to_bytes(&self) -> Vec<u8> {
+    pub(crate) fn encode_products_and_dates(&self) -> Vec<u8> {
         let mut writer = FieldWriter::default();
         if self.products.is_empty() && self.business_date.is_none() {
             return writer.bytes;
         }
         writer.i32(self.business_date.map_or(i32::MIN, Day::number));
-        writer.write_count(self.business_days.lines().len());
-        for (day, timestamp) in self.business_days.lines() {
+        writer.write_count(self.business_days.day_start_timestamps().len());
+        for (day, timestamp) in self.business_days.day_start_timestamps() {
             writer.i32(day.number());
             writer.u64(timestamp.get());
         }
@@ -364,7 +364,7 @@ impl Loans {
         writer.bytes
     }
 
-    fn read(bytes: &[u8], accounts: &Accounts) -> Option<Self> {
+    fn decode_products_and_dates(bytes: &[u8], accounts: &Accounts) -> Option<Self> {
         let mut reader = FieldReader::new(bytes);
         if reader.is_at_end() {
             return Some(Self::default());
@@ -421,7 +421,7 @@ impl Loans {
     }
 
     fn from_snapshot_parts(bytes: &[u8], tables: LoanTables, accounts: &Accounts) -> Option<Self> {
-        let mut loans = Self::read(bytes, accounts)?;
+        let mut loans = Self::decode_products_and_dates(bytes, accounts)?;
         let (
             register,
             DerivedLoanState { open_loan_count_by_product, repeat_borrower_loans, expanded_loan_slots },
@@ -456,8 +456,8 @@ impl Loans {
 
     /// Passes the complete loan state to a callback as bytes. Equal books produce equal bytes on every
     /// replica.
-    pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        sink(&self.to_bytes());
+    pub fn visit_state_bytes(&self, sink: &mut dyn FnMut(&[u8])) {
+        sink(&self.encode_products_and_dates());
         self.register.visit_table_bytes(first_hashed_page(self.behaviour), sink);
     }
 }

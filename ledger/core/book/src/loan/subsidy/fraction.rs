@@ -11,7 +11,7 @@ use crate::loan::contract::SettlementDay;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
 use crate::loan::rational::money_to_rational;
-use crate::loan::row::Row;
+use crate::loan::row::ScheduleRow;
 use fen_terms::{Day, Rate};
 use num_rational::BigRational;
 use num_traits::{Signed, Zero};
@@ -51,7 +51,7 @@ impl LoanLifecycle<'_> {
         if !self.subsidises_by_day {
             return false;
         }
-        let has_earlier_rate = |row: &Row| {
+        let has_earlier_rate = |row: &ScheduleRow| {
             self.frozen_interest_subsidy_fractions.contains_key(&row.key)
                 || self.rates.iter().any(|(on, _)| *on > row.from)
         };
@@ -109,7 +109,7 @@ impl LoanLifecycle<'_> {
         fixed_rate: Rate,
     ) {
         let Some(row) = self.rows.get(index).filter(|_| !self.is_interest_free_row(index)) else { return };
-        let set_aside = money_to_rational(row.interest_settled.or_zero());
+        let set_aside = money_to_rational(row.interest_settled.clamp_to_non_negative());
         sum.add(set_aside.clone(), &self.frozen_interest_subsidy_fraction(row));
         let (until, as_of) = match days {
             ChargedDays::All => (row.due_on, None),
@@ -122,13 +122,14 @@ impl LoanLifecycle<'_> {
             return;
         }
         for (from, to) in self.constant_balance_intervals(row.from, until, as_of) {
-            let (principal, rate) = (self.accruing_balance_on(from, as_of).or_zero(), self.rate_on(from));
+            let (principal, rate) =
+                (self.accruing_balance_on(from, as_of).clamp_to_non_negative(), self.rate_on(from));
             let accrued = money_to_rational(principal) * interest_factor(self.contract, rate, span, from, to);
             sum.add(accrued, &self.subsidy_fraction_at(rate));
         }
     }
 
-    fn frozen_interest_subsidy_fraction(&self, row: &Row) -> BigRational {
+    fn frozen_interest_subsidy_fraction(&self, row: &ScheduleRow) -> BigRational {
         let recorded = self.frozen_interest_subsidy_fractions.get(&row.key).cloned();
         recorded.unwrap_or_else(|| self.latest_subsidy_fraction())
     }
@@ -166,7 +167,7 @@ impl LoanLifecycle<'_> {
         let Some(row) = self.rows.get(index).filter(|_| self.subsidises_by_day) else { return };
         let mut sum = SubsidisedInterest::default();
         sum.add(
-            money_to_rational(row.interest_settled.or_zero()),
+            money_to_rational(row.interest_settled.clamp_to_non_negative()),
             &self.frozen_interest_subsidy_fraction(row),
         );
         sum.add(money_to_rational(interest), &self.latest_subsidy_fraction());

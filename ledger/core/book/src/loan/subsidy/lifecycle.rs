@@ -4,7 +4,7 @@ use super::ChargedDays;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
 use crate::loan::rational::{money_to_rational, round_down};
-use crate::loan::row::{Row, RowKind};
+use crate::loan::row::{RowKind, ScheduleRow};
 use fen_terms::Day;
 use num_rational::BigRational;
 
@@ -16,7 +16,7 @@ impl LoanLifecycle<'_> {
             return;
         }
         let latest = self.latest_subsidy_fraction();
-        let planned = |(index, row): (usize, &Row)| match self.fixed_subsidies.get(&row.key) {
+        let planned = |(index, row): (usize, &ScheduleRow)| match self.fixed_subsidies.get(&row.key) {
             Some(fixed) => *fixed,
             None if self.has_earlier_rate(index) => {
                 subsidised_part(row.due.interest, &self.subsidy_fraction(index, ChargedDays::All))
@@ -41,7 +41,7 @@ impl LoanLifecycle<'_> {
             if row.kind != RowKind::Prepayment {
                 let unpaid_interest =
                     row.due.interest - row.paid.interest - row.waived.interest - row.written_off.interest;
-                row.subsidised = planned.min(remaining_cap).min(unpaid_interest).or_zero();
+                row.subsidised = planned.min(remaining_cap).min(unpaid_interest).clamp_to_non_negative();
             }
             remaining_cap -= row.subsidised;
         }
@@ -49,7 +49,7 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether a row uses the subsidy cap before instalments that are due earlier. An arrears row does,
     /// because its interest accrued first.
-    fn uses_subsidy_cap_first(&self, row: &Row) -> bool {
+    fn uses_subsidy_cap_first(&self, row: &ScheduleRow) -> bool {
         row.kind == RowKind::Arrears && self.fixed_subsidies.contains_key(&row.key)
     }
 
@@ -87,10 +87,11 @@ impl LoanLifecycle<'_> {
     /// Returns the subsidy on a row's interest up to a day, given the subsidy already used by earlier rows.
     pub(in crate::loan) fn subsidy_on_interest(&self, interest: Money, rows_before: usize, on: Day) -> Money {
         // The days after an early settlement bear no interest, so their rates must not change its subsidy.
-        let is_fixed =
-            |row: &&Row| self.fixed_subsidies.contains_key(&row.key) || self.has_earlier_rate(rows_before);
+        let is_fixed = |row: &&ScheduleRow| {
+            self.fixed_subsidies.contains_key(&row.key) || self.has_earlier_rate(rows_before)
+        };
         if let Some(row) = self.rows.get(rows_before).filter(|_| self.is_settled_early).filter(is_fixed) {
-            return row.subsidised.min(interest).or_zero();
+            return row.subsidised.min(interest).clamp_to_non_negative();
         }
         self.capped_subsidy(interest, rows_before, || {
             self.subsidy_fraction(rows_before, self.days_charged_by_settlement(rows_before, on))
@@ -133,13 +134,13 @@ impl LoanLifecycle<'_> {
             return Money::ZERO;
         }
         let is_earlier =
-            |(index, row): &(usize, &Row)| *index < rows_before || self.uses_subsidy_cap_first(row);
+            |(index, row): &(usize, &ScheduleRow)| *index < rows_before || self.uses_subsidy_cap_first(row);
         let used: Money =
             self.rows.iter().enumerate().filter(is_earlier).map(|(_, row)| row.subsidised).sum();
-        subsidised_part(interest, &fraction()).min(self.contract.subsidy_room - used).or_zero()
+        subsidised_part(interest, &fraction()).min(self.contract.subsidy_room - used).clamp_to_non_negative()
     }
 }
 
 fn subsidised_part(interest: Money, fraction: &BigRational) -> Money {
-    round_down(&(money_to_rational(interest.or_zero()) * fraction))
+    round_down(&(money_to_rational(interest.clamp_to_non_negative()) * fraction))
 }

@@ -23,7 +23,7 @@ fn read_amount(reader: &mut FieldReader<'_>) -> Option<Money> {
     reader.u128().filter(|amount| amount >> 100 == 0).map(Money::from_minor)
 }
 
-fn write_set<T>(writer: &mut FieldWriter, set: &BTreeSet<T>, write: fn(&mut FieldWriter, &T)) {
+fn write_btree_set<T>(writer: &mut FieldWriter, set: &BTreeSet<T>, write: fn(&mut FieldWriter, &T)) {
     writer.u32(u32::try_from(set.len()).unwrap_or(u32::MAX));
     for element in set {
         write(writer, element);
@@ -159,14 +159,14 @@ impl SecurityMessage {
 
 impl CrossShardLoanSecurity {
     pub(in crate::microfinance) fn write(&self, writer: &mut FieldWriter) {
-        write_set(writer, &self.verified_remote_accounts, |writer, account| writer.u128(account.get()));
+        write_btree_set(writer, &self.verified_remote_accounts, |writer, account| writer.u128(account.get()));
         writer.map(&self.borrower_side_links, |writer, (link, state)| {
             write_link(writer, link);
             write_request(writer, &state.request);
             write_amounts(writer, &[state.payments_applied, state.called_uncollected]);
             writer.optional(state.available_cover, |writer, available| write_amounts(writer, &[available]));
         });
-        write_set(writer, &self.unacknowledged_links, write_link);
+        write_btree_set(writer, &self.unacknowledged_links, write_link);
         writer.map(&self.provider_commitments, |writer, (key, commitment)| {
             write_link(writer, &commitment.link);
             write_request(writer, &commitment.fulfilled_request);
@@ -176,7 +176,7 @@ impl CrossShardLoanSecurity {
             writer.u128(leader.get());
             writer.u64(*version);
         });
-        write_set(writer, &self.outdated_members, |writer, (leader, member)| {
+        write_btree_set(writer, &self.outdated_members, |writer, (leader, member)| {
             writer.u128(leader.get());
             writer.u128(member.get());
         });

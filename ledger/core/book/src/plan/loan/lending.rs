@@ -2,14 +2,14 @@
 //! disbursed.
 
 use super::limits::{DrawLimitInputs, check_amount_in_product_range};
-use super::{CompactLoanTarget, LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
+use super::{CompactLoanDestination, LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
 use crate::loan::compact::{CompactLoan, CompactLoanState};
 use crate::loan::control::Position;
 use crate::loan::event::{Event, EventKind};
 use crate::loan::event_behaviours::EventBehaviourVersions;
 use crate::loan::loans::Loans;
 use crate::loan::money::Money;
-use crate::loan::order::{LoanId, LoanOrder, Opening};
+use crate::loan::order::{LoanId, LoanOperation, Opening};
 use crate::loan::product::{LineKind, Product, SpecifiedTerms};
 use crate::loan::record::Loan;
 use crate::loan::unbilled::UnbilledAccrual;
@@ -19,7 +19,7 @@ use fen_terms::Day;
 impl LoanPlanner<'_> {
     pub(super) fn plan_credit_line(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         opening: &Opening,
         line: Money,
         today: Day,
@@ -40,7 +40,7 @@ impl LoanPlanner<'_> {
     /// Checks that a credit line's terms would be valid if it were fully drawn on its opening date.
     pub(super) fn check_credit_line_terms(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         loan: &Loan,
         product: &Product,
         line: Money,
@@ -52,7 +52,7 @@ impl LoanPlanner<'_> {
 
     pub(super) fn plan_draw(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         opening: &Opening,
         amount: Money,
         (draw_date, today): (Day, Day),
@@ -103,7 +103,7 @@ impl LoanPlanner<'_> {
 
     pub(super) fn new_loan(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         opening: &Opening,
         product: &Product,
     ) -> Result<Loan, Status> {
@@ -149,7 +149,7 @@ impl LoanPlanner<'_> {
         let Some(compact_terms) = &register.agreements.get(agreement_index).compact_terms else {
             return Ok(None);
         };
-        let target = CompactLoanTarget::New { agreement: agreement_index, account };
+        let target = CompactLoanDestination::New { agreement: agreement_index, account };
         if !compact_terms.can_calculate_schedule(amount, draw_date) {
             return Ok(None);
         }

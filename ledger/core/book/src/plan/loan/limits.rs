@@ -7,7 +7,7 @@ use crate::bank_ids::Originator;
 use crate::customer::CustomerState;
 use crate::loan::event::EventKind;
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::product::{Product, ProductId};
 use crate::loan::record::Loan;
 use crate::loan::register::{BorrowerKey, customer_id_of};
@@ -39,7 +39,7 @@ impl LoanPlanner<'_> {
     /// Rejects new activity for a closed customer, who may neither owe more nor be paid. Recoveries on
     /// written-off debt are still accepted. A credit line can be opened only for a customer who could receive a
     /// disbursement.
-    pub(super) fn check_customer_status(&self, operation: &LoanOrder) -> Result<(), Status> {
+    pub(super) fn check_customer_status(&self, operation: &LoanOperation) -> Result<(), Status> {
         if !self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Ok(());
         }
@@ -76,7 +76,7 @@ impl LoanPlanner<'_> {
             new_rate = Some(rate);
         } else if let EventKind::ChangePeriods { periods } = *kind {
             is_term_outside = all_exclude(&|product| {
-                product.periods.is_below(periods) || product.periods.is_above(periods)
+                product.periods.is_value_below(periods) || product.periods.is_value_above(periods)
             });
         } else if let EventKind::Restructure { periods, rate, period, .. } = *kind {
             new_rate = rate;
@@ -84,7 +84,7 @@ impl LoanPlanner<'_> {
             let past = rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on <= on).count();
             let total = periods.saturating_add(u16::try_from(past).unwrap_or(u16::MAX));
             is_term_outside = all_exclude(&|product| {
-                product.periods.is_below(total) || exceeds_product_term_limit(product, periods, period)
+                product.periods.is_value_below(total) || exceeds_product_term_limit(product, periods, period)
             });
         }
         let ends_too_late = maturity_after_event(loan, kind, on).is_some_and(|maturity| {
@@ -95,7 +95,9 @@ impl LoanPlanner<'_> {
         }
         let terms = &loan.contract.terms;
         let rate = new_rate.map(|percent| Rate { basis: terms.rate.basis, percent });
-        if rate.is_some_and(|rate| all_exclude(&|product| product.is_outside_band(rate, terms.day_count))) {
+        if rate.is_some_and(|rate| {
+            all_exclude(&|product| product.is_converted_rate_outside_band(rate, terms.day_count))
+        }) {
             return Err(Status::RateOutsideProduct);
         }
         Ok(())
@@ -197,7 +199,7 @@ fn maturity_limit(product: &Product, loan: &Loan, on: Day) -> Option<Day> {
 fn exceeds_product_term_limit(product: &Product, periods: u16, period: Option<Period>) -> bool {
     let (Some(periods_max), Some(fixed), Some(period)) = (product.periods.max, product.terms.period, period)
     else {
-        return product.periods.is_above(periods);
+        return product.periods.is_value_above(periods);
     };
     let twelfths_of_days = |count: u16, period: Period| {
         let unit: u64 = match period.unit {
@@ -212,10 +214,10 @@ fn exceeds_product_term_limit(product: &Product, periods: u16, period: Option<Pe
 
 /// Checks that the amount of a loan or a draw is within the product's range.
 pub(super) fn check_amount_in_product_range(product: &Product, amount: Money) -> Result<(), Status> {
-    if product.amount.is_below(amount) {
+    if product.amount.is_value_below(amount) {
         return Err(Status::AmountBelowProductMinimum);
     }
-    if product.amount.is_above(amount) {
+    if product.amount.is_value_above(amount) {
         return Err(Status::AmountAboveProductMaximum);
     }
     Ok(())

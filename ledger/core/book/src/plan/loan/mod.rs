@@ -15,14 +15,14 @@ use crate::loan::control::{Position, Role, control_account};
 use crate::loan::event::{Event, EventId, EventKind};
 use crate::loan::loans::{LoanEvaluation, Loans};
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanOrder, event_kind};
+use crate::loan::order::{LoanAction, LoanOperation, event_kind};
 use crate::loan::product::{Product, ProductId};
 use crate::loan::record::Loan;
 use crate::loan::register::LoanSlot;
 use crate::loan::status::LoanStatus as Status;
 use crate::loan::unbilled::UnbilledAccrual;
 use crate::operations::LoanPaymentDirection;
-use crate::purpose::register::Purposes;
+use crate::purpose::register::AccountRestrictionRegister;
 use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use fen_terms::Day;
 
@@ -54,7 +54,7 @@ pub(crate) struct LoanPlan {
 pub(crate) enum LoanRegisterUpdate {
     /// A new or updated compact state.
     CompactState {
-        target: CompactLoanTarget,
+        target: CompactLoanDestination,
         compact: CompactLoanState,
         next_processing_day: Option<Day>,
         /// The loan's unbilled interest before and after the operation.
@@ -72,7 +72,7 @@ pub(crate) enum LoanRegisterUpdate {
 }
 
 /// The destination of a loan's compact state.
-pub(crate) enum CompactLoanTarget {
+pub(crate) enum CompactLoanDestination {
     /// The slot of an existing loan.
     Existing(LoanSlot),
     /// A new loan, with its agreement index and the borrower's account.
@@ -111,7 +111,7 @@ pub(crate) struct LoanPlanner<'a> {
     pub(crate) loans: &'a Loans,
     pub(crate) accounts: &'a Accounts,
     /// Customer debt limits and closed periods.
-    pub(crate) account_restrictions: &'a Purposes,
+    pub(crate) account_restrictions: &'a AccountRestrictionRegister,
     /// The initiator of the operation.
     pub(crate) initiator: Originator,
     /// The operation's sequence number in order of arrival.
@@ -124,7 +124,7 @@ pub(crate) struct LoanPlanner<'a> {
 pub(crate) type LoanRejection = (Status, Option<Timestamp>);
 
 impl LoanPlanner<'_> {
-    pub(crate) fn plan(&self, operation: &LoanOrder) -> Result<LoanPlan, LoanRejection> {
+    pub(crate) fn plan(&self, operation: &LoanOperation) -> Result<LoanPlan, LoanRejection> {
         self.check_ids_and_duplicates(operation)?;
         let mut plan = self.plan_new_operation(operation).map_err(|status| (status, None))?;
         plan.sale_gain = self.sale_gain_change(&plan);
@@ -163,7 +163,7 @@ impl LoanPlanner<'_> {
         gain(loan) - self.loans.loan(loan.id, self.accounts).map_or(Money::ZERO, |before| gain(&before))
     }
 
-    fn check_ids_and_duplicates(&self, operation: &LoanOrder) -> Result<(), LoanRejection> {
+    fn check_ids_and_duplicates(&self, operation: &LoanOperation) -> Result<(), LoanRejection> {
         if operation.id == 0 || operation.loan_id == 0 {
             return Err((Status::IdMustNotBeZero, None));
         }
@@ -182,7 +182,7 @@ impl LoanPlanner<'_> {
         }
     }
 
-    fn plan_new_operation(&self, operation: &LoanOrder) -> Result<LoanPlan, Status> {
+    fn plan_new_operation(&self, operation: &LoanOperation) -> Result<LoanPlan, Status> {
         let may_be_zero = matches!(operation.act, LoanAction::Settle { .. });
         let amount = match operation.act.amount() {
             Some(amount) if amount.is_zero() && !may_be_zero => return Err(Status::AmountMustNotBeZero),
@@ -244,7 +244,7 @@ impl LoanPlanner<'_> {
         let is_called = || {
             self.initiator == Originator::Bank && account.id == control_account(product.id, Role::Clearing)
         };
-        if self.loans.controls(account.id) && !is_called() {
+        if self.loans.is_control_account(account.id) && !is_called() {
             return Err(Status::AccountIsAControlAccount);
         }
         if account.flags.contains(AccountFlags::CLOSED) {
@@ -253,13 +253,13 @@ impl LoanPlanner<'_> {
         Ok(slot)
     }
 
-    fn build_event(&self, operation: &LoanOrder, on: Day, kind: EventKind) -> Event {
+    fn build_event(&self, operation: &LoanOperation, on: Day, kind: EventKind) -> Event {
         Event { id: operation.id, effective_on: on, sequence: self.sequence, kind }
     }
 
     fn plan_reversal(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         event_id: EventId,
         today: Day,
     ) -> Result<LoanPlan, Status> {
@@ -320,7 +320,7 @@ impl LoanPlanner<'_> {
 
     fn plan_event(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         amount: Money,
         (on, today): (Day, Day),
     ) -> Result<LoanPlan, Status> {
@@ -345,7 +345,7 @@ impl LoanPlanner<'_> {
                 unbilled_before_and_after: unbilled,
             }) = self.plan_compact_repayment(slot, amount, *in_advance, (on, today))?
         {
-            let target = CompactLoanTarget::Existing(slot);
+            let target = CompactLoanDestination::Existing(slot);
             let register_update =
                 LoanRegisterUpdate::CompactState { target, compact, next_processing_day, unbilled };
             return Ok(LoanPlan {

@@ -10,7 +10,7 @@
 use super::{LoanPlan, LoanPlanner, LoanRegisterUpdate, Status};
 use crate::loan::event::{Event, EventKind};
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanOrder};
+use crate::loan::order::{LoanAction, LoanOperation};
 use crate::loan::record::Loan;
 
 impl LoanPlan {
@@ -25,7 +25,7 @@ impl LoanPlanner<'_> {
     /// Rejects a plan whose events are inconsistent or that does not balance.
     pub(super) fn check_plan_consistency(
         &self,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         plan: &LoanPlan,
     ) -> Result<(), Status> {
         let is_balanced = plan.is_balanced();
@@ -57,7 +57,7 @@ impl LoanPlanner<'_> {
 
     /// Returns whether the events were consistent before this operation. An inconsistency accepted by an
     /// older behaviour version must not block all later events.
-    fn had_consistent_event_history(&self, operation: &LoanOrder, loan: &Loan) -> bool {
+    fn had_consistent_event_history(&self, operation: &LoanOperation, loan: &Loan) -> bool {
         let existing = self.loans.loan(operation.loan_id, self.accounts);
         existing.is_none_or(|existing| {
             existing.events.len() != loan.events.len() && check_event_sequence(&existing.events).is_ok()

@@ -5,9 +5,9 @@ use crate::behaviour::Behaviour;
 use crate::loan::event::Event;
 use crate::loan::lifecycle::LoanLifecycle;
 use crate::loan::money::Money;
-use crate::loan::order::{LoanAction, LoanOrder, Reschedule};
+use crate::loan::order::{LoanAction, LoanOperation, Reschedule};
 use crate::loan::record::Loan;
-use crate::loan::row::Row;
+use crate::loan::row::ScheduleRow;
 use fen_terms::Day;
 
 impl LoanPlanner<'_> {
@@ -15,7 +15,7 @@ impl LoanPlanner<'_> {
     pub(super) fn check_state_allows_event(
         &self,
         loan: &Loan,
-        operation: &LoanOrder,
+        operation: &LoanOperation,
         (on, amount): (Day, Money),
     ) -> Result<(), Status> {
         if loan.events.is_empty() {
@@ -128,12 +128,12 @@ fn check_amount_against_history(
         LoanAction::Refund { .. } if amount > state.overpaid => Err(Status::ExceedsOverpaid),
         LoanAction::Chargeback { .. } => {
             let paid: Money = state.rows.iter().map(|row| row.paid.total()).sum();
-            let credited_back: Money = state.rows.iter().map(|row: &Row| row.credited).sum();
+            let credited_back: Money = state.rows.iter().map(|row: &ScheduleRow| row.credited).sum();
             if amount > paid + state.overpaid - credited_back { Err(Status::ExceedsRepaid) } else { Ok(()) }
         }
         LoanAction::Recover { .. } => {
             let on = state.written_off_on.unwrap_or(Day::MAX);
-            let billed = |row: &Row| {
+            let billed = |row: &ScheduleRow| {
                 let unbilled = if row.due_on > on { row.written_off.interest } else { Money::ZERO };
                 row.written_off.total() - unbilled - row.fees_deferred(on).1
             };

@@ -213,5 +213,5 @@ fn matches_filter(filter: &AccountFilter, block: &RecordBlock, row: usize, side:
 
 /// Returns whether a row is a transfer rather than a marker.
 pub(in super::super) fn is_transfer(block: &RecordBlock, row: usize) -> bool {
-    Transfer { flags: block.flags(row), ..Transfer::default() }.is_transfer()
+    Transfer { flags: block.flags(row), ..Transfer::default() }.is_money_transfer()
 }

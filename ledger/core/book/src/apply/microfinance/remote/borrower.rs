@@ -84,9 +84,11 @@ impl Book {
         let has_cover_changed =
             state.available_cover.replace(report.available_cover) != Some(report.available_cover);
         if remote.unacknowledged_links.contains(&link) {
-            let requested =
-                (state.request.total_to_pay - state.payments_applied).or_zero().min(state.called_uncollected);
-            let received = (report.total_paid - state.payments_applied).or_zero().min(requested);
+            let requested = (state.request.total_to_pay - state.payments_applied)
+                .clamp_to_non_negative()
+                .min(state.called_uncollected);
+            let received =
+                (report.total_paid - state.payments_applied).clamp_to_non_negative().min(requested);
             state.called_uncollected -= requested;
             // The borrower may have paid since the call. The next request then refunds the surplus.
             let loan = received.is_positive().then(|| self.secured_loan_summary(link.loan_id)).flatten();

@@ -1,7 +1,7 @@
 //! The checks that precede an operation with parties on other shards. They change nothing.
 
 use super::message_delivery_operation;
-use crate::agreement::command::AgreementOrder;
+use crate::agreement::command::AgreementOperation;
 use crate::book::Book;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
@@ -21,7 +21,7 @@ impl Book {
         &self,
         account: AccountId,
         action: &Action,
-    ) -> Option<Vec<AgreementOrder>> {
+    ) -> Option<Vec<AgreementOperation>> {
         let inquiries = match action {
             Action::AddGuarantee { loan_id, guarantor, amount } => self.new_security_inquiry(
                 (account, *loan_id),
@@ -99,7 +99,7 @@ impl Book {
     }
 
     fn group_inquiries(&self, leader: AccountId, others: &[AccountId]) -> SecurityInquiries {
-        let ledger = self.accounts.get(self.microfinance_account_slot(leader).ok()?).ledger;
+        let ledger = self.accounts.get(self.eligible_customer_account_slot(leader).ok()?).ledger;
         let previous = self.microfinance.group_members_of(leader).get(1..).unwrap_or_default();
         let leavers: Vec<&AccountId> = previous.iter().filter(|member| !others.contains(member)).collect();
         let has_leavers = !leavers.is_empty();

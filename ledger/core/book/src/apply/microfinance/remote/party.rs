@@ -50,7 +50,7 @@ impl Book {
     /// Returns the party's account, if it is open and in the loan's currency.
     fn eligible_party_slot(&self, link: &SecurityLink) -> Option<AccountSlot> {
         let ledger = self.loans.product(link.product_id)?.ledger;
-        self.microfinance_account_slot(link.provider_account)
+        self.eligible_customer_account_slot(link.provider_account)
             .ok()
             .filter(|slot| self.accounts.get(*slot).ledger == ledger)
     }
@@ -116,8 +116,12 @@ impl Book {
                     request.amount_on_hold,
                     after,
                 );
-                self.adjust_guarantee_hold(link.provider_account, link.loan_id, -paid.or_zero());
-                fulfilled_request.amount_on_hold -= paid.or_zero();
+                self.adjust_guarantee_hold(
+                    link.provider_account,
+                    link.loan_id,
+                    -paid.clamp_to_non_negative(),
+                );
+                fulfilled_request.amount_on_hold -= paid.clamp_to_non_negative();
                 fulfilled_request.total_to_pay += paid;
             }
             SecurityProviderRole::GroupMember => {
