@@ -37,7 +37,7 @@ pub(crate) struct AnnouncedLoanRates<'a> {
     /// The loan's own product version.
     product: &'a Product,
     terms: &'a Terms,
-    /// The new references or fixed rates, in date order.
+    /// The product's announced reference rates or fixed rates, in date order.
     rate_changes: Vec<(Day, Percent)>,
 }
 

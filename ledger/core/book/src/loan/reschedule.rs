@@ -478,7 +478,7 @@ impl LoanLifecycle<'_> {
     fn change_bullet_term(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
         let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let start_date = self.schedule_start_date();
-        // The schedule would bill the interest on the settled amount a second time.
+        // Reject the new term after an early settlement: the schedule would bill the settled amount's interest a second time.
         if self.early_settlements.iter().any(|settlement| settlement.settled_on >= start_date) {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }

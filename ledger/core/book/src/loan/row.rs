@@ -42,7 +42,7 @@ impl RowKind {
 /// The amount of an instalment that stays constant when its interest differs from the plan.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ConstantAmount {
-    /// Principal plus interest, as in an equal instalment.
+    /// The instalment's principal plus interest stays constant, as in an equal instalment.
     Total(Money),
     /// The principal.
     Principal(Money),
@@ -56,13 +56,13 @@ pub struct ScheduleRow {
     pub key: u32,
     /// The kind of row.
     pub kind: RowKind,
-    /// The period and its day count. Only instalments have one.
+    /// The row's interest period and its day count. Only instalments have one.
     pub span: Option<Span>,
     /// The first accrual day: the start of the period, or the day of a prepayment within it.
     pub from: Day,
     /// The due date.
     pub due_on: Day,
-    /// The amount that stays constant.
+    /// The instalment's total or principal, whichever stays constant when its interest changes.
     pub level: ConstantAmount,
     /// The planned interest.
     pub interest_planned: Money,
@@ -72,9 +72,9 @@ pub struct ScheduleRow {
     pub due: Parts,
     /// The total amounts paid.
     pub paid: Parts,
-    /// The amounts paid before the due date.
+    /// The amounts paid on the row before its due date.
     pub paid_early: Parts,
-    /// The amounts paid after the due date.
+    /// The amounts paid on the row after its due date.
     pub paid_late: Parts,
     /// The amounts waived.
     pub waived: Parts,

@@ -1,4 +1,4 @@
-//! The price of a loan sale, and the resulting gain or loss.
+//! Accounting for a loan sale: its price, and the resulting gain or loss.
 //!
 //! The buyer owes the price instead of the loan's carrying amount. The difference is posted to the bank's account
 //! for gains and losses on loan sales, and no third party shares it. That account belongs to no product, so it is
@@ -32,7 +32,7 @@ pub fn is_sale_result_account(account: AccountId) -> bool {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct SalePriceAndGain {
     pub(super) price: Money,
-    /// The price less the carrying amount before provisions. A loss is negative.
+    /// The gain on the sale: the price less the loan's carrying amount before provisions. A loss is negative.
     pub(super) gain: Money,
     /// The total that the borrower had paid by the sale.
     repaid_before_sale: Money,

@@ -209,8 +209,8 @@ impl LoanLifecycle<'_> {
         exact.round(self.contract) + row.interest_carried
     }
 
-    /// Settles the loan with interest to date. Interest on later instalments is never billed. This is
-    /// automatic when interest accrues on the balance, unless it was fixed at origination.
+    /// Applies a payment that settles the loan early, with interest to date. Interest on later instalments is never billed,
+    /// which needs no adjustment when interest accrues on the balance, unless it was fixed at origination.
     pub(super) fn settle_early(&mut self, mut amount: Money, on: Day, effect: &mut LoanEventEffect) -> Money {
         // After a backdated write-off, no interest is left to recalculate.
         if self.written_off_on.is_some() && self.posting_behaviour.writes_off_amount_owed() {

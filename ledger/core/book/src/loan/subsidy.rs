@@ -17,33 +17,33 @@ use num_rational::BigRational;
 /// A share of interest that a third party pays.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Subsidy {
-    /// The client-defined id of the paying party.
+    /// The client-defined id of the party that pays the subsidy.
     pub party: u128,
     /// The subsidy in percentage points per year.
     pub points: Percent,
-    /// The maximum share of the contractual interest, in per cent.
+    /// The subsidy's maximum share of the contractual interest, in per cent.
     pub share_max: Percent,
-    /// The cap per borrower across all loans of the product; `None` for no cap.
+    /// The subsidy cap per borrower across all loans of the product; `None` for no cap.
     pub borrower_max: Option<Money>,
 }
 
 /// A share of a loss that a third party compensates.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Compensation {
-    /// The client-defined id of the paying party.
+    /// The client-defined id of the party that pays the compensation.
     pub party: u128,
     /// The share, in per cent.
     pub share: Percent,
-    /// The cap per loan; `None` for no cap.
+    /// The compensation cap per loan; `None` for no cap.
     pub loan_max: Option<Money>,
 }
 
 /// The days of a period for which interest is charged.
 #[derive(Clone, Copy)]
 pub(super) enum ChargedDays {
-    /// The whole period, on the scheduled principal.
+    /// Interest is charged for the whole period, on the scheduled principal.
     All,
-    /// The days before this one. Principal that was paid in advance bears no interest.
+    /// Interest is charged for the days before this one. Principal that was paid in advance bears no interest.
     Before(Day),
 }
 

@@ -1,4 +1,4 @@
-//! Interest and penalties that are held in suspense until they are paid.
+//! The rules that hold a loan's interest and penalties in suspense until they are paid.
 //!
 //! While a loan is in non-accrual, everything billed and unpaid is suspended. An event can end the non-accrual
 //! without paying those amounts: a partial repayment, a rescheduling, a write-off. Before each event, the fold

@@ -123,9 +123,9 @@ pub(crate) struct ProductUnbilledInterest {
     pub(crate) groups_by_rate: BTreeMap<TickRate, SameRateAccrualGroup>,
     /// Interest recognised before it accrued.
     pub(crate) recognised_early: Money,
-    /// The amount posted to the general ledger.
+    /// The product's unbilled interest that has been posted to the general ledger.
     pub(crate) posted: Money,
-    /// The additional posted amount for loans that have moved to another shard.
+    /// The additional unbilled interest posted for loans that have moved to another shard.
     pub(crate) posted_for_moved_loans: Money,
 }
 

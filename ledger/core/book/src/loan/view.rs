@@ -114,7 +114,7 @@ pub struct LoanView {
     pub standing: Classification,
     /// The buyer, if the loan was sold.
     pub owner: Option<u128>,
-    /// The metadata stored with the loan.
+    /// The origination metadata stored with the loan.
     pub facts: OriginationData,
     /// The current schedule or, for an undrawn credit line, the projected schedule.
     pub rows: Vec<ScheduleRow>,

@@ -52,7 +52,7 @@ pub enum MicrofinanceAction {
     },
     /// Repays a takings loan from the borrower's balance.
     Repay {
-        /// The idempotency key, which is unique per loan.
+        /// The repayment's idempotency key, which is unique per loan.
         id: u128,
         /// The loan.
         loan_id: LoanId,
@@ -82,7 +82,7 @@ pub enum MicrofinanceAction {
     },
     /// Repays the overdue amount from a guarantor's held savings.
     CallGuarantee {
-        /// The idempotency key, which is unique per loan.
+        /// The guarantee call's idempotency key, which is unique per loan.
         id: u128,
         /// The loan.
         loan_id: LoanId,
@@ -91,11 +91,11 @@ pub enum MicrofinanceAction {
     },
     /// Registers an item of collateral under its owner's account, or records a new valuation.
     PutCollateral {
-        /// The item's id, which is unique per owner's account.
+        /// The collateral item's id, which is unique per owner's account.
         collateral_id: u128,
         /// The kind of item.
         kind: CollateralKind,
-        /// The value on the business date.
+        /// The collateral item's valuation on the business date.
         value: Amount,
     },
     /// Pledges a part of an item's value for a loan.
@@ -120,7 +120,7 @@ pub enum MicrofinanceAction {
     },
     /// Sets the members of the joint-liability group that the account leads.
     SetGroup {
-        /// The members other than the leader. None dissolves the group.
+        /// The group's members other than the leader. An empty list dissolves the group.
         members: Vec<AccountId>,
     },
     /// Makes the borrower's group liable for a loan.
@@ -130,7 +130,7 @@ pub enum MicrofinanceAction {
     },
     /// Repays the overdue amount from the other members' balances, in equal parts as far as they suffice.
     CallGroup {
-        /// The idempotency key, which is unique per loan.
+        /// The group call's idempotency key, which is unique per loan.
         id: u128,
         /// The loan.
         loan_id: LoanId,

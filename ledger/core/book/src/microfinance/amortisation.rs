@@ -20,7 +20,7 @@ const FIXED_POINT_ONE: u128 = 1 << FRACTION_BITS;
 pub(crate) struct ExpectedAmortisation {
     amount: u128,
     fee: u128,
-    /// The daily payment. The last one is the remainder.
+    /// The expected daily payment. The last payment is the remainder.
     pub(crate) daily_payment: u128,
     pub(crate) payment_count: u32,
     /// The discount factor for one day, in fixed point.
@@ -117,7 +117,7 @@ impl ExpectedAmortisation {
             part,
             self.sum_of_first_payments(next).saturating_sub(paid_before),
         ));
-        // The principal stays between zero and the amount, whatever the rounding.
+        // Clamp the earned fee, so that the repaid principal stays between zero and the amount lent, whatever the rounding.
         Money::from_minor(earned.min(repaid).max(repaid.saturating_sub(self.amount)))
     }
 

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// The loans scheduled for one day.
 #[derive(Default)]
 struct LoansScheduledForDay {
-    /// The loans that have not been taken yet.
+    /// The day's scheduled loans that day-end has not taken yet.
     slots: Vec<LoanSlot>,
     /// Whether the slots are sorted in descending order.
     is_sorted: bool,

@@ -1,4 +1,4 @@
-//! Compresses (packs) the loans that have moved to another shard, with their origination data, events and index
+//! Compression (packing) of the loans that have moved to another shard, with their origination data, events and index
 //! entries.
 
 use super::{LoanRegister, LoanSlot, to_usize};

@@ -52,9 +52,9 @@ pub(crate) struct LoanRecord {
     pub(crate) account: AccountSlot,
     /// The number of the loan's agreement.
     pub(crate) agreement_number: u32,
-    /// The disbursement date, in the compact state.
+    /// The loan's disbursement date, in the compact state.
     disbursed_on: i32,
-    /// The date of the posted position.
+    /// The date of the loan's posted position.
     as_of: i32,
     next_processing_day: i32,
     /// The lower part of the link to the loan's last event.
@@ -267,9 +267,9 @@ impl From<OriginationRecord> for OriginationData {
 
 /// The storage form of a command whose remaining fields are in the blob store. The form numbers never change.
 pub(crate) const STORAGE_FORM_BLOB: u8 = 0;
-/// The first draw of a loan. Its other fields are in the loan's record, origination data and agreement.
+/// The storage form of a loan's first draw. Its other fields are in the loan's record, origination data and agreement.
 pub(crate) const STORAGE_FORM_FIRST_DRAW: u8 = 1;
-/// A repayment from the loan's own account.
+/// The storage form of a repayment from the loan's own account.
 pub(crate) const STORAGE_FORM_REPAYMENT: u8 = 2;
 
 /// An accepted command, which is an event of its loan.
@@ -280,7 +280,7 @@ pub(crate) struct EventRecord {
     pub(crate) id: u128,
     /// The time at which the command was accepted.
     pub(crate) timestamp: Timestamp,
-    /// The amount or, for a command in the blob store, its position there.
+    /// The command's amount or, for a command in the blob store, its position there.
     pub(crate) amount: u64,
     /// The loan's slot.
     pub(crate) loan_slot: u32,

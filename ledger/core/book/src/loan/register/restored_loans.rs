@@ -21,7 +21,7 @@ struct AgreementLoanSummary {
 pub(super) struct RestoredLoansSummary {
     /// The hash of each account's customer, by slot.
     customer_hashes: Vec<u32>,
-    /// The loans with outstanding principal, by customer.
+    /// Builds the index of loans with outstanding principal, by customer, during a restore.
     pub(super) borrower_index_builder: RestoreIndexBuilder,
     expanded_loan_slots: Vec<LoanSlot>,
     /// A summary of each agreement's loans, indexed by agreement number.
@@ -53,7 +53,7 @@ impl RestoredLoansSummary {
         }
     }
 
-    /// Adds the next accounts. All accounts must be added before the first loan.
+    /// Stores the customer hash of each of the next restored accounts. All accounts must be added before the first loan.
     pub(super) fn record_account_customers(&mut self, ids: impl Iterator<Item = AccountId>) {
         self.customer_hashes.extend(ids.map(|id| hash_of(customer_id_of(id))));
     }
