@@ -99,9 +99,9 @@ impl Slots {
 /// A book's role in a shard split.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ShardSplitSide {
-    /// Keeps the remaining customers and the bank's own accounts.
+    /// The original shard, which keeps the remaining customers and the bank's own accounts.
     Parent,
-    /// Takes over the customers that move.
+    /// The new shard, which takes over the customers that move.
     Child,
 }
 
@@ -116,11 +116,11 @@ pub fn owning_slot(pending: &Transfer) -> Option<Slot> {
 /// The placement of an account.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Home {
-    /// In its customer's slot.
+    /// The account is in its customer's slot.
     Slot(Slot),
-    /// Partitioned across all shards.
+    /// The account is partitioned across all shards.
     Everywhere,
-    /// Unspecified: a post or void inherits the account from its pending transfer.
+    /// The account is unspecified: a post or void inherits it from its pending transfer.
     Inherited,
 }
 
@@ -152,9 +152,9 @@ pub fn home(account: AccountId) -> Home {
 pub enum SlotRoute {
     /// Both accounts are in this slot, or one of them is the local part of a bank account.
     Within(Slot),
-    /// Between two customers, whose slots may be on different shards.
+    /// The transfer is between two customers, whose slots may be on different shards.
     Between(Slot, Slot),
-    /// Resolves a pending transfer without naming an account, so it follows the pending transfer.
+    /// The transfer resolves a pending transfer without naming an account, so it follows the pending transfer.
     WithPending,
 }
 

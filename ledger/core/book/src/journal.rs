@@ -25,7 +25,7 @@ const CHUNK_BITS: u32 = 16;
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct OpeningBalance {
-    /// The balances before the chunk's first record.
+    /// The account's balances before the chunk's first record.
     pub opening: Balances,
     /// The account's slot.
     pub slot: AccountSlot,
@@ -61,11 +61,11 @@ const _: () = assert!(size_of::<PartialPost>() == 32);
 pub struct Chunk {
     /// The zero-based chunk number. Chunk `n` starts at record `n * CHUNK_RECORDS`.
     pub number: u32,
-    /// Exactly [`CHUNK_RECORDS`] records.
+    /// The chunk's transfers: exactly [`CHUNK_RECORDS`] records.
     pub records: Vec<Transfer>,
-    /// One entry per account that the records affect, in order of first appearance.
+    /// The opening balance of each account that the records affect, in order of first appearance.
     pub touches: Vec<OpeningBalance>,
-    /// The slots of each record's debit and credit accounts ([`NO_SLOT`] for a burned id).
+    /// The book-wide `AccountSlot`s of each record's debit and credit accounts ([`NO_SLOT`] for a burned id).
     pub slots: Vec<[AccountSlot; 2]>,
     /// One entry per partial post, in ascending position. Every other post, void and expiry released exactly
     /// the amount in its record.

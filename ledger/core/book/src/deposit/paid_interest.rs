@@ -25,9 +25,9 @@ use std::collections::BTreeSet;
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct DailyNetMovement {
     pub(super) value_date: Day,
-    /// Credits minus debits, excluding the deposit's own interest.
+    /// The day's credits minus debits, excluding the deposit's own interest.
     pub(super) net_movement: i128,
-    /// The interest posted, net of tax.
+    /// The interest posted to the deposit on the day, net of tax.
     pub(super) net_interest_posted: i128,
 }
 
@@ -35,9 +35,9 @@ pub(super) struct DailyNetMovement {
 /// balance includes only amounts that have reached their value date.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct NonEarningInterestState {
-    /// Completed days, excluding reversed payments.
+    /// The deposit's net movements on completed days, excluding reversed payments.
     pub(super) daily_movements: Vec<DailyNetMovement>,
-    /// The current day.
+    /// The day whose movements are currently being tracked.
     pub(super) current_day: Day,
     /// The opening balance of the current day, including interest posted since.
     pub(super) opening_balance: i128,

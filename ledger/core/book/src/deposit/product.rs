@@ -15,7 +15,7 @@ pub const TIERS_MAX: usize = 1_000;
 /// the available funds.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Charges {
-    /// A one-off charge, taken with the first posting.
+    /// The one-off account opening charge, taken with the first posting.
     pub opening: Amount,
     /// The charge for each month that begins in the period.
     pub monthly: Amount,
@@ -35,7 +35,7 @@ pub struct Charges {
 /// amount.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct ChargedOverdraftDays {
-    /// The year and month as a single number.
+    /// The month of the charged overdraft days, as a single number that combines year and month.
     pub(crate) month: i32,
     pub(crate) days: u32,
 }
@@ -104,7 +104,7 @@ impl Charges {
     }
 }
 
-/// The terms of interest-bearing accounts.
+/// A deposit product: the terms shared by its interest-bearing accounts.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DepositProduct {
     /// The product id.

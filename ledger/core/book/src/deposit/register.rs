@@ -49,7 +49,7 @@ pub struct DepositRecord {
     pub(crate) account: AccountSlot,
     /// The index of the deposit's product version among all versions.
     pub(crate) product_version_index: u32,
-    /// The opening day.
+    /// The deposit's opening day.
     pub(crate) opened_on: i32,
     /// The first day of the open period.
     pub(crate) period_start: i32,
@@ -61,7 +61,7 @@ pub struct DepositRecord {
     pub(crate) first_balance_link: u32,
     /// The index, plus one, of the newest closing balance.
     pub(crate) last_balance_link: u32,
-    /// The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and
+    /// The deposit's flags. The first byte holds [`FLAG_OPEN`], [`FLAG_RENEWS_AT_MATURITY`], [`FLAG_DORMANT`] and
     /// [`FLAG_MONTHLY_FEE_CHARGED`]. From behaviour version 5, the second byte holds the truncated number of the last
     /// month with an outgoing payment, and the upper half holds that month's payment count.
     pub(crate) flags: u32,
@@ -90,7 +90,7 @@ impl DepositRecord {
 pub struct ClosingBalanceEntry {
     balance: i128,
     effective_on: i32,
-    /// The index of the next step, plus one.
+    /// The index, plus one, of the next closing balance entry in the list.
     next_step_link: u32,
     padding: u64,
 }
@@ -121,7 +121,7 @@ pub struct Deposits {
     pub(crate) sparse_details: DepositDetails,
     /// Movements by value date, for deposits whose interest does not itself earn interest.
     pub(crate) value_date_movements: NonEarningInterestStore,
-    /// Interest that has accrued but has not been posted.
+    /// The aggregated interest of all deposits that has accrued but has not been posted.
     pub(crate) accruals: DepositAccruals,
     up_to_date_cache: UpToDateDepositCache,
     /// The explicitly specified value dates of deposit transfers.
@@ -334,7 +334,7 @@ impl Deposits {
         self.record_mut(index).balance_since = today.number();
     }
 
-    /// Returns the part of a deposit's balance that earns no interest today.
+    /// Returns the part of a deposit's balance that earns no interest today: non-earning interest plus future-dated amounts.
     pub(crate) fn non_earning_balance(&self, index: u32) -> i128 {
         self.record(index).non_earning_interest.saturating_add(self.sparse_details.future_dated_amount(index))
     }

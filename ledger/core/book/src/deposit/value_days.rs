@@ -29,7 +29,7 @@ pub(crate) struct PackedNonEarningInterest {
     non_earning_interest: i128,
     /// The deposit's index plus one, or zero if the record is free.
     deposit_link: u32,
-    /// The current day, as a day number.
+    /// The day whose movements are currently being tracked, as a day number.
     current_day: i32,
     /// Number of bytes used in `encoded_movements`.
     encoded_len: u16,

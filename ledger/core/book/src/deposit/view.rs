@@ -12,9 +12,9 @@ pub struct DepositView {
     pub account_id: AccountId,
     /// The deposit product.
     pub product_id: u128,
-    /// The product version, starting at 1.
+    /// The deposit's product version, starting at 1.
     pub product_version: u32,
-    /// The opening date.
+    /// The deposit's opening date.
     pub opened_on: Day,
     /// The maturity date, if the deposit has a fixed term.
     pub matures_on: Option<Day>,
@@ -37,9 +37,9 @@ pub struct DepositView {
     pub sweep: Option<Sweep>,
     /// The terms used to calculate interest. For savings, those of the product's latest version.
     pub terms: DepositTerms,
-    /// The currency.
+    /// The deposit's currency.
     pub ledger: LedgerCode,
-    /// Transfers whose value date differs from their booking date.
+    /// The deposit's transfers whose value date differs from their booking date, each with its value date.
     pub value_dates: Vec<(TransferId, Day)>,
     /// The date of the next interest posting.
     pub next_posting_on: Option<Day>,

@@ -14,7 +14,7 @@ use fen_terms::Day;
 /// Money withdrawn from future instalments.
 #[derive(Default)]
 pub(super) struct UnallocatedAdvancePayments {
-    /// The principal and interest of each instalment, by row key.
+    /// The principal and interest paid in advance on each instalment, by row key.
     paid_by_row_key: Vec<(u32, Parts)>,
     /// `NextInstalments` if the instalments were paid in order from the next one, `LastInstalments` if in order
     /// from the last one, and otherwise `None`.
@@ -47,7 +47,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    /// Returns whether every row after the first unsettled one is unpaid.
+    /// Returns whether advance payments were made in the order of `rows`: every row after the first unsettled one is unpaid.
     fn is_paid_in_order<'r>(&self, rows: impl Iterator<Item = &'r ScheduleRow>) -> bool {
         rows.skip_while(|row| row.is_settled()).skip(1).all(|row| self.paid_in_advance(row) == Parts::ZERO)
     }

@@ -13,11 +13,11 @@ use fen_terms::named;
 /// The age of a schedule row on the repayment date.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Age {
-    /// Its due date has passed.
+    /// The row's due date has passed.
     PastDue,
-    /// It is due on that date.
+    /// The row is due on the repayment date.
     Due,
-    /// It falls due later.
+    /// The row falls due after the repayment date.
     InAdvance,
 }
 
@@ -77,9 +77,9 @@ const DEFAULT_COMPONENTS: [Component; 4] =
 named! {
     /// How an allocation order is traversed. See the module documentation.
     Direction [2] {
-        /// Instalment by instalment.
+        /// A repayment is allocated instalment by instalment.
         Horizontal, "horizontal";
-        /// Component by component.
+        /// A repayment is allocated component by component.
         Vertical, "vertical";
     }
 }
@@ -87,11 +87,11 @@ named! {
 named! {
     /// The instalments to which an advance repayment is applied.
     InAdvance [3] {
-        /// The next unpaid one first.
+        /// An advance repayment pays the next unpaid instalment first.
         NextInstalments, "next_instalments";
-        /// The last unpaid one first.
+        /// An advance repayment pays the last unpaid instalment first.
         LastInstalments, "last_instalments";
-        /// Equally across all unpaid instalments. The remainder goes to the last.
+        /// An advance repayment is spread equally across all unpaid instalments. The remainder goes to the last.
         Spread, "spread";
     }
 }

@@ -22,7 +22,7 @@ const NANOSECONDS_PER_DAY: u64 = NANOSECONDS_PER_SECOND.saturating_mul(86_400);
 /// The table of business dates. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BankDays {
-    /// Each day with the last timestamp before it.
+    /// Each business date with the last timestamp before it.
     day_start_timestamps: Vec<(Day, Timestamp)>,
 }
 

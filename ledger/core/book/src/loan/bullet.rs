@@ -15,9 +15,9 @@ use fen_terms::{Amortisation, InterestMethod, Period, Share, Span};
 /// How a bullet loan's interest is calculated.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum BulletInterestMethod {
-    /// A fixed amount that accrues evenly.
+    /// The loan's interest is a fixed amount that accrues evenly.
     Fixed,
-    /// Daily on the outstanding balance. Never reverts to fixed.
+    /// The loan's interest accrues daily on the outstanding balance. The method never reverts to fixed.
     Daily,
 }
 

@@ -68,7 +68,7 @@ pub struct ProbationPolicy {
     pub months: u16,
     /// The best class allowed during observation. The loan also cannot improve on its previous class.
     pub class: Class,
-    /// The minimum stage.
+    /// The loan's minimum IFRS 9 stage during observation.
     pub stage: u8,
 }
 

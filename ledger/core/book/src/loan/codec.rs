@@ -92,7 +92,7 @@ impl FieldWriter {
         self.optional(terms.period, Self::write_period);
         self.optional(terms.first_due_on, Self::day);
         self.optional(terms.due_dates.as_deref(), |writer, days| {
-            // Too many due dates are encoded as an empty list, which is also rejected. Every command
+            // Specified terms with too many due dates are encoded with an empty list, which is also rejected. Every command
             // therefore fits in the log and gets its result there.
             let days = if days.len() > usize::from(PERIODS_MAX) { &[] } else { days };
             writer.list(days, |writer, day| writer.day(*day));
@@ -196,7 +196,7 @@ impl FieldReader<'_> {
     pub(crate) fn read_event_and_reversed_id(&mut self) -> Option<(u128, Option<u128>)> {
         let (id, _loan_id, _effective_on) = (self.u128()?, self.u128()?, self.date()?);
         let reversed_id = match self.u16()? {
-            // These are the most common operations, and boxing them would double the cost.
+            // Loan openings are the most common operations. Decoding them as a boxed `LoanAction` would double the cost.
             TAG_OPEN_CREDIT_LINE | TAG_DISBURSE => {
                 drop(self.read_loan_opening()?);
                 None

@@ -27,9 +27,9 @@ named! {
 named! {
     /// The basis of interest when payments deviate from the schedule.
     InterestOn [2] {
-        /// The scheduled principal: paying early or late does not change the interest billed.
+        /// Interest accrues on the scheduled principal: paying early or late does not change the interest billed.
         Schedule, "schedule";
-        /// The actual outstanding principal, day by day.
+        /// Interest accrues on the actual outstanding principal, day by day.
         Balance, "balance";
     }
 }
@@ -55,9 +55,9 @@ impl SettlementDay {
 named! {
     /// How a draw's down payment is collected.
     DownPaymentFrom [2] {
-        /// The borrower pays it as a repayment.
+        /// The borrower pays the down payment as a repayment.
         Repayment, "repayment";
-        /// It is withheld from the disbursement at the time of the draw.
+        /// The down payment is withheld from the disbursement at the time of the draw.
         Draw, "draw";
     }
 }
@@ -72,7 +72,7 @@ pub struct Contract {
     pub allocation: Allocation,
     /// How advance repayments are allocated.
     pub in_advance: InAdvance,
-    /// The effect of an early repayment.
+    /// The effect of an early repayment on the loan's schedule.
     pub prepayment: Prepayment,
     /// The basis on which interest is calculated.
     pub interest_on: InterestOn,

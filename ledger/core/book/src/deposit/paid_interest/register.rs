@@ -61,7 +61,7 @@ impl Deposits {
         }
     }
 
-    /// Updates the record before a balance change, and completes the previous day if it has ended.
+    /// Updates a deposit's non-earning interest before a balance change, and completes the last tracked day if it has ended.
     pub(in crate::deposit) fn prepare_for_balance_change(&mut self, index: u32, balance: i128, today: Day) {
         self.refresh_non_earning_interest(index, balance);
         if self.value_date_movements.has_day_ended(index, today) {

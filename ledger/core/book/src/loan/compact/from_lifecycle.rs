@@ -53,7 +53,7 @@ impl CompactLoanState {
             event_behaviour: _,
             // Set only if interest follows the balance, which the compact state does not support.
             instalments_final_before: _,
-            // The next four are set only by a prepayment, a waiver, or an event that changes the terms or the rates.
+            // The next four lifecycle fields are ignored: only a prepayment, a waiver, or a change of terms or rates sets them.
             changed_periods: _,
             fixed_subsidies: _,
             subsidises_by_day: _,
@@ -64,7 +64,7 @@ impl CompactLoanState {
             waived_penalties: _,
             owed_at_write_off: _,
             forgiven_debt,
-            // The next three are set only with a sale, a fee, or a change of rate.
+            // The next three lifecycle fields are ignored: only a sale, a fee, or a change of rate sets them.
             sale_price: _,
             fee_amortisations: _,
             plan_before_rate_change: _,
@@ -184,7 +184,7 @@ fn overdue_principal_days(
     compact_terms: &CompactLoanTerms,
 ) -> Option<u128> {
     if row.late_exact.is_zero() {
-        // Fast path for nearly every row, without rational arithmetic: zero stays zero under any rounding.
+        // Nearly every row has no penalty interest, so skip the rational arithmetic: zero stays zero under any rounding.
         return (compact_terms.penalty_rate.is_none() || row.late_interest.is_zero()).then_some(0);
     }
     let PenaltyRate { numerator, denominator } = compact_terms.penalty_rate?;

@@ -53,7 +53,7 @@ pub(crate) struct CompactLoanState {
     pub(crate) overdue_principal_days: u128,
     /// Number of settled instalments. The next one is the current instalment.
     pub(crate) settled_instalment_count: u16,
-    /// The date as of which these values are valid.
+    /// The date as of which the compact state is valid.
     pub(crate) as_of: Day,
 }
 
@@ -79,7 +79,7 @@ impl CompactLoanState {
 pub(crate) struct CompactLoan<'a> {
     pub(crate) state: CompactLoanState,
     compact_terms: &'a CompactLoanTerms,
-    /// Calculated up to the instalment after the current one, and at least up to the first one due after
+    /// The loan's instalments, calculated up to the one after the current one, and at least up to the first one due after
     /// `as_of`.
     instalments: LazyInstalments<'a>,
     /// The total principal and interest of the settled instalments.

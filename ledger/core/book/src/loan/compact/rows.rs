@@ -14,7 +14,7 @@ const INLINE_INSTALMENTS_MAX: usize = 12;
 /// The fields of an instalment that the compact state uses.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct CompactInstalment {
-    /// The first day of its period.
+    /// The first day of the instalment's period.
     pub(super) period_start: Day,
     pub(super) due_on: Day,
     pub(super) principal: Money,

@@ -36,9 +36,9 @@ impl CompactLoanChange {
 pub(crate) struct CompactRepayment {
     pub(crate) amount: Money,
     pub(crate) advance_payment_rule: Option<InAdvance>,
-    /// The value date.
+    /// The repayment's value date.
     pub(crate) value_date: Day,
-    /// The business date.
+    /// The business date on which the repayment is applied.
     pub(crate) today: Day,
     pub(crate) origination_behaviour: Behaviour,
     pub(crate) current_behaviour: Behaviour,
@@ -79,7 +79,7 @@ impl CompactLoan<'_> {
         if self.is_non_accrual() && current_behaviour.suspends_income_until_paid() {
             return Ok(None);
         }
-        // The payoff amount is at least the principal less the interest already paid.
+        // A repayment can settle the loan only if it covers the lowest possible payoff amount: principal less interest paid.
         let may_settle = amount + self.state.interest_paid >= self.state.outstanding_principal;
         if origination_behaviour.settles_on_sufficient_repayment()
             && may_settle

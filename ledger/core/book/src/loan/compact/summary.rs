@@ -15,7 +15,7 @@ use fen_terms::Day;
 /// The status of a compact loan on a given day.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct CompactLoanSummary {
-    /// Days past due, class and stage.
+    /// The loan's days past due, class and stage.
     pub(crate) classification: Classification,
     /// The loan's provision.
     pub(crate) provision: Money,

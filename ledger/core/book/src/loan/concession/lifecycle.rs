@@ -26,7 +26,7 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::LoanSold);
         }
         let (on, component) = (effect.on, kind.component());
-        // Interest that was paid in advance can leave less to pay than is billed.
+        // Reject a waiver above the amount owed, which can be less than is billed if interest was paid in advance.
         if amount > self.payoff(on) + self.overpaid {
             return Err(LoanStatus::ExceedsOwed);
         }
@@ -48,7 +48,7 @@ impl LoanLifecycle<'_> {
             if kind == WaivedDebtKind::Interest || rest > self.outstanding().principal {
                 return Err(LoanStatus::ExceedsOwed);
             }
-            // Advance payments may already cover the rest, and would then pay interest that is never earned.
+            // Reject the waiver if advance payments cover the remaining debt: they would pay interest that is never earned.
             if rest >= self.payoff(on) {
                 return Err(LoanStatus::WaiverMustLeavePrincipal);
             }
