@@ -62,11 +62,11 @@ pub struct Account {
     pub credits_pending: Amount,
     /// All posted credits.
     pub credits_posted: Amount,
-    /// Client data, opaque to the book.
+    /// The account's 128 bits of client data, opaque to the book.
     pub user_data_128: u128,
-    /// Client data, opaque to the book.
+    /// The account's 64 bits of client data, opaque to the book.
     pub user_data_64: u64,
-    /// Client data, opaque to the book.
+    /// The account's 32 bits of client data, opaque to the book.
     pub user_data_32: u32,
     /// Zero in requests and responses. Internally, one plus the number of the last journal segment with an
     /// entry for this account.

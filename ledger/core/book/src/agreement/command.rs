@@ -66,13 +66,13 @@ const TAG_RECEIVABLE_OPERATION: u8 = 30;
 const TAG_MICROFINANCE_OPERATION: u8 = 50;
 const TAG_COLLECTION_OPERATION: u8 = 60;
 
-/// An adjustment of interest that is already posted, in minor units: positive if too little was posted,
-/// negative if too much.
+/// The adjustments to a deposit's already posted interest and tax after a value date change, in minor units: positive if
+/// too little was posted, negative if too much.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Correction {
     /// The interest adjustment.
     pub interest: i128,
-    /// The adjustment of the tax on that interest.
+    /// The adjustment of the tax on the posted interest.
     pub tax: i128,
 }
 
@@ -88,7 +88,7 @@ impl Correction {
 pub enum AgreementCommand {
     /// Registers a product, as its first version or as a new version.
     PutProduct(Box<DepositProduct>),
-    /// Operations, applied in order.
+    /// Agreement operations, applied in order.
     Orders(Vec<AgreementOperation>),
     /// Loans, each disbursed on the accompanying credit decision, applied in order.
     Lend(Vec<DecidedLoan>),
@@ -97,9 +97,9 @@ pub enum AgreementCommand {
 /// An operation on one account.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AgreementOperation {
-    /// The account.
+    /// The account that the operation applies to.
     pub account_id: AccountId,
-    /// The business date; zero means the current one.
+    /// The operation's business date; zero means the current one.
     pub effective_on: BusinessDate,
     /// The action to perform.
     pub act: AgreementAction,
@@ -127,7 +127,7 @@ pub enum AgreementAction {
         reference: u128,
         /// The amount to hold. [`Amount::MAX`] freezes the entire account.
         amount: Amount,
-        /// The parties whose approval is needed to release any of it. If empty, a single release operation
+        /// The parties whose approval is needed to release any of the held funds. If empty, a single release operation
         /// suffices.
         released_by: Vec<AccountId>,
     },
@@ -153,7 +153,7 @@ pub enum AgreementAction {
     },
     /// Gives a transfer of the deposit a value date that differs from its booking date.
     ValueTransfer {
-        /// The transfer.
+        /// The transfer whose value date changes.
         transfer_id: TransferId,
         /// The value date: the first day on which the transfer counts.
         value_on: Day,

@@ -10,7 +10,7 @@ use crate::loan::order::LoanOperation;
 /// A loan with the credit decision that approves it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DecidedLoan {
-    /// The decision, which must be an approval.
+    /// The loan's credit decision, which must be an approval.
     pub decision: CreditDecision,
     /// The disbursement of the approved amount. Its facts refer to the decision.
     pub order: LoanOperation,

@@ -109,7 +109,7 @@ named! {
         CustomerHasALoan = 213, "customer_has_a_loan";
         /// The customer owes a receivable or holds a part of one.
         CustomerHasAReceivable = 214, "customer_has_a_receivable";
-        /// Collections need behaviour version 6.
+        /// The collection case operation is rejected because collections need behaviour version 6.
         CollectionsNeedAnUpgrade = 600, "collections_need_an_upgrade";
         /// The loan does not exist, or belongs to another account.
         AccountHasNoSuchLoan = 601, "account_has_no_such_loan";

@@ -55,8 +55,8 @@ impl Book {
         let decisive = outcomes.iter().find(|result| result.status != failed);
         let outcome = *decisive.expect("a chain has a transfer that was created or that caused it to fail");
         if outcome.status.burns_id() && outcomes.first() != Some(&outcome) {
-            // Whichever transfer was rejected, the client sees the failure under the first id, so mark that id as
-            // permanently rejected too.
+            // Whichever post or void of the pending chain was rejected, the client sees the failure under the first id, so
+            // mark that id as permanently rejected too.
             self.mark_id_permanently_rejected(event.id);
         }
         let is_done = outcome.status == CreateTransferStatus::Created;

@@ -124,8 +124,8 @@ impl Book {
         Status::Created
     }
 
-    /// Returns the business date, or the date of the timestamp if there is none yet, in days since
-    /// 1970-01-01.
+    /// Returns the day on which a credit decision or a consent withdrawal is recorded, in days since 1970-01-01: the
+    /// business date, or the date of the timestamp if there is none yet.
     fn business_day_number(&self, timestamp: Timestamp) -> i32 {
         let day_of_timestamp = || {
             i32::try_from(timestamp.get().checked_div(NANOSECONDS_PER_DAY).unwrap_or_default())

@@ -103,7 +103,7 @@ impl Book {
         reply
     }
 
-    /// Marks the ids of cross-shard payments that fail on every attempt as permanently rejected.
+    /// Marks as permanently rejected the ids of cross-shard payments that the log owner has declared to fail on every attempt.
     fn reject_abandoned_payment_ids(&mut self) {
         let steps = core::mem::take(&mut self.payment_steps).into_iter();
         for (id, _) in steps.filter(|(_, step)| *step == PaymentStep::GivenUp) {

@@ -42,7 +42,7 @@ impl Book {
         let ledger = self.accounts.get(slot).ledger;
         let resets_spending = self.behaviour().resets_spending_with_new_rule();
         let accepts_remainder = |account| {
-            // An account that moved to another shard in a split is paid there.
+            // If a split moved the spending rule's remainder account to another shard, the remainder is paid there.
             let local_slot = self.accounts.slot_of(account);
             let remainder_slot =
                 if resets_spending { self.accounts.slot_including_unserved(account) } else { local_slot };

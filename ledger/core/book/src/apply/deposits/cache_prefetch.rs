@@ -20,7 +20,7 @@ impl Book {
             count = count.saturating_add(1);
         }
         let next = slots.iter().take(count);
-        // First the accounts, then their entries in the id index.
+        // Prefetch the deposits' accounts first, then the accounts' entries in the id index.
         next.clone().for_each(|slot| self.accounts.prefetch(*slot));
         next.for_each(|slot| self.accounts.prefetch_index_entry(hash_of(self.accounts.get(*slot).id.get())));
         count

@@ -230,7 +230,7 @@ impl Book {
             count = count.saturating_add(1);
             let owner = self.accounts.get(self.deposits.record(index).account).id;
             if !self.accounts.serves(owner) {
-                // The account has moved to another shard.
+                // Skip a deposit whose account has moved to another shard.
                 continue;
             }
             self.loans.business_date = Some(yesterday.max(self.loans.today()));

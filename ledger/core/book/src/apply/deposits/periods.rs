@@ -17,7 +17,7 @@ use fen_terms::{Day, Money};
 /// A savings period whose interest is not posted yet.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UnpostedInterestPeriod {
-    /// The index of the product version that applies.
+    /// The index of the product version that applies to the period.
     pub(crate) product_version_index: u32,
     pub(crate) from: Day,
     /// The first day after the period.
@@ -181,7 +181,7 @@ impl Book {
             return true;
         }
         let balances = self.earning_balance_history(index);
-        // Always empty before behaviour version 5.
+        // The deposit's list of overdrawn days that were already charged is always empty before behaviour version 5.
         let mut charged = self.deposits.sparse_details.overdrawn_days(index);
         let (due, periodic_charges) = match self.interest_and_charges(index, &period, &balances, &mut charged)
         {

@@ -7,7 +7,7 @@
 //! A value date may also be in the future. Until then, credited funds are on the account but earn nothing,
 //! and debited funds continue to earn.
 //!
-//! The value date of a transfer posted by the ledger itself is set by the terms and cannot be changed.
+//! This module never changes the value date of a transfer posted by the ledger itself: the deposit's terms set that date.
 //!
 //! **Invariants.** Setting a value date is idempotent, and setting a different date replaces the earlier one. If
 //! interest has already been posted for some of the affected days, the difference is posted immediately. The
@@ -50,7 +50,7 @@ fn has_linear_interest(terms: &DepositTerms) -> bool {
 /// A change of value date: the transfer's effect on a deposit, its current value date and its new one.
 struct ValueDateMove {
     deposit_index: u32,
-    /// The transfer's id and `false`, or, for a reversal, the id of the reversed payment and `true`.
+    /// The key of the redated transfer: its id and `false`, or, for a reversal, the id of the reversed payment and `true`.
     payment_key: (u128, bool),
     amount: i128,
     old_value_date: Day,

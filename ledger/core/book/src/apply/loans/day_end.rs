@@ -120,7 +120,7 @@ impl Book {
             return reply(self, LoanStatus::Created, false, loans);
         }
         self.loans.business_date = Some(target);
-        // A bank's first business day starts at midnight, as it does for a first loan.
+        // If this day-end opens the bank's first business day, that day starts at midnight, as it does for a first loan.
         let starts_at_midnight = self.behaviour().starts_first_day_at_midnight();
         let before = if starts_at_midnight {
             self.loans.business_days.last_timestamp_before_day(target, last)

@@ -23,10 +23,10 @@ use crate::status::CreateTransferStatus;
 #[derive(Clone, Copy)]
 pub(super) struct VoluntaryPayment {
     payer: AccountSlot,
-    /// The control account for the loan's principal.
+    /// The repayment's payee: the control account for the loan's principal.
     payee: AccountId,
     pub(super) amount: Amount,
-    /// Whether the payment reduces the payer's own debt by the same amount.
+    /// Whether the loan repayment reduces the payer's own debt by the same amount.
     is_for_own_loan: bool,
 }
 

@@ -50,7 +50,7 @@ pub(super) struct LoanChangeToPost<'a> {
     pub(super) control_account_change: &'a Position,
     /// The external account and the amount debited (positive) or credited (negative).
     pub(super) external_account_change: Option<(AccountSlot, Money)>,
-    /// A further transfer that follows those of the change.
+    /// An extra transfer that follows the transfers of the loan's change.
     pub(super) extra_final_leg: Option<TransferLeg>,
     pub(super) shared_fields: &'a SharedTransferFields,
 }

@@ -33,7 +33,7 @@ const PRECALCULATION_LOANS_MIN: usize = if cfg!(debug_assertions) { 2 } else { 1
 pub(super) struct PrecalculatedLoan {
     /// The loan's state at the start of the chunk, and the business date that was assumed.
     assumed_state_and_date: (CompactLoanState, Day),
-    /// The amount due up to the previous day.
+    /// The loan's amount due up to the previous day.
     amount_due: Money,
     pub(super) auto_debit_repayment: Option<PrecalculatedRepayment>,
     next_day_change: CompactLoanChange,

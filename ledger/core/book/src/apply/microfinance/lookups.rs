@@ -29,14 +29,14 @@ pub(super) struct SecuredLoanSummary {
     pub(super) ledger: LedgerCode,
     /// The borrower's debt. Guarantees are released in proportion as it falls. A write-off does not reduce it.
     pub(super) debt: Money,
-    /// The principal on the balance sheet.
+    /// The loan's principal on the balance sheet.
     pub(super) principal: Money,
     /// The amount for which security can be called: the arrears, or everything after a write-off.
     pub(super) overdue: Money,
-    /// The posted provision, before any relief.
+    /// The loan's posted provision, before any relief.
     pub(super) provision: Money,
     pub(super) is_written_off: bool,
-    /// The days past due, the class, the stage, and whether the loan is in non-accrual.
+    /// The loan's days past due, class and stage, and whether it is in non-accrual.
     pub(super) classification: (u32, Class, u8, bool),
 }
 
@@ -70,7 +70,7 @@ impl Book {
         takings.or_else(|| self.loans.borrower_account(id, &self.accounts))
     }
 
-    /// Returns a takings loan's summary, unless it has moved to another shard.
+    /// Returns a takings loan's balances and classification, unless the loan has moved to another shard.
     fn takings_loan_summary(&self, key: TakingsLoanKey) -> Option<TakingsLoanSummary> {
         let (loan, account) = (self.microfinance.loan(key), self.accounts.get_copy(key.0));
         if !self.accounts.serves(account.id) {

@@ -59,8 +59,8 @@ impl Book {
         let applied = require(is_current, AgreementStatus::EffectiveOnMustBeTheBusinessDate)
             .and_then(|()| action.payment_id().map_or(Ok(()), check_id))
             .and_then(|()| self.dispatch_microfinance(operation.account_id, action, after, prefetch));
-        // Record rejected payments too, so that a retry with the same id cannot post later, when the balances would
-        // allow it.
+        // Record a client's rejected microfinance payments too, so that a retry with the same id cannot post later, when
+        // the balances would allow it.
         if let Some(key) = payment
             && check_id(key.1).is_ok()
             && self.borrower_of(key.0) == Some(operation.account_id)

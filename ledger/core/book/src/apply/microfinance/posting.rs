@@ -31,7 +31,7 @@ pub(super) struct PostingDetails {
 }
 
 impl Book {
-    /// Returns whether an account's totals are too far from overflow for any loan posting to reach it.
+    /// Returns whether an account's totals are too far from overflow for any microfinance posting to reach it.
     pub(super) fn has_overflow_safe_totals(&self, slot: AccountSlot) -> bool {
         let account = self.accounts.get(slot);
         [account.debits_posted, account.debits_pending, account.credits_posted, account.credits_pending]

@@ -30,7 +30,7 @@ impl Book {
         self.accounts.slot_of(account).is_some()
     }
 
-    /// Returns whether another shard has confirmed that it has an account.
+    /// Returns whether another shard has confirmed that it has the account of a guarantor, collateral owner or group member.
     pub(super) fn is_confirmed_remote_account(&self, account: AccountId) -> bool {
         !self.is_local_account(account)
             && self.microfinance.cross_shard_security.verified_remote_accounts.contains(&account)

@@ -158,8 +158,8 @@ impl Book {
         key.ok_or(AgreementStatus::Loan(LoanStatus::LoanNotFound))
     }
 
-    /// Applies a voluntary repayment. The part that is not overdue is a payment like any other, so the
-    /// account's spending rule and the customer's limits apply to it.
+    /// Applies a borrower's voluntary repayment of a takings loan. The part that is not overdue is a payment like any other,
+    /// so the account's spending rule and the customer's limits apply to it.
     pub(super) fn repay_takings_loan(
         &mut self,
         ids: (AccountId, LoanId),

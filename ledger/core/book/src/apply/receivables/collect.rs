@@ -41,7 +41,7 @@ struct ClaimPartPayment {
     payer: AccountId,
     guarantor_link: u32,
     amount: u128,
-    /// The total paid, including penalty interest.
+    /// The total paid for the part of the claim, including penalty interest.
     total_paid: u128,
 }
 
@@ -147,7 +147,7 @@ impl Book {
     ) -> bool {
         let claim = *self.receivables.claim_at(claim_index);
         if self.accounts.slot_of(claim.debtor).is_none() {
-            // The debtor has moved to another shard.
+            // Skip a claim whose debtor has moved to another shard.
             return false;
         }
         let parts: Vec<(AccountId, u32, u128)> = (self.receivables.parts_of(claim_index))
