@@ -32,7 +32,7 @@ pub const LOAN_EVICTION_AFTER_DAYS: i64 = 90;
 /// The version of the layout in [`Table::Retirement`].
 const LAYOUT_VERSION: u8 = 1;
 
-/// The tables with records that can be retired, in the order in which the checkpoint lists them.
+/// An array of references to the tables with records that can be retired, in the order in which the checkpoint lists them.
 pub(crate) type TieredTables<'a> = [(Table, &'a mut dyn AnyTieredTable); 8];
 
 /// The next stage of a retirement sweep. Each number is the page at which the stage continues.
@@ -65,13 +65,13 @@ pub(crate) struct RecordRetirementState {
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum RetiredRecordListError {
-    /// A page of the list cannot be read.
+    /// A page of the list of retired records cannot be read.
     #[error(transparent)]
     Read(PageSourceError),
     /// The list cannot be decoded.
     #[error("the list of retired records in the checkpoint is corrupt")]
     Corrupt,
-    /// A newer release wrote the list.
+    /// A newer release wrote the list of retired records.
     #[error("the list of retired records has format {version}, from a newer release")]
     NewerFormat {
         /// The list's format version.

@@ -40,7 +40,7 @@ pub enum Table {
     DepositSteps = 17,
     /// Spending rules and holds, as bytes.
     Purposes = 18,
-    /// Amounts by value date, for deposits whose interest does not compound.
+    /// The table of amounts by value date, for deposits whose interest does not compound.
     ValueDays = 19,
     /// The models and policies used in decisions, as bytes.
     Decisions = 30,
@@ -141,6 +141,6 @@ pub struct TablePage {
     pub table: Table,
     /// The page number.
     pub page: u32,
-    /// The contents: exactly `PAGE_BYTES` bytes.
+    /// The page's contents: exactly `PAGE_BYTES` bytes.
     pub bytes: Vec<u8>,
 }

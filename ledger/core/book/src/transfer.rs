@@ -27,7 +27,7 @@ pub struct TransferFlags(u16);
 impl TransferFlags {
     /// No flags.
     pub const NONE: Self = Self(0);
-    /// Posted atomically with the next event.
+    /// The transfer is posted atomically with the next event.
     pub const LINKED: Self = Self(1 << 0);
     /// Reserves the amount instead of posting it.
     pub const PENDING: Self = Self(1 << 1);

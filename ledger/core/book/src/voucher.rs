@@ -1,5 +1,5 @@
-//! The marker of manual journal vouchers. A voucher is a linked chain of ordinary transfers, which the general
-//! ledger builds. Access control recognises them by this marker, and requires maker-checker approval.
+//! Identifies manual journal vouchers by their code and marker. A voucher is a linked chain of ordinary transfers, which the
+//! general ledger builds. Access control recognises vouchers in this way, and requires maker-checker approval.
 
 use crate::transfer::Transfer;
 

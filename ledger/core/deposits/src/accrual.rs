@@ -1,4 +1,4 @@
-//! Calculates one period's interest exactly and rounds it once.
+//! The exact calculation of the interest for one [`RoundingPeriod`]. The result is rounded once.
 //!
 //! Every value is an integer numerator over [`InterestTotals::scaled_minor_unit`], which represents one minor unit and grows by a
 //! constant factor each time interest is compounded. No fraction ever needs reducing, however often that
@@ -22,11 +22,11 @@ pub(crate) struct RoundingPeriod<'a> {
     /// The deposit's opening date, from which averages start.
     pub(crate) opened_on: Day,
     pub(crate) from: Day,
-    /// The first day of the next period.
+    /// The rounding period's exclusive end date, which is the first day of the next period.
     pub(crate) to: Day,
     /// The compounding dates within the period, followed by `to`.
     pub(crate) compounding_dates: Vec<Day>,
-    /// The date whose rate applies to the whole period, if a single rate does.
+    /// The date whose rates apply to the whole period under [`ChangeRule::RateOfPostingDay`]. Otherwise unused.
     pub(crate) rate_date: Day,
     /// Posted interest that earns interest, in minor units.
     pub(crate) capitalised_interest: i128,

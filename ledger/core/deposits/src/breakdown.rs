@@ -22,11 +22,11 @@ pub struct InterestBreakdown {
     pub to: Day,
     /// The booking date.
     pub on: Day,
-    /// The interest in minor units. Negative if the holder owes it.
+    /// The posting's interest in minor units. Negative if the holder owes it.
     pub interest: i128,
     /// Tax withheld from the interest.
     pub tax: i128,
-    /// The underlying lines in date order.
+    /// The posting's breakdown lines in date order.
     pub lines: Vec<BreakdownLine>,
 }
 

@@ -15,12 +15,12 @@ pub struct BreakdownLine {
     pub from: Day,
     /// The first day after the range.
     pub to: Day,
-    /// The number of days under the terms' day count.
+    /// The number of days in the line's range, under the terms' day count.
     pub days: i64,
     /// The interest-bearing amount, in millionths of a minor unit. Negative for an overdraft.
     pub amount: i128,
-    /// The rate applied. Zero if no interest accrued.
+    /// The annual rate applied to the line's amount. Zero if no interest accrued.
     pub annual_rate: AnnualRate,
-    /// The interest, in millionths of a minor unit.
+    /// The line's interest, in millionths of a minor unit.
     pub interest: i128,
 }

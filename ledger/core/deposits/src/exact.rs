@@ -5,7 +5,7 @@ use num_bigint::BigInt;
 #[derive(Clone, Default, Debug)]
 pub(crate) struct ExactInterest {
     machine_integer_part: i128,
-    /// The part that overflowed the machine integer.
+    /// The part of the sum that overflowed the machine integer.
     overflow: BigInt,
 }
 

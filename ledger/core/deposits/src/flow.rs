@@ -14,7 +14,7 @@ pub(crate) struct BalanceTimeline {
     net_movements: Vec<i128>,
     /// Reversed payments.
     reversals: Vec<ReversedPayment>,
-    /// The balance rule for half months.
+    /// The rule by which this timeline determines the qualifying balance of a half month.
     half_month_rule: HalfMonthBalance,
 }
 

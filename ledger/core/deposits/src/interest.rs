@@ -1,4 +1,4 @@
-//! The complete interest calculation: postings, total, balance and yield.
+//! The entry points of the complete deposit interest calculation, which yields the postings, total, balance and annual yield.
 
 use crate::annual::{AnnualYield, AverageBalance, DAYS_PER_YEAR};
 use crate::flow::BalanceTimeline;

@@ -15,7 +15,7 @@ pub(crate) struct DepositInterval<'a> {
     pub(crate) terms: &'a DepositTerms,
     pub(crate) balance_timeline: &'a BalanceTimeline,
     pub(crate) from: Day,
-    /// The first day that earns no interest.
+    /// The interval's exclusive end date: the first day that earns no interest.
     pub(crate) until: Day,
     /// Earlier interest that itself earns interest, in minor units.
     pub(crate) capitalised_interest: i128,

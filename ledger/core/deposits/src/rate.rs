@@ -56,7 +56,7 @@ impl AnnualRate {
 pub(crate) struct InterestDenominator {
     /// The greatest common divisor of all the deposit's rates, as fixed-point integers.
     rate_gcd: i128,
-    /// Interest on one unit is `rate / rate_gcd x ticks / denominator`.
+    /// The divisor in the formula for the interest on one unit: `rate / rate_gcd x ticks / denominator`.
     pub(crate) denominator: BigInt,
 }
 

@@ -26,14 +26,14 @@ pub struct RunningDeposit<'a> {
     pub has_lowest_half_months: bool,
 }
 
-/// The end of an interest posting period.
+/// The end date of one interest posting period, with the booking date of its interest and whether that interest compounds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PeriodEnd {
-    /// The first day of the next period.
+    /// The posting period's exclusive end date, which is the first day of the next period.
     pub to: Day,
     /// The booking date of the interest.
     pub booked_on: Day,
-    /// Whether the interest compounds from then on.
+    /// Whether the period's interest compounds from the end of the period on.
     pub compounds: bool,
 }
 
@@ -48,10 +48,10 @@ pub struct EarnedInPeriod {
     pub tax: i128,
 }
 
-/// A period's net interest in minor units.
+/// The result of [`RunningDeposit::earned`]: a period's net interest and the tax withheld, in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct PeriodInterest {
-    /// The net interest. Negative if the holder owes it.
+    /// The period's credit interest net of overdraft interest. Negative if the holder owes it.
     pub interest: i128,
     /// Tax withheld.
     pub tax: i128,

@@ -19,12 +19,12 @@ use std::collections::BTreeMap;
 /// The funds from which withdrawals are taken.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum WithdrawalSource<'a> {
-    /// Paid non-earning interest first, then the principal. For savings, reversed payments are taken from
-    /// neither.
+    /// Withdrawals come from paid non-earning interest first, then from the principal. For savings, reversed payments
+    /// come from neither.
     InterestFirst(&'a [ReversedPayment]),
-    /// The principal. The ledger has already separated out the interest.
+    /// Withdrawals come from the principal. The ledger has already separated out the interest.
     Principal,
-    /// The principal, and larger withdrawals are rejected. Used before behaviour version 5.
+    /// Withdrawals come from the principal and are rejected if they exceed it. Used before behaviour version 5.
     PrincipalOnly,
 }
 
@@ -415,7 +415,7 @@ impl<'a> TermDepositCalculator<'a> {
         let non_earning_interest = self.non_earning_interest.clone();
         let (capitalised_interest, non_earning_interest) = match after_maturity.on {
             MaturedOn::Deposit => (0, non_earning_interest),
-            // Interest that earns interest is part of the principal.
+            // Posted interest also earns interest after maturity, so it is added to the principal.
             MaturedOn::DepositAndInterest => (
                 self.postings.iter().map(Posting::signed).sum::<i128>() - withdrawn_interest,
                 non_earning_interest.capitalised(),

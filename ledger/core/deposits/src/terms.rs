@@ -28,14 +28,14 @@ named! {
 named! {
     /// How the interest-earning balance is determined.
     BalanceRule {
-        /// The balance at the end of each day.
+        /// Interest is calculated on the balance at the end of each day.
         EndOfDay = 1, "end_of_day";
-        /// The average end-of-day balance over the period.
+        /// Interest is calculated on the average end-of-day balance over the period.
         Average = 2, "average";
-        /// The lowest balance of each month from the end of the 10th day onwards.
+        /// Interest is calculated on the lowest balance of each month from the end of the 10th day onwards.
         LowestFrom10th = 3, "lowest_from_10th";
-        /// The balance held for an entire half month: from the 1st to the 15th, or from the 16th to the end
-        /// of the month.
+        /// Interest is calculated on the balance held for an entire half month: from the 1st to the 15th, or from the 16th to
+        /// the end of the month.
         HalfMonths = 4, "half_months";
     }
 }
@@ -43,9 +43,9 @@ named! {
 named! {
     /// How a minimum balance is checked.
     MinimumBy {
-        /// Separately for each day.
+        /// The minimum balance is checked separately for each day.
         Day = 1, "day";
-        /// Once for the entire period, against its average balance.
+        /// The minimum balance is checked once for the entire period, against the period's average balance.
         Average = 2, "average";
     }
 }
@@ -53,19 +53,19 @@ named! {
 named! {
     /// How often interest is compounded.
     Compounding {
-        /// Never.
+        /// Interest is never compounded.
         None = 1, "none";
-        /// Daily.
+        /// Interest is compounded daily.
         Daily = 2, "daily";
-        /// Monthly.
+        /// Interest is compounded monthly.
         Monthly = 3, "monthly";
-        /// Every three months.
+        /// Interest is compounded every three months.
         Quarterly = 4, "quarterly";
-        /// Every six months.
+        /// Interest is compounded every six months.
         HalfYearly = 5, "half_yearly";
-        /// Yearly.
+        /// Interest is compounded yearly.
         Yearly = 6, "yearly";
-        /// Whenever interest is posted.
+        /// Interest is compounded whenever it is posted.
         WhenPosted = 7, "when_posted";
     }
 }
@@ -73,19 +73,19 @@ named! {
 named! {
     /// How often interest is posted.
     PostingEvery {
-        /// Monthly.
+        /// Interest is posted monthly.
         Month = 1, "month";
-        /// Quarterly.
+        /// Interest is posted quarterly.
         Quarter = 2, "quarter";
-        /// Half-yearly.
+        /// Interest is posted half-yearly.
         HalfYear = 3, "half_year";
-        /// Yearly.
+        /// Interest is posted yearly.
         Year = 4, "year";
-        /// Only at the end of the deposit.
+        /// Interest is posted only at the end of the deposit.
         End = 5, "end";
-        /// Daily.
+        /// Interest is posted daily.
         Day = 6, "day";
-        /// Weekly. For savings, a week runs from Monday to Sunday.
+        /// Interest is posted weekly. For savings, a week runs from Monday to Sunday.
         Week = 7, "week";
     }
 }
@@ -93,9 +93,9 @@ named! {
 named! {
     /// The day on which a period's interest is booked.
     Booked {
-        /// On the last day of the period.
+        /// Interest is booked on the last day of the period.
         LastDay = 1, "last_day";
-        /// On the following day.
+        /// Interest is booked on the day after the period.
         NextDay = 2, "next_day";
     }
 }
@@ -103,11 +103,11 @@ named! {
 named! {
     /// The granularity at which interest is rounded.
     RoundedEach {
-        /// The interest of an entire period.
+        /// The interest of an entire period is rounded once.
         Posting = 1, "posting";
-        /// The interest of each day.
+        /// The interest of each day is rounded separately.
         Day = 2, "day";
-        /// The interest of each tier in a period.
+        /// The interest of each tier in a period is rounded separately.
         Tier = 3, "tier";
     }
 }
@@ -115,13 +115,13 @@ named! {
 named! {
     /// How interest is calculated when a term deposit is withdrawn early.
     EarlyWay {
-        /// A different rate for the entire time held.
+        /// An early withdrawal earns a different rate for the entire time held.
         OtherRate = 1, "other_rate";
-        /// The agreed rate, less the interest for a number of days.
+        /// An early withdrawal earns the agreed rate, less the interest for a number of days.
         LostDays = 2, "lost_days";
-        /// The agreed rate less some percentage points, for the entire time held.
+        /// An early withdrawal earns the agreed rate less some percentage points, for the entire time held.
         RateCut = 3, "rate_cut";
-        /// The rate of the longest term that the deposit would have completed, for the entire time held.
+        /// An early withdrawal earns the rate of the longest term the deposit would have completed, for the entire time held.
         RateOfTimeHeld = 4, "rate_of_time_held";
     }
 }
@@ -129,9 +129,9 @@ named! {
 named! {
     /// The amount that accrues overdraft interest when part of the overdraft is interest-free.
     ChargedOverdraft {
-        /// Only the amount beyond the free part.
+        /// Overdraft interest is charged only on the amount beyond the interest-free part.
         BeyondFree = 1, "beyond_free";
-        /// The entire overdraft, once it exceeds the free part.
+        /// Overdraft interest is charged on the entire overdraft, once it exceeds the interest-free part.
         AllBeyondFree = 2, "all_beyond_free";
     }
 }
@@ -139,7 +139,7 @@ named! {
 named! {
     /// The amount that earns interest after maturity.
     MaturedOn {
-        /// The principal only.
+        /// Only the principal earns interest after maturity.
         Deposit = 1, "deposit";
         /// Both the principal and its interest earn interest after maturity.
         DepositAndInterest = 2, "deposit_and_interest";
@@ -159,7 +159,7 @@ named! {
 /// The rate for balances above a threshold.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Tier {
-    /// The threshold that the balance must exceed.
+    /// The threshold that the balance must exceed for the tier's rate to apply.
     pub above: Money,
     /// The tier's rate.
     pub annual_rate: AnnualRate,
@@ -191,7 +191,7 @@ pub struct InterestPostingSchedule {
     /// The day on which a period ends in its last month. The end of the month is used if this is unset or the
     /// month is shorter.
     pub last_day: Option<u8>,
-    /// The day on which the interest is booked.
+    /// Whether a period's interest is booked on its last day or on the following day.
     pub booked: Option<Booked>,
 }
 
@@ -229,25 +229,25 @@ pub struct Withholding {
 /// The rate for a deposit that was held for a minimum time.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct HoldingPeriodRate {
-    /// The minimum number of complete months.
+    /// The minimum number of complete months for which the deposit must be held.
     pub months: u16,
-    /// The rate that applies.
+    /// The rate that an early withdrawal earns after this holding period.
     pub annual_rate: AnnualRate,
 }
 
 /// Introductory rates for a deposit's first months.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct IntroductoryRates {
-    /// The number of months from the opening date.
+    /// The duration of the introductory rates, in months from the opening date.
     pub months: u16,
-    /// The rates.
+    /// The introductory rates, by balance tier.
     pub tiers: Vec<Tier>,
 }
 
 /// The duration of a term deposit.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum Term {
-    /// A number of months from the opening date.
+    /// The deposit matures this number of months after its opening date.
     Months(u16),
     /// A fixed maturity date.
     MaturesOn(Day),
@@ -256,15 +256,15 @@ pub enum Term {
 /// The terms for withdrawing a term deposit before maturity.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct EarlyWithdrawalTerms {
-    /// The calculation method.
+    /// The method of calculating the interest on an early withdrawal.
     pub way: EarlyWay,
-    /// The rate for the time held. Defaults to the agreed rate.
+    /// The rate that an early withdrawal earns for the time held. Defaults to the agreed rate.
     pub annual_rate: Option<AnnualRate>,
-    /// The percentage points deducted from the rate.
+    /// The percentage points deducted from the rate on early withdrawal.
     pub less: AnnualRate,
     /// The number of days of interest that are forfeited.
     pub days: u16,
-    /// The amount withdrawn. Defaults to the entire deposit.
+    /// The amount withdrawn early. Defaults to the entire deposit.
     pub part: Option<Money>,
 }
 
@@ -306,7 +306,7 @@ pub struct DepositTerms {
     pub overdraft: Option<Overdraft>,
     /// The withholding tax on interest.
     pub withholding: Option<Withholding>,
-    /// The duration, for a term deposit.
+    /// The deposit's duration, if it is a term deposit.
     pub term: Option<Term>,
     /// The terms for early withdrawal.
     pub early: Option<EarlyWithdrawalTerms>,
@@ -318,9 +318,9 @@ pub struct DepositTerms {
     pub further_taxes: Vec<Withholding>,
     /// The part of an overdraft that accrues interest.
     pub charged_overdraft: ChargedOverdraft,
-    /// The month in which the posting year ends, from 1 to 12. Defaults to December.
+    /// The month in which the deposit's interest posting year ends, from 1 to 12. Defaults to December.
     pub year_ends_in: Option<u8>,
-    /// The rates that [`EarlyWay::RateOfTimeHeld`] pays, by time held.
+    /// The deposit's rates by holding period, which an early withdrawal earns under [`EarlyWay::RateOfTimeHeld`].
     pub held_rates: Vec<HoldingPeriodRate>,
     /// Introductory rates, which replace all other rates in the first months.
     pub introductory: Option<IntroductoryRates>,
@@ -430,11 +430,11 @@ impl DepositTerms {
 /// A deposit or withdrawal.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub struct Movement {
-    /// The value date. A deposit earns interest from this day, and a withdrawal stops earning on it.
+    /// The movement's value date. A deposit earns interest from this day, and a withdrawal stops earning on it.
     pub on: Day,
-    /// The amount in minor units; negative for a withdrawal.
+    /// The movement's amount in minor units; negative for a withdrawal.
     pub amount: i128,
-    /// The booking date, if it is later than the value date.
+    /// The movement's booking date, if it is later than the value date.
     pub booked_on: Option<Day>,
 }
 
@@ -468,7 +468,7 @@ impl ReversedPayment {
 pub struct Deposit {
     /// The opening date.
     pub opened_on: Day,
-    /// The first day that earns no interest.
+    /// The calculation's exclusive end date: the first day that earns no interest.
     pub through: Day,
     /// The deposit's closing date, if it is earlier than [`Self::through`].
     pub closed_on: Option<Day>,

@@ -26,10 +26,10 @@ const THREADED_ENTRIES_MIN: usize = 1 << 18;
 /// The treatment of an entry whose hash is already in the index.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) enum DuplicateHashPolicy {
-    /// It is inserted, because the keys are known to be unique.
+    /// An entry with a duplicate hash is inserted, because the keys are known to be unique.
     #[default]
     Insert,
-    /// It is returned to the caller, which compares the keys.
+    /// An entry with a duplicate hash is returned to the caller, which compares the keys.
     ReturnToCaller,
 }
 
@@ -54,7 +54,7 @@ impl LoadedIndex {
 
 /// Collects the entries of an index. See the module documentation.
 pub(crate) struct BulkLoader {
-    /// Each partition starts with its entries, in the order in which they were added.
+    /// The index being built. Each partition starts with its entries, in the order in which they were added.
     index: SlotIndex,
     /// The buckets of each partition, or zero if the table is too small to have partitions.
     buckets_per_partition: usize,
