@@ -66,9 +66,9 @@ pub struct Book {
     pub(crate) payment_files: Batches,
     /// The callers of commands.
     pub(crate) callers: CallerTrackingState,
-    /// The checkpoint that holds the retired records.
+    /// The state of record retirement: the checkpoint that holds the retired records, and the progress of the sweep.
     pub(crate) record_retirement: RecordRetirementState,
-    /// The scratch storage for the records of customers that have moved to another shard.
+    /// The scratch storage that holds the records of customers that have moved to another shard, and its read cache.
     pub(crate) spill_area: Option<Arc<SpillArea>>,
     /// The timestamp of the last applied event.
     pub(crate) clock: Timestamp,

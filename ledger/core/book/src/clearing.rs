@@ -85,9 +85,9 @@ pub enum Step {
     Settle = 2,
     /// On the target shard: the post or void of a leg that is itself a reservation.
     LegEnd = 3,
-    /// When a split separates two customers: the end of a reservation between them.
+    /// The step that ends a reservation between two customers when a shard split separates them.
     Release = 4,
-    /// After the release: the reservation against clearing that replaces it.
+    /// The step that replaces a reservation ended by [`Step::Release`] with a reservation against a clearing account.
     Hold = 5,
 }
 

@@ -52,7 +52,7 @@ pub enum Command<'a> {
     /// An entry of a known kind with a malformed body. It has no effect. Current releases never append such a
     /// command to the log, but 0.1.0 did. The reply is [`Reply::Done`].
     Unreadable {
-        /// One of [`kind`].
+        /// The entry's command kind, one of [`kind`].
         kind: u16,
         /// The raw body from the log.
         body: &'a [u8],
@@ -64,29 +64,29 @@ pub enum Command<'a> {
 /// The numbers of the command kinds in the log. They must never change. The book never uses numbers from 256
 /// upwards.
 pub mod kind {
-    /// Only advances time.
+    /// The kind number of the command that only advances time.
     pub const PULSE: u16 = 0;
-    /// Opens accounts.
+    /// The kind number of the command that opens accounts.
     pub const CREATE_ACCOUNTS: u16 = 1;
-    /// Posts transfers.
+    /// The kind number of the command that posts transfers.
     pub const CREATE_TRANSFERS: u16 = 2;
-    /// Posts transfers and returns balances.
+    /// The kind number of the command that posts transfers and returns balances.
     pub const CREATE_TRANSFERS_WITH_BALANCES: u16 = 3;
-    /// Opens accounts with limits and opening balances.
+    /// The kind number of the command that opens accounts with limits and opening balances.
     pub const OPEN_ACCOUNTS: u16 = 4;
-    /// Changes account limits.
+    /// The kind number of the command that changes account limits.
     pub const SET_LIMITS: u16 = 5;
-    /// Posts or voids entire chains.
+    /// The kind number of the command that posts or voids entire chains.
     pub const END_CHAINS: u16 = 6;
-    /// Products, loans and day-end.
+    /// The kind number of the commands for products, loans and day-end.
     pub const LOANS: u16 = 7;
-    /// Commands for payment and loan files.
+    /// The kind number of the commands for payment and loan files.
     pub const PAYMENT_FILE_COMMAND: u16 = 8;
-    /// Activates a behaviour version.
+    /// The kind number of the command that activates a behaviour version.
     pub const SET_BEHAVIOUR_VERSION: u16 = 9;
-    /// Deposit products and account agreements.
+    /// The kind number of the commands for deposit products and account agreements.
     pub const AGREEMENTS: u16 = 10;
-    /// Names the caller of the following commands.
+    /// The kind number of the command that names the caller of the following commands.
     pub const CALLER: u16 = 200;
 
     // Deprecated name from earlier releases.
@@ -271,19 +271,19 @@ pub enum Reply {
 /// Selects entries of one account. A zero field is ignored; all other conditions must match.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct AccountFilter {
-    /// The account. Zero and the maximum id match nothing.
+    /// The account whose entries are selected. Zero and the maximum id match nothing.
     pub account_id: AccountId,
-    /// Client-defined data.
+    /// The client-defined `user_data_128` that a transfer must have.
     pub user_data_128: u128,
-    /// Client-defined data.
+    /// The client-defined `user_data_64` that a transfer must have.
     pub user_data_64: u64,
-    /// Client-defined data.
+    /// The client-defined `user_data_32` that a transfer must have.
     pub user_data_32: u32,
     /// The transfer's code.
     pub code: u16,
-    /// The inclusive lower bound; zero for none.
+    /// The inclusive lower bound on an entry's timestamp; zero for none.
     pub timestamp_min: Timestamp,
-    /// The inclusive upper bound; zero for none.
+    /// The inclusive upper bound on an entry's timestamp; zero for none.
     pub timestamp_max: Timestamp,
     /// The maximum number of results; zero returns nothing.
     pub limit: u32,
@@ -291,7 +291,7 @@ pub struct AccountFilter {
     pub debits: bool,
     /// Whether to include entries that credit the account.
     pub credits: bool,
-    /// Whether to return the newest first.
+    /// Whether to return the newest entries first.
     pub reversed: bool,
 }
 
@@ -306,23 +306,23 @@ impl AccountFilter {
 /// Selects accounts or transfers. A zero field is ignored; all other conditions must match.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct QueryFilter {
-    /// Client-defined data.
+    /// The client-defined `user_data_128` that a record must have.
     pub user_data_128: u128,
-    /// Client-defined data.
+    /// The client-defined `user_data_64` that a record must have.
     pub user_data_64: u64,
-    /// Client-defined data.
+    /// The client-defined `user_data_32` that a record must have.
     pub user_data_32: u32,
-    /// The currency or asset.
+    /// The record's currency or asset.
     pub ledger: u32,
     /// The record's code.
     pub code: u16,
-    /// The inclusive lower bound; zero for none.
+    /// The inclusive lower bound on a record's timestamp; zero for none.
     pub timestamp_min: Timestamp,
-    /// The inclusive upper bound; zero for none.
+    /// The inclusive upper bound on a record's timestamp; zero for none.
     pub timestamp_max: Timestamp,
     /// The maximum number of results; zero returns nothing.
     pub limit: u32,
-    /// Whether to return the newest first.
+    /// Whether to return the newest records first.
     pub reversed: bool,
 }
 
@@ -342,7 +342,7 @@ pub struct OpenPending {
     pub id: TransferId,
     /// The reserved amount.
     pub amount: Amount,
-    /// The expiry time; zero means never.
+    /// The pending transfer's expiry time; zero means never.
     pub expires_at: Timestamp,
 }
 

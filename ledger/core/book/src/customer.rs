@@ -24,13 +24,13 @@ use std::collections::{BTreeMap, BTreeSet};
 named! {
     /// A customer's state, which determines their permissions.
     CustomerState {
-        /// No restrictions.
+        /// The customer has no restrictions.
         Active = 1, "active";
-        /// May not pay, but may receive payments.
+        /// The customer may not pay, but may receive payments.
         Blocked = 2, "blocked";
-        /// Treated as blocked until the heirs are known.
+        /// The customer has died, and is treated as blocked until the heirs are known.
         Deceased = 3, "deceased";
-        /// May neither pay nor receive payments.
+        /// The customer may neither pay nor receive payments.
         Closed = 4, "closed";
     }
 }
@@ -40,7 +40,7 @@ named! {
 pub struct CustomerRecord {
     /// The customer's state.
     pub state: CustomerState,
-    /// The identification level, on the bank's own scale.
+    /// The customer's identification level, on the bank's own scale.
     pub level: u8,
     /// The currency of the limits. Accounts in other currencies are ignored.
     pub ledger: LedgerCode,
@@ -48,7 +48,7 @@ pub struct CustomerRecord {
     pub day_max: Option<Amount>,
     /// The maximum that all accounts together may pay to others per calendar year.
     pub year_max: Option<Amount>,
-    /// The maximum combined balance.
+    /// The maximum combined balance of the customer's accounts.
     pub balance_max: Option<Amount>,
     /// The maximum combined debt on accounts and loans.
     pub owed_max: Option<Amount>,

@@ -1,4 +1,4 @@
-//! Identifies the item at which a day-end failed. See `apply/quarantine.rs`.
+//! This module defines the types that identify the item at which a day-end failed. See `apply/quarantine.rs`.
 
 use core::fmt;
 
@@ -18,7 +18,7 @@ pub enum DayEndItem {
 }
 
 impl DayEndItem {
-    /// Returns the kind and index, for persisting the item.
+    /// Returns the name of the item's kind and the item's index, for persisting the item.
     pub const fn parts(self) -> (&'static str, u32) {
         match self {
             Self::Loan(index) => ("loan", index),
@@ -46,14 +46,14 @@ impl fmt::Display for DayEndItem {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum DayEndTask {
-    /// A loan, deposit, claim or spending rule.
+    /// The task that processes one [`DayEndItem`]: a loan, deposit, claim or spending rule.
     Item(DayEndItem),
     /// The takings loans and the provision relief of the borrower's account in this slot.
     Borrower(u32),
 }
 
 impl DayEndTask {
-    /// Returns the kind and index, for persisting the task.
+    /// Returns the name of the task's kind and the task's index, for persisting the task.
     pub const fn parts(self) -> (&'static str, u32) {
         match self {
             Self::Item(item) => item.parts(),

@@ -28,7 +28,7 @@ rules! {
     pays_interest_on_any_balance since V5;
     /// An interest posting that cannot be calculated is retried on the next day.
     retries_failed_interest_postings since V5;
-    /// A penalty is charged once, regardless of later postings.
+    /// A deposit's early withdrawal penalty is charged once, regardless of later postings.
     charges_early_withdrawal_penalty_once since V5;
     /// A period earns under the product version that was in force during it, regardless of when it is booked
     /// and also when the account is closed. While introductory rates apply, the general ledger accrues at

@@ -73,8 +73,8 @@ rules! {
     /// The days before a prepayment accrue interest once, even if part of it was already paid or the
     /// prepayment is too small to cover it.
     accrues_once_before_prepayment since V5;
-    /// If a prepayment moved the start of a period to the next day, the interest up to then includes the part
-    /// that was settled or carried over.
+    /// Under this rule, if a prepayment moved the start of a loan's interest period to the next day, the interest up to
+    /// then includes the part that was settled or carried over.
     prorates_moved_periods since V5;
     /// Interest that a prepaid instalment defers to the next one is recognised daily and billed once: at
     /// settlement, or when the debt is rescheduled.
@@ -89,8 +89,8 @@ rules! {
     /// A loan reserves no more of its borrower's subsidy cap than its schedule requires.
     reserves_only_scheduled_subsidy since V5;
 
-    /// Each loan event stores its behaviour version. The rules below follow that version, so they also apply
-    /// to new events on existing loans.
+    /// Under this rule, each loan event stores its behaviour version. The rules below follow that version, so they also
+    /// apply to new events on existing loans.
     applies_corrections_to_existing_loans since V6;
     /// A change of rate or schedule leaves the subsidy of earlier days unchanged.
     keeps_past_subsidy since V6;

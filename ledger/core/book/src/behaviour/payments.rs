@@ -48,15 +48,15 @@ rules! {
     exempts_cross_shard_bank_payments since V5;
     /// A transfer effective on a closed day is rejected once its month is closed to value dates.
     rejects_late_entries_in_closed_periods since V5;
-    /// Once any command has named a caller, the absence of a caller is also recorded periodically, so that a
-    /// reader finds it nearby.
+    /// Under this rule, once any command has named a caller, the journal also records the absence of a caller
+    /// periodically, so that a reader finds a caller record nearby.
     repeats_anonymous_caller_records since V5;
     /// Confirming a claim or accepting recourse for a part is checked and counted as a payment; a customer
     /// who may not pay cannot transfer a part.
     checks_commitments_as_payments since V5;
     /// The state of each party's customer is checked before a receivable is confirmed or assigned.
     checks_receivable_parties since V5;
-    /// A claim records the amount that was held on the debtor's account when it was confirmed.
+    /// A claim records the total that was already on hold on the debtor's account when the claim was confirmed.
     records_holds_at_confirmation since V5;
     /// The discount on claims that the bank bought accrues daily.
     accrues_receivable_discounts since V5;

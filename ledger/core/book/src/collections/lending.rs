@@ -1,4 +1,4 @@
-//! One view of both kinds of loan: those in the loan register, and those repaid from takings.
+//! This module gives collections one view of both kinds of loan: those in the loan register, and those repaid from takings.
 
 use crate::accounts::Accounts;
 use crate::loan::loans::Loans;

@@ -1,4 +1,4 @@
-//! The contribution of one loan to the totals of a month.
+//! This module defines the portfolio measures and calculates each loan's contribution to the totals of a month.
 //!
 //! Balances come from the loan as it is. Flows are the difference from its [`CollectionCaseRecord`], which holds its
 //! figures at the previous month-end. A loan without a record is either new, so that everything about it is a
@@ -65,7 +65,7 @@ named! {
 pub struct LoanTally {
     /// The number of loans.
     pub loans: i64,
-    /// The amount, in minor units.
+    /// The loans' total amount, in minor units.
     pub amount: i128,
 }
 
@@ -96,23 +96,23 @@ pub(super) fn month_start(day: Day) -> Day {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub(crate) struct CollectionCaseRecord {
-    /// See [`LoanPerformance::principal`].
+    /// The loan's principal at the last month-end; see [`LoanPerformance::principal`].
     principal: u64,
     collected: u64,
     drawn: u64,
     padding: u32,
-    /// The [`month_number`] of the figures, or zero if there are none.
+    /// The [`month_number`] of the month-end that the record's figures describe, or zero if it has no figures.
     pub(super) reported_month: i32,
-    /// The [`month_number`] of the first draw.
+    /// The [`month_number`] of the loan's first draw.
     vintage: i32,
     /// The day number of the last reminder, if there is one.
     pub(super) reminded_on: i32,
     pub(super) reminder_count: u16,
     /// The number of the loan's current team, which is a combination of officer and branch; zero means neither.
     pub(super) team_number: u16,
-    /// The team at the last month-end.
+    /// The number of the loan's team at the last month-end.
     team_at_last_month_end: u16,
-    /// An index in [`ROLL_RATE_STATES`].
+    /// The loan's state at the last month-end, as an index in [`ROLL_RATE_STATES`].
     roll_rate_state: u16,
 }
 
@@ -172,7 +172,7 @@ pub(super) struct TakingsLoanCaseRecord {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct ReportingMonth {
     pub(super) first_day: Day,
-    /// The day after the last day that is included.
+    /// The day after the last day that the reporting month includes.
     pub(super) end_day_exclusive: Day,
     /// When the previous month ended, if it was recorded.
     pub(super) began_at: Option<Timestamp>,

@@ -29,7 +29,7 @@ pub enum CollectionAction {
     Assign {
         /// The loan officer.
         officer: Option<String>,
-        /// The branch.
+        /// The branch that is responsible for the loan.
         branch: Option<String>,
     },
     /// Records the borrower's promise to pay. It replaces the loan's open promise, if there is one.
@@ -38,7 +38,7 @@ pub enum CollectionAction {
         id: u128,
         /// The amount promised.
         amount: Amount,
-        /// The last day for the payment.
+        /// The last day for the promised payment.
         due_on: Day,
     },
     /// Records a reminder, which the change feed publishes. A loan has at most one per business day.

@@ -36,9 +36,9 @@ named! {
     PromiseState {
         /// The day of the promise is not closed yet.
         Open = 1, "open";
-        /// The amount was paid in time, or the loan was repaid.
+        /// The promised amount was paid in time, or the loan was repaid.
         Kept = 2, "kept";
-        /// Less than the amount was paid in time.
+        /// Less than the promised amount was paid in time.
         Broken = 3, "broken";
         /// A newer promise was made before the day of this one was closed.
         Replaced = 4, "replaced";
@@ -48,11 +48,11 @@ named! {
 /// A borrower's promise to pay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct PromiseToPay {
-    /// The idempotency key.
+    /// The promise's idempotency key.
     pub id: u128,
-    /// The business date on which it was recorded.
+    /// The business date on which the promise was recorded.
     pub made_on: Day,
-    /// The last day for the payment.
+    /// The last day for the promised payment.
     pub due_on: Day,
     /// The amount promised.
     pub amount: Money,

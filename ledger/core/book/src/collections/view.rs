@@ -19,21 +19,21 @@ use std::collections::BTreeMap;
 /// A selection of loans. `None` selects all.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct LoanFilter {
-    /// The products.
+    /// The products whose loans are selected.
     pub product_ids: Option<Vec<ProductId>>,
-    /// The officer. An empty text selects the loans that have none.
+    /// The officer whose loans are selected. An empty text selects the loans that have no officer.
     pub officer: Option<String>,
-    /// The branch. An empty text selects the loans that have none.
+    /// The branch whose loans are selected. An empty text selects the loans that have no branch.
     pub branch: Option<String>,
 }
 
 /// The order of a work list.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub enum WorkListSortOrder {
-    /// Most days past due first.
+    /// Sorts the loans with the most days past due first.
     #[default]
     DaysPastDue,
-    /// Largest outstanding principal first.
+    /// Sorts the loans with the largest outstanding principal first.
     Amount,
 }
 
@@ -53,14 +53,14 @@ impl WorkListSortOrder {
 /// The breakdown of a report. Currencies are always kept apart.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub enum GroupBy {
-    /// No breakdown.
+    /// The report has no breakdown.
     #[default]
     Total,
-    /// By product.
+    /// The report is broken down by product.
     Product,
-    /// By loan officer.
+    /// The report is broken down by loan officer.
     Officer,
-    /// By branch.
+    /// The report is broken down by branch.
     Branch,
 }
 
@@ -137,7 +137,7 @@ pub struct OverdueLoanSelection {
 /// A loan as a collector sees it, as of the business date.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LoanCollectionCase {
-    /// The loan.
+    /// The loan's id.
     pub loan_id: LoanId,
     /// The borrower's account.
     pub account_id: AccountId,
@@ -147,11 +147,11 @@ pub struct LoanCollectionCase {
     pub ledger: LedgerCode,
     /// The loan officer, or an empty text.
     pub officer: String,
-    /// The branch, or an empty text.
+    /// The loan's branch, or an empty text.
     pub branch: String,
     /// The due date of the oldest past-due instalment.
     pub overdue_since: Option<Day>,
-    /// The number of days since `overdue_since`.
+    /// The loan's days past due, counted from `overdue_since`.
     pub days_past_due: u32,
     /// The past-due amount, with fees and penalties.
     pub overdue: Money,
@@ -181,7 +181,7 @@ pub struct CollectionCasePage {
 /// One total of a report.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CollectionsReportTotal {
-    /// The currency.
+    /// The currency of the total.
     pub ledger: LedgerCode,
     /// The product's id, the officer or the branch. Empty for no breakdown and for unassigned loans.
     pub group: String,

@@ -1,4 +1,4 @@
-//! A credit decision as it is stored in the log.
+//! This module defines the types that make up a credit decision as it is stored in the log.
 
 use super::Hash;
 use super::score::{Score, ScoreScale};
@@ -24,7 +24,7 @@ named! {
         Score = 0, "score";
         /// The stop switch was on.
         Stopped = 1, "stopped";
-        /// A feature value that the model did not encounter in training.
+        /// A feature had a value that the model did not encounter in training.
         Unseen = 2, "unseen";
         /// The requested amount exceeds the band's limit.
         AboveLimit = 3, "above_limit";
@@ -68,15 +68,15 @@ pub struct CreditDecision {
     pub features: Hash,
     /// The BLAKE3 hash of the entire decision.
     pub hash: Hash,
-    /// The outcome.
+    /// The decision's outcome.
     pub outcome: DecisionOutcome,
     /// The reason for the outcome.
     pub cause: DecisionCause,
     /// The scale of the model's scores.
     pub scale: ScoreScale,
-    /// The score.
+    /// The application's credit score.
     pub score: Score,
-    /// The currency.
+    /// The currency of the decision's amounts.
     pub ledger: LedgerCode,
     /// The requested amount, or zero if none was specified.
     pub amount: Amount,

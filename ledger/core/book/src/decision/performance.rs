@@ -45,7 +45,7 @@ pub struct ModelLoanTotals {
 pub struct ModelPerformance {
     /// The SHA-256 hash of the model file.
     pub model: Hash,
-    /// The currency.
+    /// The currency of the model's decisions and loans.
     pub ledger: LedgerCode,
     /// The scale of the model's scores.
     pub scale: ScoreScale,

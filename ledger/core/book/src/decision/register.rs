@@ -40,7 +40,7 @@ pub struct DecisionRecord {
     decision_hash: Hash,
     timestamp: u64,
     score: i64,
-    /// The business date, or the date of the timestamp if there is no business date yet.
+    /// The business date on which the record was made, or the date of its timestamp if there was no business date yet.
     day: i32,
     /// The indices of the model and the policy among those registered in the book.
     model_index: u32,
@@ -77,11 +77,11 @@ pub struct DecisionView {
     pub timestamp: Timestamp,
     /// The business date of the decision, in days since 1970-01-01.
     pub day: i32,
-    /// The outcome.
+    /// The decision's outcome.
     pub outcome: DecisionOutcome,
     /// The reason for the outcome.
     pub cause: DecisionCause,
-    /// The score.
+    /// The application's credit score.
     pub score: Score,
     /// The hash of the model file.
     pub model: Hash,

@@ -42,7 +42,7 @@ pub(crate) struct DepositAccruals {
     pub(crate) groups: BTreeMap<AccrualKey, AccrualGroup>,
     /// The amounts posted to the general ledger for each group: payable, and receivable as a negative amount.
     pub(crate) posted_by_group: BTreeMap<u32, (i128, i128)>,
-    /// The totals include all days before this one.
+    /// The first day that the accrual totals do not include; they include all days before it.
     pub(crate) accrued_until: Option<Day>,
     /// Whether each deposit is included in the totals, by deposit index.
     is_deposit_included: Vec<bool>,
@@ -62,7 +62,7 @@ impl DepositAccruals {
         self.deposits_to_add.push(index);
     }
 
-    /// Records that a deposit's balance is about to change for the first time that day.
+    /// Adds a deposit to `changed_deposits` when its balance is about to change for the first time that day.
     pub(crate) fn mark_changed(&mut self, index: u32) {
         self.changed_deposits.push(index);
     }

@@ -36,8 +36,8 @@ impl Book {
         }
     }
 
-    /// Returns the payments of a command's sales that reverse earlier sales. Storage must prefetch the
-    /// original payments.
+    /// Builds the new payment for each receivable sale in a command that reverses an earlier sale. Each references
+    /// the original payment, which storage must prefetch.
     pub fn sale_reversals(&self, command: &Command<'_>) -> Vec<Transfer> {
         let Command::Agreements(body) = command else { return Vec::new() };
         if !self.receivables.has_claims() {

@@ -1,4 +1,4 @@
-//! Accrues interest on deposit accounts.
+//! This module assigns deposit accounts to accrual groups and finds the terms under which they accrue interest.
 
 use super::{AccrualKey, STANDARD_RATES_KEY};
 use crate::deposit::product::DepositProduct;
