@@ -32,9 +32,9 @@ impl ChargeKind {
 /// The part of a debt that is waived.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
 pub enum WaivedDebtKind {
-    /// Interest that was billed and is unpaid.
+    /// A waiver of interest that was billed and is unpaid.
     Interest,
-    /// Principal, whether or not it is due.
+    /// A waiver of principal, whether or not it is due.
     Principal,
 }
 
@@ -63,9 +63,9 @@ impl WaivedDebtKind {
 pub struct Event {
     /// The event's id.
     pub id: EventId,
-    /// The effective date; never after the business date.
+    /// The event's effective date; never after the business date.
     pub effective_on: Day,
-    /// The position in arrival order.
+    /// The event's position in arrival order.
     pub sequence: u64,
     /// The kind of event and its data.
     pub kind: EventKind,
@@ -93,16 +93,16 @@ pub enum EventKind {
     },
     /// A fee or a penalty was charged.
     Charge {
-        /// Whether it is a fee or a penalty.
+        /// Whether the charge is a fee or a penalty.
         kind: ChargeKind,
         /// The amount charged.
         amount: Money,
-        /// It is billed with the first instalment due on or after this day.
+        /// The charge's due date. The charge is billed with the first instalment due on or after this day.
         due_on: Day,
     },
     /// The unpaid part of a charge was waived.
     Waive {
-        /// The charge.
+        /// The event id of the waived charge.
         charge: EventId,
     },
     /// Fees or penalties were waived up to an amount, oldest first, regardless of which charge they came
@@ -132,7 +132,7 @@ pub enum EventKind {
     },
     /// The rate changed, from the event's effective date.
     ChangeRate {
-        /// The new rate, on the same annual or daily basis as before.
+        /// The new interest rate, on the same annual or daily basis as before.
         rate: Percent,
     },
     /// The term was extended or shortened to a new total number of instalments.
@@ -171,7 +171,7 @@ pub enum EventKind {
     SellAt {
         /// The buyer.
         owner: u128,
-        /// The price.
+        /// The sale price.
         price: Money,
     },
     /// Interest or principal was waived, oldest first.
@@ -183,7 +183,7 @@ pub enum EventKind {
     },
     /// The loan was closed for an agreed payment, and the rest of the payoff amount was waived.
     Settle {
-        /// The payment.
+        /// The agreed settlement payment.
         amount: Money,
     },
 }

@@ -7,7 +7,7 @@ use fen_terms::{Percent, Rounding};
 /// The size of a fee: a fixed amount, a percentage of its base, or both.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FeeRule {
-    /// The fixed amount in minor units, independent of the base.
+    /// The fee's fixed amount in minor units, independent of the base.
     pub amount: Money,
     /// The percentage of the base.
     pub percent: Percent,

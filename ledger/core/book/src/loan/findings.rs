@@ -43,7 +43,7 @@ pub struct LoanAmountDiscrepancy {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct LoanFinding {
-    /// The loan.
+    /// The id of the loan that needs review.
     pub loan_id: LoanId,
     /// The loan's currency.
     pub ledger: LedgerCode,

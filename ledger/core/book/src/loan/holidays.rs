@@ -11,11 +11,11 @@ pub const HOLIDAYS_MAX: usize = 4_096;
 named! {
     /// The business day convention for a due date that falls on a non-business day.
     Roll [3] {
-        /// To the next business day.
+        /// Rolls the due date to the next business day.
         Following, "following";
-        /// To the next business day if it is in the same month, otherwise to the previous one.
+        /// Rolls the due date to the next business day if that is in the same month, otherwise to the previous one.
         ModifiedFollowing, "modified_following";
-        /// To the previous business day.
+        /// Rolls the due date to the previous business day.
         Preceding, "preceding";
     }
 }

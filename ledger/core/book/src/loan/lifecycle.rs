@@ -41,9 +41,9 @@ use std::collections::BTreeMap;
 /// The effect of one event.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct LoanEventEffect {
-    /// The event.
+    /// The id of the event that had this effect.
     pub event: EventId,
-    /// The effective date.
+    /// The event's effective date.
     pub on: Day,
     /// The amounts that the event paid, waived or wrote off.
     pub parts: Parts,
@@ -54,13 +54,13 @@ pub struct LoanEventEffect {
 /// A fee or penalty that was charged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AppliedCharge {
-    /// The event.
+    /// The id of the event that made the charge.
     pub event: EventId,
-    /// Fee or penalty.
+    /// Whether the charge is a fee or a penalty.
     pub kind: ChargeKind,
     /// The amount charged.
     pub amount: Money,
-    /// The part that was waived.
+    /// The part of the charge that was waived.
     pub waived: Money,
     /// The date from which the charge is owed.
     pub due_on: Day,
@@ -73,9 +73,9 @@ pub struct AppliedCharge {
 pub struct ChargedOff {
     /// The charge-off date.
     pub on: Day,
-    /// The amounts outstanding.
+    /// The amounts outstanding at the charge-off.
     pub outstanding: Parts,
-    /// The amounts paid.
+    /// The amounts paid before the charge-off.
     pub paid: Parts,
     /// The principal credited back by chargebacks and excess refunds.
     pub credited: Money,
@@ -88,7 +88,7 @@ pub struct LoanSaleState {
     pub owner: u128,
     /// The date of the sale.
     pub on: Day,
-    /// The amounts billed or paid by that date. Later earnings belong to the buyer.
+    /// The loan's amounts billed or paid by the date of the sale. Later earnings belong to the buyer.
     pub earned: Parts,
     /// Interest accrued before the sale but not billed.
     pub accrued: Money,
@@ -112,7 +112,7 @@ pub(super) struct ScheduleStart {
     pub(super) prior_draw_count: usize,
 }
 
-/// How periods are charged after changes to the schedule.
+/// The state that determines interest after schedule changes: the rescheduled periods and the flat-interest base.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(super) struct ChangedPeriods {
     /// The periods before and after each rescheduling.
@@ -127,9 +127,9 @@ pub(super) struct ChangedPeriods {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct EarlySettlement {
     pub(super) settled_on: Day,
-    /// The principal of each row that accrues no interest from then on, sorted by row key.
+    /// The principal of each row that accrues no interest from the settlement on, sorted by row key.
     pub(super) principal_by_row_key: Vec<(u32, Money)>,
-    /// The billed interest that stayed unpaid, if the principal was repaid before it.
+    /// The billed interest that the settlement left unpaid, if the principal was repaid before that interest.
     pub(super) interest_unpaid: Money,
 }
 
@@ -139,18 +139,18 @@ pub struct LoanLifecycle<'a> {
     pub(super) contract: &'a Contract,
     /// The current schedule terms: the draws so far, and the due dates and rate as last changed.
     pub(super) terms: Terms,
-    /// The rows, sorted by due date.
+    /// The schedule's rows, sorted by due date.
     pub rows: Vec<ScheduleRow>,
     /// The disbursements, in date order.
     pub draws: Vec<Draw>,
     /// The schedules after the first. A credit line can outlive several schedules.
     pub(super) later_schedules: Vec<ScheduleStart>,
-    /// The rates, each with its effective date.
+    /// The loan's interest rates, each with its effective date.
     pub(super) rates: Vec<(Day, Rate)>,
     /// Reductions (positive) and increases of the outstanding principal, each with its value date for
     /// interest.
     pub(super) principal_movements: Vec<(Day, Money)>,
-    /// How interest is calculated if this is a bullet loan.
+    /// A bullet loan's current interest method. Events can switch it from fixed to daily.
     pub(super) bullet_interest_method: BulletInterestMethod,
     /// Fees and penalties charged.
     pub charges: Vec<AppliedCharge>,
@@ -179,7 +179,7 @@ pub struct LoanLifecycle<'a> {
     pub(super) settled_draw_count: usize,
     /// The amounts that were paid when a draw last followed an early settlement, by row key.
     pub(super) paid_by_settlement: BTreeMap<u32, Parts>,
-    /// The key of the row that holds the arrears from when the rest was restructured.
+    /// The key of the row that holds the loan's arrears from when its remaining debt was restructured.
     pub(super) arrears_row_key: u32,
     /// The probation, if the loan was restructured.
     pub watched: Option<WatchPeriodState>,
@@ -190,7 +190,7 @@ pub struct LoanLifecycle<'a> {
     /// With interest on the balance, the instalments due before this day are final. `None` until an event is
     /// applied under a behaviour version that makes billed instalments final.
     pub(super) instalments_final_before: Option<Day>,
-    /// How the periods are charged after changes to the schedule.
+    /// The loan's rescheduled periods and flat-interest base, which determine its interest after schedule changes.
     pub(super) changed_periods: ChangedPeriods,
     /// The subsidies that later changes do not recalculate, by row key.
     pub(super) fixed_subsidies: BTreeMap<u32, Money>,
@@ -210,7 +210,7 @@ pub struct LoanLifecycle<'a> {
     pub(crate) owed_at_write_off: Money,
     /// The interest and principal that were forgiven.
     pub(super) forgiven_debt: ForgivenDebt,
-    /// The price and the gain or loss, if the loan was sold for a price.
+    /// The sale price and the gain or loss, if the loan was sold for a price.
     pub(super) sale_price: Option<SalePriceAndGain>,
     /// The disbursement fees since the loan was last fully repaid.
     pub(super) fee_amortisations: Vec<FeeAmortisation>,
@@ -479,7 +479,7 @@ impl<'a> LoanLifecycle<'a> {
     }
 
     pub(super) fn recalculate_interest_on_balance(&mut self, as_of: Day) {
-        // Nothing is billed on a written-off loan. Before behaviour version 5, billing continued.
+        // A written-off loan bills its borrower no further interest. Before behaviour version 5, billing continued.
         let is_written_off =
             self.written_off_on.is_some() && self.contract.behaviour.stops_billing_after_write_off();
         let is_final = self.is_settled_early || is_written_off || self.forgiven_debt.is_negotiated_settlement;

@@ -31,7 +31,7 @@ pub(crate) struct ProductVersions {
     pub(crate) versions: Vec<Product>,
     /// The slots of the product's control accounts.
     pub(crate) control_account_slots: ControlAccountSlots,
-    /// The sum of its loans' positions.
+    /// The sum of the positions of the product's loans.
     pub(crate) posted_position: Position,
     /// The amounts that external parties have paid or been paid to settle their shares of the loans.
     pub(crate) third_party_settlements: Position,
@@ -69,7 +69,7 @@ impl ProductVersions {
 #[derive(Default)]
 pub struct Loans {
     pub(crate) products: BTreeMap<ProductId, ProductVersions>,
-    /// The bits that identify each product in the ids of its control accounts.
+    /// The set of product bits in use: the part of a control account's id that identifies its product.
     pub(crate) control_account_product_bits: BTreeSet<u64>,
     /// Products that were not activated because an account already exists with the id of one of their control
     /// accounts. The set is bounded by the number of such accounts.

@@ -44,7 +44,7 @@ pub struct OriginationData {
 /// The terms of a new loan or credit line.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Opening {
-    /// The product.
+    /// The id of the loan's product.
     pub product_id: ProductId,
     /// The borrower's account, to which the loan is disbursed.
     pub account_id: AccountId,
@@ -61,9 +61,9 @@ pub struct Opening {
 pub struct LoanOperation {
     /// The event id. It shares a namespace with transfer ids, because the event's first transfer uses it.
     pub id: EventId,
-    /// The loan. May be zero in a waiver or reversal, where the referenced event identifies the loan.
+    /// The id of the operation's loan. May be zero in a waiver or reversal, where the referenced event identifies the loan.
     pub loan_id: LoanId,
-    /// The effective date. Zero (1970-01-01) means the business date.
+    /// The operation's effective date. Zero (1970-01-01) means the business date.
     pub effective_on: BusinessDate,
     /// The requested action.
     pub act: LoanAction,
@@ -80,7 +80,7 @@ pub enum LoanAction {
     Repay {
         /// The account to debit.
         account_id: AccountId,
-        /// The amount, or [`ALL_AMOUNTS_DUE`].
+        /// The amount to repay, or [`ALL_AMOUNTS_DUE`].
         amount: Amount,
         /// Overrides the product's rule for allocating amounts paid in advance.
         in_advance: Option<InAdvance>,
@@ -89,21 +89,21 @@ pub enum LoanAction {
     Prepay {
         /// The account to debit.
         account_id: AccountId,
-        /// The amount.
+        /// The amount to prepay.
         amount: Amount,
     },
     /// Charges a fee or a penalty.
     Charge {
         /// The kind of charge.
         kind: ChargeKind,
-        /// The amount.
+        /// The amount to charge.
         amount: Amount,
-        /// The due date.
+        /// The charge's due date.
         due_on: BusinessDate,
     },
     /// Waives the unpaid part of a charge, or fees or penalties up to an amount.
     Waive {
-        /// The charge, or zero if an amount is specified instead.
+        /// The event id of the charge to waive, or zero if an amount is specified instead.
         event_id: EventId,
         /// The kind and amount to waive, regardless of the originating charge.
         forgive: Option<(ChargeKind, Amount)>,
@@ -117,14 +117,14 @@ pub enum LoanAction {
     Chargeback {
         /// The account to credit.
         account_id: AccountId,
-        /// The amount.
+        /// The amount charged back.
         amount: Amount,
     },
     /// Refunds an overpaid balance.
     Refund {
         /// The account to credit.
         account_id: AccountId,
-        /// The amount.
+        /// The amount to refund.
         amount: Amount,
     },
     /// Changes the schedule.
@@ -137,7 +137,7 @@ pub enum LoanAction {
     Recover {
         /// The account to debit.
         account_id: AccountId,
-        /// The amount.
+        /// The amount recovered.
         amount: Amount,
     },
     /// Sells the loan.
@@ -149,21 +149,21 @@ pub enum LoanAction {
     SellAt {
         /// The buyer.
         owner: u128,
-        /// The price.
+        /// The sale price.
         price: Amount,
     },
     /// Waives billed interest, or principal.
     WaiveDebt {
         /// Whether interest or principal is waived.
         kind: WaivedDebtKind,
-        /// The amount.
+        /// The amount to waive.
         amount: Amount,
     },
     /// Closes the loan for an agreed payment, and waives the rest of the payoff amount.
     Settle {
         /// The account to debit.
         account_id: AccountId,
-        /// The payment, which may be zero.
+        /// The agreed settlement payment, which may be zero.
         amount: Amount,
     },
 }

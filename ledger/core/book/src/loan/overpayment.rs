@@ -55,16 +55,16 @@ impl LoanLifecycle<'_> {
         if let Some(row) = self.rows.get_mut(index) {
             row.due.principal += amount;
             row.credited += amount;
-            // A row that is already overpaid absorbs less than the amount offered. The rest stays in the
-            // overpaid balance.
+            // If the row that receives the refund is already overpaid, it absorbs less than the amount taken from the overpaid
+            // balance. The rest returns to that balance.
             self.overpaid += repaid - row.pay(Component::Principal, repaid, on);
         }
         self.principal_movements.push((on, -new_principal));
         new_principal
     }
 
-    /// Returns the index of the first instalment due after a day, or of the last one if it is due on that
-    /// day, or else of the extra row.
+    /// Returns the index of the row that receives principal credited by a refund or chargeback: the first instalment due
+    /// after the day, or the last instalment if it is due on that day, or else the extra row.
     fn row_for_credited_principal(&mut self, on: Day) -> usize {
         let instalment = |row: &ScheduleRow| row.kind == RowKind::Instalment;
         if let Some(index) = self.rows.iter().position(|row| instalment(row) && row.due_on > on) {

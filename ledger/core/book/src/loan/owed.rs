@@ -22,7 +22,7 @@ pub(super) struct LoanBalanceByDay {
     is_schedule_frozen: bool,
     /// The days on which the balance or the rate changes, in order.
     change_dates: Vec<Day>,
-    /// The actual balance from each day on.
+    /// The loan's actual balance from each listed day on.
     actual_balances: Vec<(Day, Money)>,
     /// The cumulative amount drawn, by day.
     cumulative_drawn: Vec<(Day, Money)>,

@@ -328,7 +328,7 @@ impl LoanLifecycle<'_> {
         if is_full {
             return Ok(self.settle_early(amount, on, effect));
         }
-        // A settled loan has no schedule left to change.
+        // A settled loan has no schedule left to change, so the prepayment is allocated as an ordinary payment.
         let is_final = self.is_settled_early && self.event_behaviour.keeps_settlement_final();
         match if is_final { Prepayment::KeepInstalments } else { self.contract.prepayment } {
             Prepayment::KeepInstalments | Prepayment::FullSettlementOnly => {

@@ -292,7 +292,7 @@ pub(crate) struct LoanCreditOutcome {
     pub(crate) decision_id: u128,
     pub(crate) is_first_time_borrower: bool,
     pub(crate) drawn: Money,
-    /// The defaulted principal, if any.
+    /// The principal lost in a write-off or charge-off, or the outstanding principal of an open non-performing loan, if any.
     pub(crate) defaulted_principal: Option<Money>,
 }
 
@@ -314,9 +314,9 @@ fn recovered_amount(state: &LoanLifecycle<'_>) -> Money {
 /// The portfolios of all products, as of the business date.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Portfolio {
-    /// The business date, or `None` before the first event.
+    /// The business date as of which the portfolio was computed, or `None` before the first event.
     pub as_of: Option<BusinessDate>,
-    /// The portfolios, ordered by product id.
+    /// The portfolio of each product, ordered by product id.
     pub products: Vec<ProductPortfolio>,
 }
 

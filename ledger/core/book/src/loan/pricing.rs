@@ -16,9 +16,9 @@ pub struct FloatingRate {
 /// A new rate for the open fixed-rate loans of earlier product versions.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Repricing {
-    /// The rate. It applies only to loans whose rate has the same basis, annual or daily.
+    /// The new interest rate. It applies only to loans whose rate has the same basis, annual or daily.
     pub rate: Rate,
-    /// The first day at that rate.
+    /// The first day on which the new rate applies.
     pub from: Day,
 }
 

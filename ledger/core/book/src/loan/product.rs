@@ -118,7 +118,7 @@ pub struct LendingLimits {
 pub struct Funder {
     /// The client-assigned id of the funder.
     pub id: u128,
-    /// The share of principal and interest, in percent.
+    /// The funder's share of each loan's principal and interest, in percent.
     pub share: Percent,
 }
 
@@ -127,7 +127,7 @@ pub struct Funder {
 pub struct Product {
     /// The product id.
     pub id: ProductId,
-    /// The ISO 4217 numeric currency code.
+    /// The product's currency, as an ISO 4217 numeric code.
     pub ledger: LedgerCode,
     /// The terms that the product specifies.
     pub terms: SpecifiedTerms,
@@ -146,9 +146,9 @@ pub struct Product {
     pub in_advance: InAdvance,
     /// The effect of an early repayment.
     pub prepayment: Prepayment,
-    /// The basis on which interest is calculated.
+    /// Whether interest is based on the scheduled principal or the actual balance when payments deviate from the schedule.
     pub interest_on: InterestOn,
-    /// Whether interest accrues on the settlement day.
+    /// Whether interest on an early repayment stops before the settlement day, includes that day, or runs to the next due date.
     pub settlement_day: SettlementDay,
     /// How a draw's down payment is collected.
     pub down_payment_from: DownPaymentFrom,

@@ -20,7 +20,7 @@ pub struct PayoffQuote {
     pub on: Day,
     /// The amount to pay: the total of `owed`, less `interest_paid_in_advance` and `overpaid`.
     pub payoff: Money,
-    /// The amounts owed on that date, including penalty interest and late fees until then.
+    /// The amounts owed on the payoff date, including penalty interest and late fees until then.
     pub owed: Parts,
     /// The interest that was paid for later days, which the settlement refunds.
     pub interest_paid_in_advance: Money,
@@ -34,13 +34,13 @@ pub struct PayoffQuote {
 pub struct LoanPricing {
     /// The reference of a floating rate on the business date, in percent a year.
     pub reference: Option<Percent>,
-    /// The margin over the reference, which may be negative.
+    /// The loan's margin over the reference rate, which may be negative.
     pub margin: Option<Points>,
     /// The amortised disbursement fees that are not income yet.
     pub unearned_fee: Option<Money>,
     /// The price for which the loan was sold.
     pub sale_price: Option<Money>,
-    /// The price less the carrying amount before provisions. A loss is negative.
+    /// The gain on the loan's sale: the price less the carrying amount before provisions. A loss is negative.
     pub sale_gain: Option<Money>,
 }
 

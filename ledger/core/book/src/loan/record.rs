@@ -46,9 +46,9 @@ pub struct Loan {
     pub(crate) oldest_unpaid_due_date: Option<Day>,
     /// The part of the borrower's subsidy cap that the loan uses, as included in its product's totals.
     pub(crate) subsidy_cap_used: Money,
-    /// The behaviour version under which these values were posted.
+    /// The behaviour version under which the loan's position and its contributions to the product's totals were posted.
     pub(crate) behaviour: Behaviour,
-    /// The behaviour versions of the events.
+    /// The behaviour versions under which the loan's events were accepted.
     pub(crate) event_behaviours: EventBehaviourVersions,
 }
 

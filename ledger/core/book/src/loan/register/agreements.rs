@@ -26,7 +26,7 @@ pub(crate) struct LoanAgreement {
     pub(crate) loan_terms: SpecifiedTerms,
     /// The product's and the loan's terms combined.
     pub(crate) contract: Contract,
-    /// The parameters that such loans share in the compact state, if they are eligible for it.
+    /// The parameters that the agreement's loans share in the compact state, if they are eligible for it.
     pub(crate) compact_terms: Option<CompactLoanTerms>,
 }
 
