@@ -23,7 +23,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct Pending {
-    /// The transfer as written to the journal.
+    /// The open pending transfer's own record, as written to the journal.
     pub transfer: Transfer,
     /// The timestamp of the first transfer in its linked chain, or its own if it was not linked.
     pub chain: Timestamp,

@@ -51,8 +51,8 @@ impl ReferencedKeys {
                 }
                 if has_reversals {
                     events.iter().for_each(|event| keys.add_reversal(event));
-                    // The exchange legs between the bank's own accounts are reversed under ids that do not
-                    // identify the original.
+                    // Prefetch each exchange by the id in `user_data_128`, because its legs between the bank's own accounts are
+                    // reversed under ids that do not identify the original.
                     let legs = events.iter().filter(|event| event.code.get() == EXCHANGE_CODE);
                     keys.pending_ids.extend(legs.map(|leg| TransferId::new(leg.user_data_128)));
                 }

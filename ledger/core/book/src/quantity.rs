@@ -115,7 +115,7 @@ quantity! {
     BusinessDate(i32)
 }
 quantity! {
-    /// How long a pending transfer reserves funds, in seconds. Zero means no expiry.
+    /// A duration in seconds for which a pending transfer reserves funds. Zero means no expiry.
     TimeoutSeconds(u32)
 }
 quantity! {

@@ -62,7 +62,7 @@ pub(crate) struct RestoreIndexBuilder {
     expected_entry_count: usize,
     added_entry_count: usize,
     stored_index_source: Option<(Arc<dyn StoredIndexSource>, IdIndexKind)>,
-    /// An empty block tells the thread that the table is complete.
+    /// The channel to the indexing thread, and the thread's handle. An empty block tells it that the table is complete.
     thread: Option<(SyncSender<IndexEntryBlock>, JoinHandle<LoadedIndex>)>,
 }
 

@@ -23,7 +23,7 @@ pub const INSTRUCTIONS_MAX: usize = 1 << 20;
 /// A customer's standing instruction.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Instruction {
-    /// The permanent identifier.
+    /// The standing instruction's permanent identifier.
     pub name: String,
     /// The payer's account. For a repayment, zero means the loan's own account.
     pub debit_account_id: AccountId,
@@ -31,15 +31,15 @@ pub struct Instruction {
     pub credit_account_id: AccountId,
     /// The loan to repay, or zero for a transfer.
     pub loan_id: u128,
-    /// The amount. `None` means the loan's amount due.
+    /// The amount of each payment. `None` means the loan's amount due.
     pub amount: Option<Amount>,
-    /// The currency.
+    /// The currency of the instruction's payments.
     pub ledger: LedgerCode,
-    /// The first due date.
+    /// The instruction's first due date.
     pub first_on: BusinessDate,
-    /// The frequency.
+    /// The frequency of the instruction's payments.
     pub every: Period,
-    /// The last possible due date. `None` means until cancelled.
+    /// The instruction's last possible due date. `None` means until cancelled.
     pub last_on: Option<BusinessDate>,
     /// The user who created the instruction.
     pub given_by: String,
@@ -97,16 +97,16 @@ impl Instruction {
 pub enum InstructionFilter {
     /// All instructions.
     All,
-    /// Those due on the most recently started day.
+    /// The instructions due on the most recently started day.
     OfDay,
 }
 
 /// The selected instructions, with the dates that day-end needs.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct StandingInstructionListing {
-    /// The instructions, sorted by name.
+    /// The standing instructions that the query selected, sorted by name.
     pub found: Vec<Instruction>,
-    /// The most recently started day, or zero if there is none.
+    /// The most recently started business day at the time of the listing, or zero if there is none.
     pub begun: BusinessDate,
     /// The next date after `begun` on which an instruction is due.
     pub next_on: Option<BusinessDate>,

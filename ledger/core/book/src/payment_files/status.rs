@@ -32,7 +32,7 @@ named! {
         ReleaserMustNotBeSubmitter = 100, "releaser_must_not_be_submitter";
         /// The file cannot be executed until it is approved.
         AwaitsRelease = 110, "awaits_release";
-        /// Only a file whose items are all reserved first takes a decision.
+        /// The command is a post-or-void decision, which applies only to a file whose items are all reserved first.
         NotHeld = 114, "not_held";
         /// The file is being posted or voided in full, and can no longer be cancelled.
         AlreadyDecided = 116, "already_decided";
@@ -50,15 +50,15 @@ named! {
 named! {
     /// The state of a file.
     BatchState: u16 {
-        /// Awaiting approval by a user other than the submitter.
+        /// The file is awaiting approval by a user other than the submitter.
         AwaitsRelease = 1, "awaits_release";
-        /// Executing, or interrupted and waiting to be resumed.
+        /// The file is executing, or was interrupted and is waiting to be resumed.
         GoesOn = 2, "goes_on";
-        /// The remaining items are due on a later date.
+        /// The file's remaining items are due on a later date.
         Waits = 3, "waits";
         /// Every item has an outcome.
         Done = 4, "done";
-        /// Permanently stopped.
+        /// The file is permanently stopped.
         Cancelled = 5, "cancelled";
         /// All items are reserved and are being posted.
         Posts = 6, "posts";

@@ -5,8 +5,8 @@
 //!   who set the state may not be able to see them all.
 //! - A multi-transfer operation is reversed as a whole: a currency exchange by one linked chain that reverses
 //!   all of its legs, and a receivable sale by an operation that returns the part together with its price.
-//! - Transfers that the ledger posts itself follow from terms and cannot be reversed, because the next
-//!   day-end would continue from totals that no longer hold.
+//! - Transfers that the ledger posts itself follow from terms and cannot be reversed: a reversal would invalidate
+//!   the totals from which the next day-end continues.
 //!
 //! **Limits.** The legs of an exchange must be close together in their chain ([`EXCHANGE_LEG_DISTANCE_MAX`]). Only the
 //! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts

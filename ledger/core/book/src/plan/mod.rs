@@ -43,7 +43,7 @@ pub(crate) struct TransferPlan {
     pub(crate) record: Transfer,
     pub(crate) debit: AccountSlot,
     pub(crate) credit: AccountSlot,
-    /// The timestamp of the first transfer in the chain, or the record's own if it is not in a chain.
+    /// The timestamp of the first transfer in the planned transfer's chain, or its own if it is not in a chain.
     pub(crate) chain_start_timestamp: Timestamp,
     pub(crate) effect: BalanceEffect,
     pub(crate) spending_kind: SpendingKind,

@@ -32,9 +32,9 @@ pub(crate) enum SpendingKind {
 /// The timestamps of a payment. They are zero if the bank made it or only another shard knows them.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct PaymentTimestamps {
-    /// The time at which it was counted as spent, which is the time of reservation if there was one.
+    /// The time at which the payment was counted as spent, which is the time of reservation if there was one.
     pub(crate) counted_as_spent_at: Timestamp,
-    /// The time at which the funds moved.
+    /// The time at which the payment's funds moved.
     pub(crate) posted_at: Timestamp,
 }
 

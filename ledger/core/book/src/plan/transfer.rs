@@ -274,7 +274,7 @@ impl PlanningView<'_> {
 #[inline]
 fn amount_after_balancing(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Amount {
     let mut amount = request.transfer.amount;
-    // The other shard checks the balance of the account that a clearing account represents.
+    // A clearing account never caps a balancing amount: the other shard checks the balance of the account it represents.
     if request.has_flags(TransferFlags::BALANCING_DEBIT) && !is_clearing(sides.debit.id) {
         let available = sides.debit.credits_posted.saturating_sub(pending_plus_posted_debits(sides.debit));
         amount = amount.min(available);

@@ -136,7 +136,7 @@ impl PlannedChainChanges {
 pub(crate) enum PendingState<'a> {
     /// The funds are still reserved.
     Open(&'a Pending),
-    /// Resolved by this post, void or expiry.
+    /// The pending transfer was resolved by this post, void or expiry.
     Resolved(&'a Transfer),
 }
 

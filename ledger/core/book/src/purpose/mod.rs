@@ -27,14 +27,14 @@ pub const RULE_REMAINDER_TRANSFER_CODE: u16 = 9_411;
 pub struct RemotePayee {
     /// The payee's account.
     pub account: AccountId,
-    /// The account's code, if a rule needs it.
+    /// The code of the payee's account, if a spending rule needs it.
     pub code: Option<Code>,
 }
 
 /// Information that the owner of a shard's log supplies about a transfer that is one step of a payment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum PaymentStep {
-    /// The transfer resolves or replaces a reservation that was counted as spent at this timestamp; zero
+    /// A payment step that resolves or replaces a reservation that was counted as spent at this timestamp; zero
     /// means never. What was authorised then is not checked again.
     CarriesOver(Timestamp),
     /// The transfer is part of the reversal of this payment.

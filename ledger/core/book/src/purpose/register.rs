@@ -19,7 +19,7 @@ pub const PARTIES_MAX: usize = 16;
 pub struct AccountHold {
     /// The amount held. [`Amount::MAX`] means the entire balance.
     pub amount: Amount,
-    /// The parties whose approval is needed to release any of it. If empty, a single release operation
+    /// The parties whose approval is needed to release any of the held amount. If empty, a single release operation
     /// suffices.
     pub released_by: Vec<AccountId>,
     /// The approvals received so far, each with the amount that may remain held.
@@ -38,7 +38,7 @@ impl AccountHold {
 pub struct AccountRestrictions {
     /// The spending rule, if any.
     pub rule: Option<SpendingRule>,
-    /// The holds, by reference.
+    /// The account's holds, by reference.
     pub holds: BTreeMap<u128, AccountHold>,
     /// The total spent under the rule.
     pub spent: u128,
@@ -112,7 +112,7 @@ pub struct AccountRestrictionRegister {
     pub(crate) periods_closed_through: Option<Day>,
     /// Open reservations that count as spent at a timestamp other than their own; zero means never.
     pub(crate) spending_timestamps: BTreeMap<TransferId, Timestamp>,
-    /// Remainders that are to be paid to other shards.
+    /// The remaining balances of ended spending rules that are to be paid to other shards.
     pub(crate) cross_shard_remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
 }
 

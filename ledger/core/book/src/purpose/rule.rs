@@ -19,11 +19,11 @@ pub struct SpendingRule {
     pub until: Option<Day>,
     /// The maximum amount of one payment.
     pub payment_max: Option<Amount>,
-    /// The maximum total per business date.
+    /// The maximum total spent per business date.
     pub day_max: Option<Amount>,
-    /// The maximum total overall.
+    /// The maximum total spent under the rule overall.
     pub total_max: Option<Amount>,
-    /// The maximum number of payments.
+    /// The maximum number of payments under the rule.
     pub payments_max: Option<u32>,
     /// The account that receives the remaining balance when the last date is closed.
     pub rest_to: Option<AccountId>,

@@ -23,9 +23,9 @@ use std::collections::BTreeMap;
 /// An inclusive range of timestamps.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TimestampRange {
-    /// The lower bound.
+    /// The earliest timestamp in the range.
     pub min: Timestamp,
-    /// The upper bound.
+    /// The latest timestamp in the range.
     pub max: Timestamp,
 }
 
@@ -110,7 +110,7 @@ impl QueryFilter {
 pub struct AccountJournalEntry {
     /// The record's position in the journal.
     pub number: RecordNumber,
-    /// The transfer.
+    /// The entry's transfer record.
     pub record: Transfer,
     /// The account's balances after the transfer.
     pub balances: Balances,

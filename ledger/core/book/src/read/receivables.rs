@@ -78,7 +78,7 @@ impl Book {
         served.map(payment).take(limit).collect()
     }
 
-    /// Returns the transfers for in-flight cross-shard payments, oldest first.
+    /// Returns the transfers for the in-flight cross-shard payments of receivables, oldest first.
     pub fn receivable_payments(&self, limit: usize) -> Vec<Transfer> {
         let to_transfer = |assignment: Assignment| {
             let claim = self.receivables.claim_at(assignment.claim_index);

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 pub(super) struct ClaimPartBackLinks {
     /// The predecessor of each part, by part index.
     previous_by_part: Vec<u32>,
-    /// The last part of each claim that has one, by claim index.
+    /// A map from claim index to the link to the claim's last part, for each claim that has a part.
     last_part_by_claim: BTreeMap<u32, u32>,
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct EarnedDiscounts {
     pub(crate) by_accrual_period: DiscountsByAccrualPeriod,
     /// The income from the accrual entries in `by_accrual_period` that is already posted to the general ledger.
     pub(crate) posted_income: i128,
-    /// Other income that is earned but not posted yet.
+    /// The account's income that is earned but not posted yet, other than that from the accrual entries.
     pub(crate) unposted_income: i128,
 }
 

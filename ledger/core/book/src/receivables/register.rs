@@ -201,7 +201,7 @@ impl Receivables {
         }
     }
 
-    /// Records the assignment of a part.
+    /// Appends the assignment of a part to its claim's history and indexes it. The claim's parts are not changed.
     pub(crate) fn record_assignment(&mut self, assignment: Assignment) -> u32 {
         let index = to_u32(self.assignments.push(assignment));
         let link = index.saturating_add(1);
@@ -390,7 +390,7 @@ impl Receivables {
         self.parts_by_holder.entry((index, holder)).or_default().push(position);
     }
 
-    /// Records a payment by the debtor.
+    /// Reduces a claim's outstanding amount by a payment from the debtor. The claim's parts are not changed.
     pub(crate) fn record_debtor_payment(&mut self, index: u32, amount: u128) {
         let claim = self.claims.get_mut(to_usize(index));
         claim.outstanding = claim.outstanding.saturating_sub(amount);

@@ -29,13 +29,13 @@ pub(crate) const FLAG_CANCELS_DISCOUNT: u16 = 32;
 named! {
     /// The way in which a part changed holders.
     Hand {
-        /// The debtor confirmed it.
+        /// The debtor confirmed the claim.
         Confirmed = 1, "confirmed";
-        /// It was assigned.
+        /// The part was assigned.
         Passed = 2, "passed";
-        /// It was sold.
+        /// The part was sold.
         Sold = 3, "sold";
-        /// The debtor paid it.
+        /// The debtor paid the part.
         Paid = 4, "paid";
         /// A guarantor paid the holder and got the part back.
         Returned = 5, "returned";
@@ -47,7 +47,7 @@ named! {
 #[repr(C)]
 pub(crate) struct Claim {
     pub(crate) id: u128,
-    /// The confirmed amount.
+    /// The claim's confirmed amount.
     pub(crate) amount: u128,
     /// The amount that the debtor has not paid.
     pub(crate) outstanding: u128,
@@ -59,15 +59,15 @@ pub(crate) struct Claim {
     pub(crate) confirmed_on: i32,
     /// The day at the start of which the claim is due for payment.
     pub(crate) next_processing_day: i32,
-    /// The index, plus one, of the first part.
+    /// The index, plus one, of the claim's first part.
     pub(crate) first_part_link: u32,
     pub(crate) part_count: u32,
-    /// The indices, plus one, of the first and the last assignment.
+    /// The indices, plus one, of the claim's first and last assignment.
     pub(crate) first_assignment_link: u32,
     pub(crate) last_assignment_link: u32,
-    /// The penalty rate in millionths per year.
+    /// The claim's penalty rate in millionths per year.
     pub(crate) penalty_rate_millionths: u32,
-    /// The amount of the debtor's funds on hold at confirmation, in two halves with the lower one first.
+    /// The amount of the debtor's funds on hold at the claim's confirmation: a `u64` as two `u32` halves, the lower first.
     pub(crate) debtor_funds_on_hold: [u32; 2],
     pub(crate) padding: u32,
 }
@@ -122,9 +122,9 @@ pub(crate) struct Assignment {
     /// The index, plus one, of the claim's next assignment.
     pub(crate) next_assignment_link: u32,
     pub(crate) assigned_on: i32,
-    /// The number of a `Hand`.
+    /// The kind of assignment, as the number of a `Hand`.
     pub(crate) kind: u16,
-    /// A bit set of [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`],
+    /// The assignment's flags: a bit set of [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`],
     /// [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
     pub(crate) flags: u16,
 }

@@ -16,23 +16,23 @@ pub struct ReceivableView {
     pub id: u128,
     /// The debtor's account.
     pub debtor: AccountId,
-    /// The currency.
+    /// The receivable's currency.
     pub ledger: LedgerCode,
-    /// The confirmed amount.
+    /// The receivable's confirmed amount.
     pub amount: Amount,
-    /// The unpaid amount.
+    /// The receivable's unpaid amount.
     pub outstanding: Amount,
-    /// The date of confirmation.
+    /// The date on which the receivable was confirmed.
     pub confirmed_on: Day,
-    /// The last day for payment.
+    /// The last day for paying the receivable.
     pub due_on: Day,
     /// The terms for any amount that is unpaid after the due date.
     pub late: LatePaymentTerms,
-    /// The number of days past due, as of the business date.
+    /// The number of days that the receivable is past due, as of the business date.
     pub days_past_due: u32,
-    /// The risk class, using the days-past-due thresholds of loans.
+    /// The receivable's risk class, using the days-past-due thresholds of loans.
     pub class: Class,
-    /// The current holders.
+    /// The receivable's current holders.
     pub holdings: Vec<ReceivableHolding>,
     /// The assignment history, oldest first.
     pub handovers: Vec<AssignmentView>,
@@ -43,7 +43,7 @@ pub struct ReceivableView {
 pub struct ReceivableHolding {
     /// The holder's account.
     pub account_id: AccountId,
-    /// The amount held.
+    /// The amount of the receivable that the holder holds.
     pub amount: Amount,
     /// The accounts that are liable if the debtor does not pay, in order of recourse.
     pub recourse_to: Vec<AccountId>,
@@ -64,13 +64,13 @@ pub struct AssignmentView {
     pub to: AccountId,
     /// The amount of the receivable that was assigned.
     pub amount: Amount,
-    /// The price paid.
+    /// The price paid for the assigned part.
     pub price: Amount,
     /// The business date of the assignment.
     pub on: Day,
     /// Whether `from` is liable for the part.
     pub with_recourse: bool,
-    /// Whether the payment is in flight.
+    /// Whether the assignment's payment is in flight.
     pub is_under_way: bool,
     /// Whether the payment was rejected, so that nothing was assigned.
     pub has_failed: bool,

@@ -23,7 +23,7 @@ pub(super) struct DrawLimitInputs {
     pub(super) amount: Money,
     pub(super) account_id: AccountId,
     pub(super) region: u32,
-    /// The increase in outstanding principal.
+    /// The amount by which the draw increases the outstanding principal, for the limit checks.
     pub(super) exposure_increase: Money,
     pub(super) exceeds_credit_line: bool,
     /// The number of draws on the loan, including this one.
@@ -51,7 +51,7 @@ impl LoanPlanner<'_> {
                 Err(Status::CustomerMayNotBorrow)
             };
         }
-        // The other actions have their own rules or move no money.
+        // The other loan actions skip the closed-customer check: they have their own rules or move no money.
         if !operation.act.operation().spec().rejects_closed_customers {
             return Ok(());
         }

@@ -30,7 +30,7 @@ use lending::net_disbursement;
 
 /// The postings and register updates for an operation.
 pub(crate) struct LoanPlan {
-    /// The product.
+    /// The id of the loan's product.
     pub(crate) product_id: ProductId,
     /// The change to the product's control accounts from the loan's own position.
     pub(crate) control_account_change: Position,
@@ -42,7 +42,7 @@ pub(crate) struct LoanPlan {
     pub(crate) external_account_change: Option<(AccountSlot, Money)>,
     /// The business date, which the operation sets if it is the first event.
     pub(crate) today: Day,
-    /// The register update.
+    /// The operation's update to the loan register.
     pub(crate) register_update: LoanRegisterUpdate,
 }
 
@@ -110,11 +110,11 @@ impl LoanPlan {
 pub(crate) struct LoanPlanner<'a> {
     pub(crate) loans: &'a Loans,
     pub(crate) accounts: &'a Accounts,
-    /// Customer debt limits and closed periods.
+    /// The restriction register, from which the loan planner reads customer debt limits and closed periods.
     pub(crate) account_restrictions: &'a AccountRestrictionRegister,
     /// The initiator of the operation.
     pub(crate) initiator: Originator,
-    /// The operation's sequence number in order of arrival.
+    /// The operation's sequence number, which orders loan events by arrival: its timestamp, or `u64::MAX` in a preview.
     pub(crate) sequence: u64,
     /// A loan's repayment that day-end has calculated ahead.
     pub(crate) precalculated_repayment: Option<(LoanSlot, &'a PrecalculatedRepayment)>,

@@ -10,7 +10,7 @@ use crate::receivables::tables::{
 use crate::reversal::rejected_attempts_before;
 use std::collections::{BTreeMap, VecDeque};
 
-/// A part of a claim held by one account.
+/// A part of a claim that one account bought and holds, as reconstructed from the assignments to calculate its discount.
 pub(super) struct PurchasedClaimPart {
     /// The id of the assignment by which the account acquired the part.
     assignment_id: u128,
