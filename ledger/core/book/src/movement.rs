@@ -27,11 +27,11 @@ impl AccountSide {
 /// A record's effect on both accounts, each on its own side.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub struct Movement {
-    /// Added to the pending balance.
+    /// The amount added to the pending balance.
     pub reserved: Amount,
-    /// Subtracted from the pending balance.
+    /// The amount subtracted from the pending balance.
     pub released: Amount,
-    /// Added to the posted balance.
+    /// The amount added to the posted balance.
     pub posted: Amount,
 }
 

@@ -65,13 +65,13 @@ pub const NON_MONEY_RECORDS_MAX: usize = 1 + BODY_MAX / BODY_BYTES_PER_RECORD;
 pub struct NonMoneyRecord {
     /// The record type.
     pub code: Code,
-    /// The currency, if applicable.
+    /// The currency that the command concerns, if applicable.
     pub ledger: LedgerCode,
-    /// The account, loan, product or file.
+    /// The id of the account, loan, product or file that the command concerns.
     pub about: u128,
-    /// The product, if applicable.
+    /// The product that the command concerns, if applicable.
     pub product_id: ProductId,
-    /// The effective date, or the business date that started. 1970-01-01 if not applicable.
+    /// The command's effective date, or the business date that started. 1970-01-01 if not applicable.
     pub day: BusinessDate,
     /// The time at which the command was applied.
     pub stamp: Timestamp,

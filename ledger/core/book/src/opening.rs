@@ -14,7 +14,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct AccountOpening {
-    /// As in [`Command::CreateAccounts`](crate::Command::CreateAccounts).
+    /// The account to open, as in [`Command::CreateAccounts`](crate::Command::CreateAccounts).
     pub account: Account,
     /// The amount by which the account may exceed its flag's balance constraint, or zero for none.
     pub limit: Amount,
@@ -26,7 +26,7 @@ pub struct AccountOpening {
     pub contra_account_id: AccountId,
     /// The id of the opening balance transfer.
     pub transfer_id: TransferId,
-    /// Must be zero. Any other value is rejected with `reserved_field`.
+    /// Reserved space, which must be zero. Any other value is rejected with `reserved_field`.
     pub reserved: [u128; 3],
 }
 
@@ -76,9 +76,9 @@ pub(crate) fn opening_transfer_timestamp(timestamp: Timestamp) -> Timestamp {
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct LimitChange {
-    /// The account.
+    /// The account whose limit changes.
     pub account_id: AccountId,
-    /// The new limit. Zero removes it.
+    /// The account's new limit. Zero removes it.
     pub limit: Amount,
 }
 
@@ -90,11 +90,11 @@ pub struct LimitChange {
 pub struct ChainEnd {
     /// The id of the first resolving transfer.
     pub id: TransferId,
-    /// Any open pending transfer in the chain.
+    /// The id of any open pending transfer in the chain.
     pub pending_id: TransferId,
-    /// [`TransferFlags::POST_PENDING_TRANSFER`] or [`TransferFlags::VOID_PENDING_TRANSFER`].
+    /// The chain's resolution: [`TransferFlags::POST_PENDING_TRANSFER`] or [`TransferFlags::VOID_PENDING_TRANSFER`].
     pub flags: TransferFlags,
-    /// Must be zero.
+    /// Reserved space, which must be zero.
     pub reserved: [u16; 7],
 }
 

@@ -1,5 +1,5 @@
-//! Facts about other shards that a cluster supplies with a command, so that the book returns the status that a
-//! single ledger would. They are derived from the log and are never part of a snapshot.
+//! The `Book` methods through which a cluster supplies facts about other shards with a command, so that the book returns the
+//! status that a single ledger would. The facts are derived from the log and are never part of a snapshot.
 
 use crate::book::Book;
 use crate::loan::product::ProductId;

@@ -23,7 +23,7 @@ pub struct TimestampedStatus<S> {
 /// balances.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct TransferOutcomeWithBalances {
-    /// The same outcome as without balances.
+    /// The transfer's timestamp and status, the same as in a result without balances.
     pub outcome: TimestampedStatus<CreateTransferStatus>,
     /// The debit account's balances.
     pub debit: Option<Balances>,
@@ -44,7 +44,7 @@ pub struct OpeningStatus {
 /// The result of resolving a chain.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ChainOutcome {
-    /// Created, or the first rejection in the chain, in which case no transfer was resolved.
+    /// The chain's status: created, or the first rejection in the chain, in which case no transfer was resolved.
     pub outcome: TimestampedStatus<CreateTransferStatus>,
     /// Number of pending transfers resolved.
     pub members: u32,

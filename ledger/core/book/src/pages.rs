@@ -53,11 +53,11 @@ pub struct PageCopy {
 /// A page's state relative to the last checkpoint.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum PageCheckpointState {
-    /// Unchanged since the last checkpoint.
+    /// The page is unchanged since the last checkpoint.
     Clean,
-    /// Modified since the last checkpoint.
+    /// The page was modified since the last checkpoint.
     Dirty,
-    /// Modified before the running checkpoint's freeze, and not copied yet.
+    /// The page was modified before the running checkpoint's freeze, and is not copied yet.
     AwaitingCopy,
 }
 
@@ -81,7 +81,7 @@ struct AlignedPage<T, const PER_PAGE: usize>([T; PER_PAGE]);
 /// A page that has not been written since it was restored in the column-packed form. It is always clean.
 struct RestoredPage<T, const PER_PAGE: usize> {
     rows: PackedRows,
-    /// The plain form, once a record has been borrowed.
+    /// The page's plain form, once a record has been borrowed.
     unpacked: OnceLock<Box<AlignedPage<T, PER_PAGE>>>,
 }
 
@@ -107,9 +107,9 @@ enum PageRepresentation<T, const PER_PAGE: usize> {
     Plain(Box<AlignedPage<T, PER_PAGE>>),
     RestoredPacked(Box<RestoredPage<T, PER_PAGE>>),
     Packed(Box<PackedPage<T>>),
-    /// Some records are only in the checkpoint.
+    /// Some of the page's records are only in the checkpoint.
     PartlyEvicted(Box<SparsePage<T>>),
-    /// All records are only in the checkpoint.
+    /// All of the page's records are only in the checkpoint.
     Evicted,
 }
 

@@ -48,7 +48,7 @@ pub struct MicrofinanceRegister {
     pub(crate) takings_accounts: TakingsAccounts,
     pub(crate) security_by_loan: BTreeMap<LoanId, LoanSecurity>,
     pub(crate) collateral: BTreeMap<CollateralKey, Collateral>,
-    /// The groups, by their leader's account.
+    /// The joint-liability groups, by their leader's account.
     pub(crate) joint_liability_groups: BTreeMap<AccountId, JointLiabilityGroup>,
     pub(crate) provision_cover_policies: BTreeMap<ProductId, ProvisionCoverPolicy>,
     /// The payments that were requested on each loan, by id, and whether they were applied.

@@ -67,11 +67,11 @@ impl SecurityLink {
 /// The state that the borrower's book requests for a party.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct SecurityLinkRequest {
-    /// The number of the request, starting at 1.
+    /// The request's sequence number within its link, starting at 1.
     pub(crate) sequence: u64,
-    /// The amount guaranteed or pledged, or zero after a release.
+    /// The amount that the party guarantees or pledges, or zero after a release.
     pub(crate) amount: Money,
-    /// The part of `amount` that is on hold, or that counts against the item's value.
+    /// The part of the request's `amount` that is on hold in the guarantor's account, or counts against the collateral's value.
     pub(crate) amount_on_hold: Money,
     /// The total that the party should have paid for this loan once the request is applied.
     pub(crate) total_to_pay: Money,
@@ -80,11 +80,11 @@ pub(crate) struct SecurityLinkRequest {
 /// The state of a party, as its own book reports it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct SecurityLinkReport {
-    /// The number of the last request that was applied.
+    /// The sequence number of the last request that the party's book applied.
     pub(crate) sequence: u64,
     /// The total that the party has paid for this loan.
     pub(crate) total_paid: Money,
-    /// The amount that can be called, or the cover from a pledge.
+    /// The amount that can be called from the party, or the cover from its pledge.
     pub(crate) available_cover: Money,
     /// Whether the cover has changed since the last applied request. The report is repeated until the next
     /// request arrives.
@@ -94,11 +94,11 @@ pub(crate) struct SecurityLinkReport {
 /// The borrower's side of a [`SecurityLink`].
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct RemoteSecurityBorrowerState {
-    /// The latest request.
+    /// The latest request to the party's book.
     pub(crate) request: SecurityLinkRequest,
     /// The total of the party's payments that has been applied to the loan.
     pub(crate) payments_applied: Money,
-    /// The amount that is called and not collected yet.
+    /// The amount that is called from the party and not collected yet.
     pub(crate) called_uncollected: Money,
     /// The last reported [`SecurityLinkReport::available_cover`].
     pub(crate) available_cover: Option<Money>,
@@ -108,7 +108,7 @@ pub(crate) struct RemoteSecurityBorrowerState {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct SecurityProviderCommitment {
     pub(crate) link: SecurityLink,
-    /// The last request, as far as it could be fulfilled.
+    /// The link's last request, as far as the party's book could fulfil it.
     pub(crate) fulfilled_request: SecurityLinkRequest,
 }
 
@@ -160,7 +160,7 @@ impl SecurityMessage {
 /// The state of a book that concerns parties and borrowers on other shards.
 #[derive(Default, PartialEq, Eq, Debug)]
 pub(crate) struct CrossShardLoanSecurity {
-    /// The accounts of other shards that have passed an inquiry.
+    /// The accounts of other shards that have passed a security inquiry. Checkpoints store this set.
     pub(crate) verified_remote_accounts: BTreeSet<AccountId>,
     pub(crate) borrower_side_links: BTreeMap<SecurityLink, RemoteSecurityBorrowerState>,
     /// The links whose latest request has no report yet.
@@ -170,7 +170,7 @@ pub(crate) struct CrossShardLoanSecurity {
     pub(crate) revalued_pledges: BTreeSet<SecurityCommitmentKey>,
     /// The version of each group that has had members on several shards, by leader.
     pub(crate) group_versions: BTreeMap<AccountId, u64>,
-    /// The leaders and the members whose shards lack the latest version.
+    /// The group leaders, each with a member whose shard lacks the group's latest version.
     pub(crate) outdated_members: BTreeSet<(AccountId, AccountId)>,
 }
 

@@ -29,10 +29,10 @@ pub(crate) fn pro_rata(amount: Money, part: Money, total: Money) -> Money {
 pub(crate) struct Guarantee {
     /// The amount originally guaranteed.
     pub(crate) amount: Money,
-    /// The liability when the guarantee was given or last called, and the loan's debt at that time.
+    /// The guarantor's liability when the guarantee was given or last called, and the loan's debt at that time.
     pub(crate) baseline_liability: Money,
     pub(crate) baseline_loan_debt: Money,
-    /// The liability for which the hold was last adjusted.
+    /// The guarantor's liability when the hold on their account was last adjusted.
     pub(crate) amount_on_hold: Money,
     /// The total that the guarantor has paid.
     pub(crate) paid_by_guarantor: Money,
@@ -62,7 +62,7 @@ pub(crate) struct LoanSecurity {
     pub(crate) has_outstanding_debt: bool,
     pub(crate) guarantees: BTreeMap<AccountId, Guarantee>,
     pub(crate) pledges: BTreeMap<CollateralKey, Money>,
-    /// The leader of the group that is liable.
+    /// The leader of the group that is liable for the loan.
     pub(crate) liable_group_leader: Option<AccountId>,
     /// The total that the group's members have paid.
     pub(crate) paid_by_group: Money,
@@ -95,7 +95,7 @@ impl LoanSecurity {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Collateral {
     pub(crate) kind: CollateralKind,
-    /// The latest valuations, oldest first.
+    /// The collateral item's latest valuations, oldest first.
     pub(crate) valuations: Vec<(Day, Money)>,
     /// The loans for which the item is pledged.
     pub(crate) loans: BTreeSet<LoanId>,

@@ -46,18 +46,18 @@ pub(crate) struct TakingsLoan {
     pub(crate) terms: TakingsTerms,
     pub(crate) disbursed_on: Day,
     pub(crate) amortisation: ExpectedAmortisation,
-    /// The repayments by period, up to the last period that has any.
+    /// The loan's repayments by period, up to the last period that has any.
     pub(crate) repayments_by_period: Vec<PeriodRepayments>,
-    /// The total repaid, including recoveries.
+    /// The total repaid on the loan, including recoveries.
     pub(crate) repaid: Money,
     /// The part of `repaid` from reservations of other shards, whose sales this shard cannot identify.
     pub(crate) repaid_via_other_shards: Money,
     /// The total that was repaid before the write-off, if there was one.
     pub(crate) repaid_at_write_off: Option<Money>,
     pub(crate) fee_earned: Money,
-    /// The posted provision, before any relief from cover.
+    /// The loan's posted provision, before any relief from cover.
     pub(crate) provision: Money,
-    /// The day of the last change. During day-end it can be ahead of the business date.
+    /// The day of the loan's last change. During day-end it can be ahead of the business date.
     pub(crate) as_of: Day,
     /// The next day at whose start day-end must process the loan.
     pub(crate) next_processing_day: Option<Day>,

@@ -38,7 +38,7 @@ pub(crate) struct SaleReversalRefund {
 /// The takings loans of one account, and which of them each sale repaid. See the module documentation.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct TakingsAccount {
-    /// The loans, oldest first.
+    /// The account's takings loans, oldest first.
     pub(crate) loans: Vec<TakingsLoan>,
     pub(crate) repayment_intervals: Vec<RepaymentInterval>,
     /// The refunds for reversals that another shard has not yet accepted or rejected.

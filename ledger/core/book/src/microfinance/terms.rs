@@ -26,11 +26,11 @@ pub struct TakingsTerms {
     pub fee: Amount,
     /// The share of each sale that repays the loan.
     pub share: Percent,
-    /// The day on which the rest falls due.
+    /// The day on which the loan's remaining balance falls due.
     pub final_due_date: Day,
     /// The minimum repayment per period; zero for none.
     pub minimum: Amount,
-    /// The length of a period in days.
+    /// The length of a repayment period in days.
     pub period_days: u16,
     /// The expected takings per year, which determine the effective interest rate. Zero expects equal daily
     /// payments until the final date.

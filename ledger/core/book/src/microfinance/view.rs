@@ -19,15 +19,15 @@ pub struct TakingsLoanSummary {
     pub account_id: AccountId,
     /// The loan's product.
     pub product_id: ProductId,
-    /// The currency.
+    /// The loan's currency.
     pub ledger: LedgerCode,
     /// The day of disbursement.
     pub disbursed_on: Day,
     /// The amount disbursed.
     pub amount: Money,
-    /// The total repaid, including recoveries.
+    /// The total repaid on the loan, including recoveries.
     pub repaid: Money,
-    /// The amount plus the fee, less the total repaid. A write-off does not change it.
+    /// The amount owed: the amount disbursed plus the fee, less the total repaid. A write-off does not change it.
     pub owed: Money,
     /// The principal on the balance sheet: the amount owed less the unearned fee, or zero after a write-off.
     pub principal: Money,
@@ -35,13 +35,13 @@ pub struct TakingsLoanSummary {
     pub overdue: Money,
     /// The number of days since the oldest overdue amount fell due.
     pub days_past_due: u32,
-    /// The risk class. A written-off loan is a loss.
+    /// The loan's risk class. A written-off loan is a loss.
     pub class: Class,
-    /// The IFRS 9 stage.
+    /// The loan's IFRS 9 stage.
     pub stage: u8,
     /// Whether the loan is past the product's non-accrual threshold.
     pub is_non_accrual: bool,
-    /// The provision, before any relief from cover.
+    /// The loan's provision, before any relief from cover.
     pub provision: Money,
     /// The principal that was lost, if the loan was written off.
     pub lost_principal: Option<Money>,
@@ -55,9 +55,9 @@ pub struct TakingsLoanSummary {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct TakingsLoanView {
-    /// The balances and the classification.
+    /// The loan's balances and classification.
     pub summary: TakingsLoanSummary,
-    /// The terms.
+    /// The loan's terms.
     pub terms: TakingsTerms,
     /// The part of the fee that is income.
     pub fee_earned: Money,
@@ -65,11 +65,11 @@ pub struct TakingsLoanView {
     pub written_off: Money,
     /// The expected daily payment.
     pub expected_daily_payment: Money,
-    /// The number of expected payments. The last one is the remainder.
+    /// The number of expected daily payments. The last one is the remainder.
     pub expected_payment_count: u32,
     /// The effective daily interest rate, in units of 10^-8.
     pub daily_rate: u64,
-    /// The effective annual cost if the takings are as expected.
+    /// The loan's effective annual cost if the takings are as expected.
     pub expected_annual_cost: Option<AnnualCost>,
     /// The effective annual cost of the repayments so far, continued at their daily average.
     pub annual_cost: Option<AnnualCost>,
@@ -79,13 +79,13 @@ pub struct TakingsLoanView {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct GuaranteeView {
-    /// The loan.
+    /// The guaranteed loan.
     pub loan_id: LoanId,
     /// The guarantor's account.
     pub guarantor_account_id: AccountId,
     /// The amount originally guaranteed.
     pub amount: Money,
-    /// The amount currently on hold.
+    /// The amount currently on hold in the guarantor's account.
     pub held: Money,
     /// The amount that the guarantor has paid.
     pub paid_by_guarantor: Money,
@@ -95,15 +95,15 @@ pub struct GuaranteeView {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct PledgeView {
-    /// The loan.
+    /// The loan that the pledge secures.
     pub loan_id: LoanId,
-    /// The account of the item's owner.
+    /// The account of the collateral item's owner.
     pub owner_account_id: AccountId,
-    /// The item.
+    /// The id of the pledged collateral item.
     pub collateral_id: u128,
     /// The amount pledged.
     pub amount: Money,
-    /// The part that the item's value covers; zero once the loan is repaid.
+    /// The part of the pledged amount that the collateral item's value covers; zero once the loan is repaid.
     pub covered_amount: Money,
 }
 
@@ -111,31 +111,31 @@ pub struct PledgeView {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct LoanSecurityView {
-    /// The loan.
+    /// The secured loan.
     pub loan_id: LoanId,
     /// The loan's product.
     pub product_id: ProductId,
     /// The borrower's account.
     pub account_id: AccountId,
-    /// The currency.
+    /// The loan's currency.
     pub ledger: LedgerCode,
-    /// The principal on the balance sheet.
+    /// The loan's principal on the balance sheet.
     pub principal: Money,
-    /// The amount for which security can be called.
+    /// The loan's overdue amount, for which security can be called.
     pub overdue: Money,
     /// The guarantors' held savings plus the cover from collateral.
     pub secured_amount: Money,
     /// The part of the principal that the product's cover policy exempts from provisioning.
     pub provision_exempt_principal: Money,
-    /// The posted reduction of the provision.
+    /// The posted reduction of the loan's provision.
     pub provision_relief: Money,
-    /// The guarantees.
+    /// The loan's guarantees.
     pub guarantees: Vec<GuaranteeView>,
-    /// The pledges.
+    /// The pledges of collateral for the loan.
     pub pledges: Vec<PledgeView>,
-    /// The leader of the group that is liable.
+    /// The leader of the group that is liable for the loan.
     pub group_leader_account_id: Option<AccountId>,
-    /// The amount that the group has paid.
+    /// The amount that the liable group has paid for the loan.
     pub paid_by_group: Money,
 }
 
@@ -143,17 +143,17 @@ pub struct LoanSecurityView {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct CollateralView {
-    /// The item's id.
+    /// The collateral item's id.
     pub collateral_id: u128,
-    /// The kind of item.
+    /// The kind of collateral.
     pub kind: CollateralKind,
-    /// The latest valuation.
+    /// The collateral item's latest valuation.
     pub value: Money,
-    /// The amount pledged for loans that are still owed.
+    /// The amount of the collateral item's value that is pledged for loans that are still owed.
     pub pledged: Money,
-    /// The latest valuations, oldest first.
+    /// The collateral item's latest valuations, oldest first.
     pub valuations: Vec<(Day, Money)>,
-    /// The pledges.
+    /// The collateral item's pledges.
     pub pledges: Vec<PledgeView>,
 }
 
@@ -161,9 +161,9 @@ pub struct CollateralView {
 #[derive(Clone, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub struct AccountSecurityView {
-    /// The account.
+    /// The account that provides the security.
     pub account_id: AccountId,
-    /// The currency.
+    /// The account's currency.
     pub ledger: LedgerCode,
     /// The guarantees that the account has given.
     pub guarantees: Vec<GuaranteeView>,

@@ -38,7 +38,7 @@ pub enum RoutingKey {
     Loan,
     /// The receivable, which is on its debtor's shard.
     Receivable,
-    /// None: the operation applies to the entire bank and runs on every shard.
+    /// No routing key: the operation applies to the entire bank and runs on every shard.
     AllShards,
 }
 
@@ -83,9 +83,9 @@ impl OperationArea {
 /// The direction in which a loan event moves its amount.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum LoanPaymentDirection {
-    /// From the customer's account to the loan.
+    /// The amount moves from the customer's account to the loan.
     Collected,
-    /// From the loan to the customer's account.
+    /// The amount moves from the loan to the customer's account.
     PaidOut,
 }
 
@@ -93,13 +93,13 @@ pub enum LoanPaymentDirection {
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]
 pub struct OperationSpec {
-    /// The name in requests, the change feed and the audit log.
+    /// The operation's name in requests, the change feed and the audit log.
     pub name: &'static str,
-    /// The business area.
+    /// The operation's business area.
     pub area: OperationArea,
     /// The part of a request that determines its shard.
     pub routing: RoutingKey,
-    /// The JSON fields other than the area's [common fields](OperationArea::common_fields).
+    /// The operation's JSON fields other than the area's [common fields](OperationArea::common_fields).
     pub fields: &'static [&'static str],
     /// The fields that every request must have.
     pub required: &'static [&'static str],
@@ -108,9 +108,9 @@ pub struct OperationSpec {
     /// A complete example request, as a line for `fen exec`. The examples share their ids: accounts 1 to 3,
     /// loan product 1, deposit product 2, loan 100 and receivable 200.
     pub example: &'static str,
-    /// A remark for the help, or an empty string.
+    /// A remark on the operation for the help, or an empty string.
     pub note: &'static str,
-    /// The account's state before and after the operation, as shown to the approver of a proposal.
+    /// Two fixed texts that describe the account's state before and after the operation, shown to the approver of a proposal.
     pub state_change: Option<(&'static str, &'static str)>,
     /// The direction of the payment, if a loan event moves its amount through the customer's account.
     pub payment: Option<LoanPaymentDirection>,

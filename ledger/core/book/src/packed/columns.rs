@@ -24,7 +24,7 @@ struct VaryingColumn {
     min: u32,
     /// The column's position in a row.
     column_index: u16,
-    /// The number of bits per row, from 1 to 32.
+    /// The number of bits that the column takes in each packed row, from 1 to 32.
     width_bits: u8,
 }
 
@@ -45,7 +45,7 @@ pub(crate) struct PackedRows {
     column_minimums: Box<[u8]>,
     varying_columns: Box<[VaryingColumn]>,
     row_bits: usize,
-    /// The rows, followed by [`READ_WINDOW_BYTES`] of padding.
+    /// The bit-packed rows, followed by [`READ_WINDOW_BYTES`] of padding.
     packed_data: Box<[u8]>,
 }
 

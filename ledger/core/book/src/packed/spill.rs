@@ -115,7 +115,7 @@ impl ColdRows {
         }
     }
 
-    /// Returns the number of bytes allocated, without the shared cache.
+    /// Returns the bytes allocated for the cold rows, without the spill area's shared cache. Spilled rows count as zero.
     pub(super) fn allocated_bytes(&self) -> usize {
         match self {
             Self::InMemory(rows) => rows.allocated_bytes(),

@@ -25,9 +25,9 @@ pub struct ColumnPage(pub(super) PackedRows);
 
 /// A page as it is read from a checkpoint.
 pub enum LoadedPage<'a> {
-    /// The page's [`PAGE_BYTES`] bytes.
+    /// A loaded page in the plain form: its [`PAGE_BYTES`] bytes.
     Plain(&'a [u8]),
-    /// The page in the form in which it was stored.
+    /// A loaded page that is still in the column-packed form in which it was stored.
     Columns(ColumnPage),
 }
 

@@ -52,7 +52,7 @@ struct Leaf {
 
 #[derive(Default)]
 struct LeafLevel {
-    /// The leaves by their first entry.
+    /// The level's leaves, by their first entry.
     leaves: BTreeMap<IdSlotEntry, Leaf>,
     /// The first entry of the leaf that was compacted last. Leaves are compacted in round-robin order.
     compaction_cursor: IdSlotEntry,
@@ -76,7 +76,7 @@ pub(crate) struct IdIndex {
     uncheckpointed_pages: BTreeMap<u32, SharedPage>,
     /// The pages in `uncheckpointed_pages` that the running checkpoint has yet to take.
     pages_to_checkpoint: Vec<u32>,
-    /// A direct-mapped cache of filters.
+    /// A direct-mapped cache of the leaves' Bloom filters.
     bloom_filter_cache: Mutex<BTreeMap<u32, BloomFilter>>,
     checkpoint_pages: Option<Arc<CachedPageSource>>,
     page_number_tag: u32,

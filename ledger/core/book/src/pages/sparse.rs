@@ -39,7 +39,7 @@ impl ResidencyBitmap {
     }
 }
 
-/// The resident records of a page, without gaps.
+/// A partly evicted page: its resident records, without gaps, and the bitmap that locates them.
 pub(super) struct SparsePage<T> {
     pub(super) residency: ResidencyBitmap,
     records: Vec<T>,

@@ -34,7 +34,7 @@ pub(crate) struct TieredTable<T, const PER_PAGE: usize> {
     table: PagedTable<T, PER_PAGE>,
     /// Two stored indexes, whose keys the table's owner chooses.
     pub(crate) stored_id_indexes: [IdIndex; 2],
-    /// The stored indexes cover the slots below this one.
+    /// The number of slots, from the first, that the stored indexes cover.
     pub(crate) indexed_slot_count: usize,
     /// The layout of each page, while the table is being restored.
     page_residencies: Vec<PageResidency>,

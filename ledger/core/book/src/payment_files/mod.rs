@@ -52,25 +52,25 @@ pub enum BatchAcceptanceMode {
     /// Each item succeeds or fails independently.
     #[default]
     Items,
-    /// All or nothing, in one linked command.
+    /// The file's items are accepted all or nothing, in one linked command.
     Whole,
-    /// All or nothing, for any number of items: all are reserved, then all are posted or all are voided.
+    /// Any number of items are accepted all or nothing: all are reserved, then all are posted or all are voided.
     Held,
 }
 
 /// The decision on the reservations of an all-or-nothing file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum BatchReservationDecision {
-    /// Post them all.
+    /// Post all of the file's reservations.
     Post,
-    /// Void them all.
+    /// Void all of the file's reservations.
     Void,
 }
 
 /// A file's metadata, as provided by its submitter.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct BatchFile {
-    /// The permanent identifier, derived from the initiator and message id.
+    /// The file's permanent identifier, derived from the initiator and message id.
     pub key: u128,
     /// The file's message id.
     pub message_id: String,
@@ -78,16 +78,16 @@ pub struct BatchFile {
     pub initiator: String,
     /// The file format, such as `pain.001.001.09`.
     pub format: String,
-    /// The SHA-256 of the content.
+    /// The SHA-256 of the file's content.
     pub content: [u8; 32],
     /// Whether items are accepted individually or all or nothing.
     pub acceptance: BatchAcceptanceMode,
-    /// Number of items.
+    /// The number of items in the file.
     pub items: u64,
-    /// The total in minor units or, for several currencies, the control sum with five decimals. Zero if some
+    /// The file's total in minor units or, for several currencies, the control sum with five decimals. Zero if some
     /// items request the amount due.
     pub sum: Amount,
-    /// The currency, or zero where there are several.
+    /// The file's currency, or zero where there are several.
     pub ledger: LedgerCode,
     /// The earliest execution date of any item. Zero means immediately.
     pub first_on: BusinessDate,
@@ -123,13 +123,13 @@ pub struct BatchEntry {
     pub released_by: String,
     /// The cancelling user.
     pub cancelled_by: String,
-    /// Execution progress.
+    /// The file's execution progress.
     pub progress: BatchProgress,
     /// The time the file was accepted.
     pub submitted_at: Timestamp,
-    /// The time of the last change.
+    /// The time of the entry's last change.
     pub changed_at: Timestamp,
-    /// The start of the current uninterrupted run.
+    /// The start time of the file's current uninterrupted run.
     pub goes_since: Timestamp,
     /// The position in the file when the current uninterrupted run started, from which throughput is calculated.
     pub goes_from: u64,
@@ -169,7 +169,7 @@ pub enum BatchOperation {
     Report {
         /// The file's key.
         key: u128,
-        /// The progress so far.
+        /// The file's progress so far.
         progress: BatchProgress,
         /// The file's next step.
         next: BatchNextStep,
@@ -178,7 +178,7 @@ pub enum BatchOperation {
     Decide {
         /// The file's key.
         key: u128,
-        /// Whether to post or void all of them.
+        /// Whether to post or void all of the payment file's reservations.
         decision: BatchReservationDecision,
     },
     /// Registers a standing instruction.
@@ -200,9 +200,9 @@ pub enum BatchOperation {
 /// The response to a registry command.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BatchReply {
-    /// Success, or the reason for rejection.
+    /// The command's status: success, or the reason for rejection.
     pub outcome: TimestampedStatus<BatchStatus>,
-    /// The entry after the command, if there is one.
+    /// The file's registry entry after the command, if there is one.
     pub entry: Option<Box<BatchEntry>>,
 }
 
