@@ -22,7 +22,7 @@
 
 use crate::error::{LedgerError, LedgerResult, error_message};
 use crate::past::HistorySource;
-use fen_book::loan::control::control_account_product_bits;
+use fen_book::loan::control::product_bits_from_product_id;
 use fen_book::loan::product::ProductId;
 use fen_book::non_money::{NON_MONEY_RECORDS_MAX, NonMoneyReadStep, NonMoneyReader, NonMoneyRecord};
 use fen_book::{
@@ -165,7 +165,7 @@ impl FeedRequest {
 /// Returns whether an account is one of a product's control accounts.
 fn is_control_account_of(product: ProductId, id: AccountId) -> bool {
     let lower = id.get() & u128::from(u64::MAX);
-    id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(control_account_product_bits(product))
+    id.get() >> 64 == u128::from(u64::MAX) && lower >> 8 == u128::from(product_bits_from_product_id(product))
 }
 
 fn record_to_change(record: Transfer) -> Change {

@@ -21,7 +21,7 @@ pub use fen_book::loan::money::{MONEY_MAX, Money};
 pub use fen_book::loan::order::{
     ALL_AMOUNTS_DUE, LoanAction, LoanId, LoanOperation, Opening, OriginationData, Reschedule,
 };
-pub use fen_book::loan::pricing::{FloatingRate, Points, ProductPricingRules, Repricing};
+pub use fen_book::loan::pricing::{FloatingRate, PercentagePoints, ProductPricingRules, Repricing};
 pub use fen_book::loan::product::{
     Band, Funder, LendingLimits, LineKind, Product, ProductId, SpecifiedTerms,
 };

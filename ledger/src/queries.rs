@@ -47,7 +47,7 @@ impl Ledger {
         &self,
         which: InstructionFilter,
     ) -> LedgerResult<StandingInstructionListing> {
-        self.look(move |book| book.payment_files().standing_instructions().find(which))
+        self.look(move |book| book.payment_files().standing_instructions().list_matching(which))
     }
 
     /// Returns the business date, or `None` before the first loan or day-end.

@@ -287,7 +287,10 @@ impl Shard {
         }
         let (mut referenced, mut repairs) = (ReferencedKeys::by(command), 0);
         self.book.payments_to_reverse().for_each(|payment| referenced.add_reversed_payment(payment));
-        self.book.sale_reversals(command).iter().for_each(|payment| referenced.add_reversal(payment));
+        self.book
+            .build_sale_reversal_payments(command)
+            .iter()
+            .for_each(|payment| referenced.add_reversal(payment));
         loop {
             match self.prefetch_referenced(&referenced) {
                 Ok(prefetch) => return Ok(prefetch),

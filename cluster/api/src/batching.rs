@@ -77,11 +77,11 @@ struct CallQueue {
 
 struct QueuedCall {
     transfers: Vec<Transfer>,
-    outcome_sender: oneshot::Sender<DispatchOutcome>,
+    outcome_sender: oneshot::Sender<CallMergeOutcome>,
 }
 
 /// The outcome of [`merge_with_concurrent_calls`]: the call's results, or an instruction to the caller to send the call itself.
-pub enum DispatchOutcome {
+pub enum CallMergeOutcome {
     /// The call was part of a merged request.
     Merged(SubmissionResults),
     /// No other call was queued. The caller sends the call itself and, on success, passes the guard to
@@ -95,9 +95,12 @@ pub enum DispatchOutcome {
 }
 
 /// Marks a call that is sent alone as in flight. Queued calls wait, for a limited time, until the guard is dropped.
-pub struct InFlightGuard(#[expect(dead_code, reason = "never read: dropping the sender wakes the queued calls")] oneshot::Sender<()>);
+pub struct InFlightGuard(
+    #[expect(dead_code, reason = "never read: dropping the sender wakes the queued calls")]
+    oneshot::Sender<()>,
+);
 
-impl DispatchOutcome {
+impl CallMergeOutcome {
     /// Returns whether the call's results come from a retry, so that an earlier attempt may have applied its transfers.
     pub fn is_retry(&self) -> bool {
         match self {
@@ -109,7 +112,7 @@ impl DispatchOutcome {
 }
 
 impl QueuedCall {
-    fn send_outcome(self, dispatch: DispatchOutcome) {
+    fn send_outcome(self, dispatch: CallMergeOutcome) {
         // Sending the outcome fails only if the caller has dropped the call.
         let _cancelled = self.outcome_sender.send(dispatch);
     }
@@ -166,15 +169,15 @@ fn can_merge_call(transfers: &[Transfer]) -> bool {
 pub async fn merge_with_concurrent_calls(
     sender: &impl BatchSender,
     transfers: &[Transfer],
-) -> DispatchOutcome {
+) -> CallMergeOutcome {
     if can_merge_call(transfers) && !sender.batcher().is_merging_paused() {
-        enqueue_call(sender, transfers).await.unwrap_or(DispatchOutcome::Unmerged { was_sent: true })
+        enqueue_call(sender, transfers).await.unwrap_or(CallMergeOutcome::Unmerged { was_sent: true })
     } else {
-        DispatchOutcome::Unmerged { was_sent: false }
+        CallMergeOutcome::Unmerged { was_sent: false }
     }
 }
 
-fn enqueue_call(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<DispatchOutcome> {
+fn enqueue_call(client: &impl BatchSender, transfers: &[Transfer]) -> oneshot::Receiver<CallMergeOutcome> {
     let (outcome_sender, dispatched) = oneshot::channel();
     let needs_dispatcher = {
         let mut queue = client.batcher().lock_queue();
@@ -213,7 +216,7 @@ async fn send_queued_calls(client: impl BatchSender) {
         };
         let (in_flight, finished) = oneshot::channel();
         if calls.len() == 1 {
-            calls.remove(0).send_outcome(DispatchOutcome::SoleCall(InFlightGuard(in_flight)));
+            calls.remove(0).send_outcome(CallMergeOutcome::SoleCall(InFlightGuard(in_flight)));
         } else {
             let client = client.clone();
             tokio::spawn(async move {
@@ -240,7 +243,7 @@ async fn send_calls_as_one_request(client: &impl BatchSender, calls: Vec<QueuedC
         MergedBatchSendOutcome::NotSent => false,
     };
     for call in calls {
-        call.send_outcome(DispatchOutcome::Unmerged { was_sent });
+        call.send_outcome(CallMergeOutcome::Unmerged { was_sent });
     }
 }
 
@@ -250,7 +253,7 @@ fn distribute_results_to_calls(calls: Vec<QueuedCall>, submitted: &SubmissionRes
     for call in calls {
         let (own, others) = rest.split_at(call.transfers.len());
         let was_retried = submitted.was_retried;
-        call.send_outcome(DispatchOutcome::Merged(SubmissionResults { results: own.to_vec(), was_retried }));
+        call.send_outcome(CallMergeOutcome::Merged(SubmissionResults { results: own.to_vec(), was_retried }));
         rest = others;
     }
 }
@@ -260,7 +263,7 @@ mod tests {
     use super::*;
     use fen_book::{CreateTransferStatus, Timestamp};
 
-    fn sample_queued_call(events: usize) -> (QueuedCall, oneshot::Receiver<DispatchOutcome>) {
+    fn sample_queued_call(events: usize) -> (QueuedCall, oneshot::Receiver<CallMergeOutcome>) {
         let (outcome_sender, dispatched) = oneshot::channel();
         (QueuedCall { transfers: vec![Transfer::default(); events], outcome_sender }, dispatched)
     }
@@ -286,7 +289,7 @@ mod tests {
         let results = vec![result(1), result(2), result(3)];
         distribute_results_to_calls(vec![one, two], &SubmissionResults { results, was_retried: true });
         for (mut caller, results) in [(first, vec![result(1)]), (second, vec![result(2), result(3)])] {
-            let Ok(DispatchOutcome::Merged(submitted)) = caller.try_recv() else { panic!("no results") };
+            let Ok(CallMergeOutcome::Merged(submitted)) = caller.try_recv() else { panic!("no results") };
             assert_eq!(submitted, SubmissionResults { results, was_retried: true });
         }
     }

@@ -271,7 +271,7 @@ impl LinkCall {
     }
 
     /// Returns a separate sender, so that one task can send while another receives.
-    pub fn sender(&self) -> CallSender {
+    pub fn send_handle(&self) -> CallSender {
         CallSender { link: self.link.clone(), call_id: self.call_id }
     }
 }

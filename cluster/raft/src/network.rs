@@ -213,7 +213,8 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
         peer_call.send_end_on_drop();
         let (window, in_flight_has_entries) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
         let log = (self.group, self.follower.clone(), self.heartbeat_activity.clone());
-        let send_task = SendTask::start(input, peer_call.sender(), log, window, self.can_defer_commit_notice);
+        let send_task =
+            SendTask::start(input, peer_call.send_handle(), log, window, self.can_defer_commit_notice);
         let state = Some(ResponseStream {
             peer_call,
             in_flight_has_entries,
@@ -470,7 +471,7 @@ impl PeerClient {
         let mut writer = BytesWriter::default();
         writer.vote(&vote).optional_log_id(snapshot.meta.last_log_id.as_ref());
         writer.stored_membership(&snapshot.meta.last_membership).u64(parts.len() as u64);
-        let sender = call.sender();
+        let sender = call.send_handle();
         let send = async |frame_kind, body| sender.send(frame_kind, self.group.0, body).await;
         let send_part_list = async {
             send(kind::STATE_SNAPSHOT_BEGIN, FrameBody::from(writer.finish())).await?;

@@ -448,7 +448,7 @@ fn require_behaviour(directory: &Directory, needs: Behaviour) -> Result<(), Serv
 /// Returns the status with which every shard would reject a product, in the book's order of checks. The
 /// cluster directory must not store such a product, because it would block all later products forever.
 fn product_rejection(directory: &Directory, product: &Product) -> Option<ProductStatus> {
-    use fen_book::loan::control::control_account_product_bits;
+    use fen_book::loan::control::product_bits_from_product_id;
     let existing = directory.latest_product(product.id);
     let changes_ledger = existing.is_some_and(|existing| existing.ledger != product.ledger.get());
     let contradiction = product.first_validation_error();
@@ -469,7 +469,7 @@ fn product_rejection(directory: &Directory, product: &Product) -> Option<Product
     let collides = |other: &ProductEntry| {
         let id = other.id.parse::<u128>().ok();
         id.is_some_and(|id| {
-            id != product.id && control_account_product_bits(id) == control_account_product_bits(product.id)
+            id != product.id && product_bits_from_product_id(id) == product_bits_from_product_id(product.id)
         })
     };
     directory.products.iter().any(collides).then_some(ProductStatus::IdCollides)

@@ -19,7 +19,7 @@ use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult}
 use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
 use fen_api::{records, wire};
 use fen_book::AccountId;
-use fen_book::loan::control::control_account_product_bits;
+use fen_book::loan::control::product_bits_from_product_id;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -66,7 +66,7 @@ impl Gateway {
         if all.clone().any(|product| hidden(&product)) {
             let visible = all.filter(|(ledger, product)| scope.allows_ledger_and_product(*ledger, *product));
             scope.visible_loan_products =
-                Some(visible.map(|(_, product)| control_account_product_bits(product)).collect());
+                Some(visible.map(|(_, product)| product_bits_from_product_id(product)).collect());
         }
         Some(scope)
     }

@@ -2,7 +2,7 @@
 
 use super::{Client, call};
 use crate::batching::{
-    self, BatchSender, Batcher, DispatchOutcome, MergedBatchSendOutcome, SubmissionResults,
+    self, BatchSender, Batcher, CallMergeOutcome, MergedBatchSendOutcome, SubmissionResults,
 };
 use crate::error::ClientError;
 use crate::records::{self, PackedResult};
@@ -73,9 +73,9 @@ impl Client {
     async fn submit_with_merging(&self, transfers: &[Transfer]) -> Result<SubmissionResults, ClientError> {
         let started = Instant::now();
         let (in_flight, was_sent) = match batching::merge_with_concurrent_calls(self, transfers).await {
-            DispatchOutcome::Merged(submitted) => return Ok(submitted),
-            DispatchOutcome::SoleCall(in_flight) => (Some(in_flight), false),
-            DispatchOutcome::Unmerged { was_sent } => (None, was_sent),
+            CallMergeOutcome::Merged(submitted) => return Ok(submitted),
+            CallMergeOutcome::SoleCall(in_flight) => (Some(in_flight), false),
+            CallMergeOutcome::Unmerged { was_sent } => (None, was_sent),
         };
         let packed = records::pack_transfers(transfers);
         // Box the retry loop's future, which is large and would otherwise be embedded in every caller's future.

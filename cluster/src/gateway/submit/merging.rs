@@ -17,7 +17,7 @@ use crate::shard::cross_shard_transfer::steps::copy_unaligned_records;
 use crate::shard::kind;
 use bytes::BytesMut;
 use fen_api::batching::{
-    self, BatchSender, Batcher, DispatchOutcome, MergedBatchSendOutcome, SubmissionResults,
+    self, BatchSender, Batcher, CallMergeOutcome, MergedBatchSendOutcome, SubmissionResults,
 };
 use fen_api::records::{self, RECORD_BYTES, RESULT_BYTES};
 use fen_book::Transfer;
@@ -82,9 +82,9 @@ impl TransferMerger {
                 Caller::record_retry();
             }
             match dispatch {
-                DispatchOutcome::Merged(merged) => return Ok(queue.response(&merged)),
-                DispatchOutcome::SoleCall(guard) => in_flight = Some((guard, queue)),
-                DispatchOutcome::Unmerged { .. } => {}
+                CallMergeOutcome::Merged(merged) => return Ok(queue.response(&merged)),
+                CallMergeOutcome::SoleCall(guard) => in_flight = Some((guard, queue)),
+                CallMergeOutcome::Unmerged { .. } => {}
             }
         }
         let response =

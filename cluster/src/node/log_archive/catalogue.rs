@@ -42,7 +42,7 @@ impl ArchivePosition {
     pub(crate) fn read(disk: &dyn Disk, owner: LogOwner) -> Result<Option<Self>, ArchiveError> {
         let bytes = read_file(disk, &group_dir(owner).join("reached"))?;
         let fields: Option<(u64, u64)> =
-            bytes.and_then(|bytes| cold::decode_table(POSITION_FORMAT_VERSION, &bytes, checksum));
+            bytes.and_then(|bytes| cold::decode_checksummed(POSITION_FORMAT_VERSION, &bytes, checksum));
         Ok(fields.map(|(next_log_index, latest_log_time)| Self { next_log_index, latest_log_time }))
     }
 
@@ -54,7 +54,7 @@ impl ArchivePosition {
 
     /// Records the position for other nodes.
     pub(crate) fn write(self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
-        let bytes = cold::encode_table(
+        let bytes = cold::encode_checksummed(
             POSITION_FORMAT_VERSION,
             &(self.next_log_index, self.latest_log_time),
             checksum,
@@ -72,7 +72,7 @@ impl LogArchiveCatalogue {
         let directory = group_dir(owner);
         let stored = read_file(disk, &directory.join("catalogue"))?;
         let (open_bucket, full): FullArchiveBuckets = stored
-            .and_then(|file_bytes| cold::decode_table(POSITION_FORMAT_VERSION, &file_bytes, checksum))
+            .and_then(|file_bytes| cold::decode_checksummed(POSITION_FORMAT_VERSION, &file_bytes, checksum))
             .unwrap_or_default();
         let to_range = |(first_index, last_index, latest_log_time, file_bytes)| LogRange {
             first_index,
@@ -128,7 +128,7 @@ impl LogArchiveCatalogue {
         files::write_file_atomically(
             disk,
             &directory.join("catalogue"),
-            &cold::encode_table(POSITION_FORMAT_VERSION, &full, checksum),
+            &cold::encode_checksummed(POSITION_FORMAT_VERSION, &full, checksum),
             writer,
         )
     }

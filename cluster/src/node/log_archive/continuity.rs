@@ -31,7 +31,7 @@ pub(super) fn mark_diverged(
     files::write_file_atomically(
         disk,
         &group_dir(owner).join(DIVERGED_MARKER_FILE),
-        &cold::encode_table(MARKER_VERSION, &next, checksum),
+        &cold::encode_checksummed(MARKER_VERSION, &next, checksum),
         writer,
     )
 }
@@ -39,7 +39,8 @@ pub(super) fn mark_diverged(
 /// Returns whether a `diverged` marker applies to an archive that ends before `next`.
 pub(crate) fn has_diverged(disk: &dyn Disk, owner: LogOwner, next: u64) -> Result<bool, ArchiveError> {
     let bytes = read_file(disk, &group_dir(owner).join(DIVERGED_MARKER_FILE))?;
-    let marked: Option<u64> = bytes.and_then(|bytes| cold::decode_table(MARKER_VERSION, &bytes, checksum));
+    let marked: Option<u64> =
+        bytes.and_then(|bytes| cold::decode_checksummed(MARKER_VERSION, &bytes, checksum));
     Ok(marked.is_some_and(|marked| next <= marked))
 }
 

@@ -23,7 +23,9 @@ pub(crate) fn read_archive_interval(
     cluster: u128,
 ) -> Result<Option<Duration>, ArchiveError> {
     let bytes = read_file(disk, &path(cluster))?;
-    Ok(bytes.and_then(|bytes| cold::decode_table(FORMAT_VERSION, &bytes, checksum)).map(Duration::from_secs))
+    Ok(bytes
+        .and_then(|bytes| cold::decode_checksummed(FORMAT_VERSION, &bytes, checksum))
+        .map(Duration::from_secs))
 }
 
 /// Writes the interval unless it is already there.
@@ -39,7 +41,7 @@ pub(super) fn publish_archive_interval(
     files::write_file_atomically(
         disk,
         &path(cluster),
-        &cold::encode_table(FORMAT_VERSION, &every.as_secs(), checksum),
+        &cold::encode_checksummed(FORMAT_VERSION, &every.as_secs(), checksum),
         writer,
     )
 }

@@ -211,7 +211,7 @@ pub(crate) fn changes_posted_balances(transfer: &Transfer) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::loan::control::{control_account, control_account_product_bits};
+    use fen_book::loan::control::{control_account, product_bits_from_product_id};
 
     #[test]
     fn accounts_are_mapped_by_role_or_code() {
@@ -219,7 +219,7 @@ mod tests {
         let control = account(control_account(101, Role::FeeIncome), CONTROL_CODE + 5);
         let fee_source = ChartMappingKey::LoanControlAccount {
             role: Role::FeeIncome,
-            product: Some(control_account_product_bits(101)),
+            product: Some(product_bits_from_product_id(101)),
         };
         assert_eq!(ChartMappingKey::from_account(&control), fee_source);
         assert_eq!(

@@ -19,7 +19,7 @@ use crate::balances::ChartMappingKey;
 use crate::sum::PostingSide;
 use fen_book::deposit::product::DepositRole;
 use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::loan::control::{Role, control_account_product_bits};
+use fen_book::loan::control::{Role, product_bits_from_product_id};
 use fen_book::receivables::DISCOUNT_INCOME_CODE;
 use fen_terms::Currency;
 use std::collections::BTreeMap;
@@ -193,7 +193,7 @@ impl Chart {
                     if account.products.is_empty() { vec![None] } else { products.collect() };
                 for product in products {
                     if let Some(other) =
-                        self.index_by_role.insert((*role, product.map(control_account_product_bits)), index)
+                        self.index_by_role.insert((*role, product.map(product_bits_from_product_id)), index)
                     {
                         report_duplicate(MappingKey::Role(*role, product), other, index);
                     }

@@ -13,7 +13,7 @@ use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 /// The amount by which an account may exceed its flag's balance constraint: an overdraft or a credit limit.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
-pub struct LimitRecord {
+pub struct OverdraftLimitRecord {
     /// The limit in minor units.
     pub limit: Amount,
     /// The account's slot.
@@ -23,7 +23,7 @@ pub struct LimitRecord {
     pub reserved: [u32; 3],
 }
 
-/// The value of [`LimitRecord::reserved`] while the limit is the one that the account was opened with.
+/// The value of [`OverdraftLimitRecord::reserved`] while the limit is the one that the account was opened with.
 const LIMIT_SET_AT_OPENING_MARKER: [u32; 3] = [1, 0, 0];
 
 /// The position of each account's limit record, by slot. Every debit of an account with a limit looks it up, so this is
@@ -53,7 +53,7 @@ impl LimitRecordPositions {
 /// flags include [`AccountFlags::HAS_LIMIT`].
 pub struct Accounts {
     pub(crate) table: PagedTable<Account, { per_page::<Account>() }>,
-    pub(crate) limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
+    pub(crate) limits: PagedTable<OverdraftLimitRecord, { per_page::<OverdraftLimitRecord>() }>,
     index: SlotIndex,
     packed_index: PackedIndex,
     limit_positions: LimitRecordPositions,
@@ -72,7 +72,7 @@ impl Accounts {
     /// Restores from a checkpoint's tables and id index. The limit index is rebuilt.
     pub(crate) fn restore(
         table: PagedTable<Account, { per_page::<Account>() }>,
-        limits: PagedTable<LimitRecord, { per_page::<LimitRecord>() }>,
+        limits: PagedTable<OverdraftLimitRecord, { per_page::<OverdraftLimitRecord>() }>,
         index: SlotIndex,
     ) -> Self {
         let mut limit_positions = LimitRecordPositions::default();
@@ -206,7 +206,7 @@ impl Accounts {
             let record = self.limits.get_mut(position);
             (record.limit, record.reserved) = (limit, [0; 3]);
         } else {
-            let position = self.limits.push(LimitRecord { limit, slot, reserved: [0; 3] });
+            let position = self.limits.push(OverdraftLimitRecord { limit, slot, reserved: [0; 3] });
             self.limit_positions.insert(slot, position);
             let account = self.get_mut(slot);
             account.flags = account.flags.with(AccountFlags::HAS_LIMIT);
@@ -280,4 +280,4 @@ pub fn account_without_internal_fields(account: &Account) -> Account {
 }
 
 #[doc(hidden)]
-pub use self::account_without_internal_fields as shown;
+pub use self::{OverdraftLimitRecord as LimitRecord, account_without_internal_fields as shown};

@@ -142,7 +142,7 @@ impl NonMoneyRecord {
         let part = move |(bytes, offset): (&[u8], usize)| {
             let mut padded = [0; BODY_BYTES_PER_RECORD];
             padded.iter_mut().zip(bytes).for_each(|(target, byte)| *target = *byte);
-            let [first, second] = split_into_halves(padded);
+            let [first, second] = split_body_part(padded);
             Transfer {
                 amount: Amount::new(u128::from_le_bytes(first)),
                 user_data_128: u128::from_le_bytes(second),
@@ -154,7 +154,7 @@ impl NonMoneyRecord {
     }
 }
 
-fn split_into_halves(padded: [u8; BODY_BYTES_PER_RECORD]) -> [[u8; 16]; 2] {
+fn split_body_part(padded: [u8; BODY_BYTES_PER_RECORD]) -> [[u8; 16]; 2] {
     let (first, second) = padded.split_at(16);
     [first, second].map(|half| half.try_into().expect("half of 32 bytes is 16"))
 }

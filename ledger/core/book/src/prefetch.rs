@@ -92,7 +92,7 @@ impl ReferencedKeys {
         self.pending_ids.extend(previous_attempt_id(transfer));
     }
 
-    /// Adds a payment that the command reverses, whichever shard its payer is on.
+    /// Adds the ids to prefetch for a payment that the command reverses, whichever shard its payer is on.
     pub fn add_reversed_payment(&mut self, payment: TransferId) {
         self.ids.push(step_id(payment, Step::Leg));
         self.pending_ids.push(payment);

@@ -4,8 +4,7 @@
 
 use crate::account::{AccountFlags, Balances};
 use crate::accounts::Accounts;
-use crate::agreement::command::AgreementOperation;
-use crate::agreement::command::{AgreementAction, AgreementCommand};
+use crate::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use crate::agreement::lending::DecidedLoan;
 use crate::agreement::status::AgreementStatus;
 use crate::behaviour::Behaviour;
@@ -17,16 +16,14 @@ use crate::day_end_item::{DayEndItem, DayEndTask};
 use crate::decision::order::CreditDecision;
 use crate::decision::performance::ModelPerformance;
 use crate::decision::register::Decisions;
-use crate::decision::score::Score;
-use crate::decision::score::ScoreScale;
+use crate::decision::score::{Score, ScoreScale};
 use crate::deposit::product::DepositProduct;
 use crate::deposit::register::Deposits;
 use crate::home::{ShardSplitSide, Slots};
 use crate::journal::Chunk;
 use crate::loan::allocation::Age;
 use crate::loan::bank_days::BankDays;
-use crate::loan::classes::Class;
-use crate::loan::classes::Classes;
+use crate::loan::classes::{Class, Classes};
 use crate::loan::command::LoanCommand;
 use crate::loan::contract::Contract;
 use crate::loan::event::EventId;
@@ -41,41 +38,33 @@ use crate::loan::product_status::ProductStatus;
 use crate::loan::row::ScheduleRow;
 use crate::loan::status::LoanStatus;
 use crate::movement::{AccountSide, Movement};
-use crate::non_money::NonMoneyCommand;
-use crate::non_money::NonMoneyReadStep;
-use crate::non_money::NonMoneyReader;
-use crate::non_money::NonMoneyRecord;
+use crate::non_money::{NonMoneyCommand, NonMoneyReadStep, NonMoneyReader, NonMoneyRecord};
 use crate::opening::AccountOpening;
-use crate::payment_files::BatchOperation;
-use crate::payment_files::BatchReply;
-use crate::payment_files::{BatchEntry, Batches, Instruction, StandingInstructions};
+use crate::payment_files::{
+    BatchEntry, BatchOperation, BatchReply, Batches, Instruction, InstructionFilter,
+    StandingInstructionListing, StandingInstructions,
+};
 use crate::pendings::{Pending, Pendings};
 use crate::prefetch::{Prefetch, ReferencedKeys};
-use crate::purpose::register::AccountRestrictionRegister;
-use crate::purpose::register::{AccountHold, AccountRestrictions};
+use crate::purpose::register::{AccountHold, AccountRestrictionRegister, AccountRestrictions};
 use crate::purpose::{PaymentStep, RemotePayee};
-use crate::quantity::Amount;
-use crate::quantity::{AccountId, AccountSlot, BusinessDate, RecordNumber, Timestamp, TransferId};
-use crate::read::AccountWithReservations;
-use crate::read::TimestampRange;
+use crate::quantity::{AccountId, AccountSlot, Amount, BusinessDate, RecordNumber, Timestamp, TransferId};
+use crate::read::{AccountWithReservations, TimestampRange};
 use crate::receivables::order::{ReceivableAction, ReceivableAssignment};
 use crate::receivables::register::Receivables;
 use crate::slots::SlotIndex;
-use crate::snapshot::Header;
-use crate::snapshot::Restore;
+use crate::snapshot::{Header, Restore};
 use crate::status::CreateTransferStatus;
 use crate::tables::Table;
 use crate::tail::Tail;
 use crate::transfer::{Transfer, TransferFlags};
-use fen_terms::DayCount;
-use fen_terms::Rate;
-use fen_terms::{Day, Percent, Rounding};
+use fen_terms::{Day, DayCount, Percent, Rate, Rounding};
 use std::collections::{BTreeMap, BTreeSet};
 
 #[doc(hidden)]
 impl Book {
     pub fn serve(&mut self, visible: &Slots, deciding: &Slots) {
-        self.set_visible_and_owned_slots(visible, deciding)
+        self.set_visible_and_owned_slots(visible, deciding);
     }
 
     pub fn position(&self, id: AccountId) -> Option<AccountWithReservations> {
@@ -179,7 +168,7 @@ impl Book {
     }
 
     pub fn sales_taken_back(&self, command: &Command<'_>) -> Vec<Transfer> {
-        self.sale_reversals(command)
+        self.build_sale_reversal_payments(command)
     }
 
     pub fn behave(&mut self, version: Behaviour) {
@@ -242,7 +231,7 @@ impl Batches {
     }
 
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.visit_state_bytes(sink)
+        self.visit_state_bytes(sink);
     }
 
     pub fn standing(&self) -> &StandingInstructions {
@@ -348,7 +337,7 @@ impl Instruction {
 #[doc(hidden)]
 impl Receivables {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.visit_state_bytes(sink)
+        self.visit_state_bytes(sink);
     }
 
     pub fn faults(&self) -> Vec<String> {
@@ -358,6 +347,10 @@ impl Receivables {
 
 #[doc(hidden)]
 impl StandingInstructions {
+    pub fn find(&self, filter: InstructionFilter) -> StandingInstructionListing {
+        self.list_matching(filter)
+    }
+
     pub fn next_on(&self) -> Option<BusinessDate> {
         self.next_due_date()
     }
@@ -477,7 +470,7 @@ impl LoanCommand {
 #[doc(hidden)]
 impl Loans {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.visit_state_bytes(sink)
+        self.visit_state_bytes(sink);
     }
 
     pub fn folded_count(&self) -> usize {
@@ -705,7 +698,7 @@ impl CreditDecision {
 #[doc(hidden)]
 impl Decisions {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.visit_state_bytes(sink)
+        self.visit_state_bytes(sink);
     }
 
     pub fn is_withdrawn(&self, consent: u128) -> bool {
@@ -723,7 +716,7 @@ impl ScoreScale {
 #[doc(hidden)]
 impl Deposits {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.visit_state_bytes(sink)
+        self.visit_state_bytes(sink);
     }
 }
 
@@ -762,7 +755,7 @@ impl NonMoneyRecord {
 #[doc(hidden)]
 impl AccountRestrictionRegister {
     pub fn feed(&self, sink: &mut dyn FnMut(&[u8])) {
-        self.visit_state_bytes(sink)
+        self.visit_state_bytes(sink);
     }
 
     pub fn closed_through(&self) -> Option<Day> {

@@ -249,7 +249,10 @@ pub struct Restore {
     header: Header,
     accounts: PagedTable<crate::account::Account, { per_page::<crate::account::Account>() }>,
     account_index_builder: RestoreIndexBuilder,
-    limits: PagedTable<crate::accounts::LimitRecord, { per_page::<crate::accounts::LimitRecord>() }>,
+    limits: PagedTable<
+        crate::accounts::OverdraftLimitRecord,
+        { per_page::<crate::accounts::OverdraftLimitRecord>() },
+    >,
     pendings: PagedTable<Pending, { per_page::<Pending>() }>,
     journal_records: PagedTable<Transfer, { per_page::<Transfer>() }>,
     opening_balances: PagedTable<OpeningBalance, { per_page::<OpeningBalance>() }>,
@@ -284,10 +287,10 @@ impl Restore {
             let (found, supported) = (header.version, SNAPSHOT_VERSION);
             return Err(RestoreError::UnsupportedFormat { found, supported }.to_string());
         }
-        Ok(Self::from_header(header))
+        Ok(Self::from_header_unchecked(header))
     }
 
-    fn from_header(header: &Header) -> Self {
+    fn from_header_unchecked(header: &Header) -> Self {
         let loan_counts = LoanTableRecordCounts {
             loans: header.loans,
             events: header.loan_events,

@@ -71,28 +71,28 @@ pub fn interest_with_reversals(
 /// # Errors
 /// Returns the first status that explains why the interest cannot be calculated.
 pub fn interest_on_principal(deposit: &Deposit) -> Result<Vec<Posting>, DepositStatus> {
-    ledger_postings(deposit, WithdrawalSource::Principal)
+    validate_and_calculate_postings(deposit, WithdrawalSource::Principal)
 }
 
 /// Calculates the postings from all inflows and outflows. Withdrawals come from non-earning interest first.
 ///
 /// # Errors
 /// Same as [`interest_on_principal()`].
-pub fn interest_on_balance(
+pub fn postings_withdrawing_interest_first(
     deposit: &Deposit,
     reversals: &[ReversedPayment],
 ) -> Result<Vec<Posting>, DepositStatus> {
-    ledger_postings(deposit, WithdrawalSource::InterestFirst(reversals))
+    validate_and_calculate_postings(deposit, WithdrawalSource::InterestFirst(reversals))
 }
 
-fn ledger_postings(
+fn validate_and_calculate_postings(
     deposit: &Deposit,
     withdrawals: WithdrawalSource<'_>,
 ) -> Result<Vec<Posting>, DepositStatus> {
     deposit.check_terms()?;
     let terms = deposit.terms.with_dated_introductory_rates(deposit.opened_on);
     if let Cow::Owned(terms) = terms {
-        return ledger_postings(&Deposit { terms, ..deposit.clone() }, withdrawals);
+        return validate_and_calculate_postings(&Deposit { terms, ..deposit.clone() }, withdrawals);
     }
     Ok(calculate_postings(deposit, &deposit.movements, withdrawals)?.postings)
 }

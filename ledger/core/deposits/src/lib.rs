@@ -50,12 +50,12 @@ pub use breakdown::{InterestBreakdown, breakdown, breakdown_with_reversals};
 pub use breakdown_line::{BREAKDOWN_SCALE, BreakdownLine};
 pub use count::DepositDayCount;
 pub use interest::{
-    Interest, interest, interest_on_balance, interest_on_principal, interest_on_principal_before_version_5,
-    interest_with_reversals,
+    Interest, interest, interest_on_principal, interest_on_principal_before_version_5,
+    interest_with_reversals, postings_withdrawing_interest_first,
 };
 pub use posting::{Posting as InterestPosting, PostingKind};
 pub use rate::{AnnualRate, RoundingUnit};
-pub use running::{EarnedInPeriod, PeriodEnd, PeriodInterest, RunningDeposit};
+pub use running::{EarnedInPeriod, NetInterestAndTax, PostingPeriodBoundary, RunningDeposit};
 pub use status::{CHANGES_MAX, COMPOUNDINGS_MAX, CORRECTIONS_MAX, DepositStatus, MOVEMENTS_MAX};
 pub use terms::{
     AfterMaturity, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Deposit,
@@ -70,8 +70,10 @@ pub use self::{
     AccrualCalculator as Accruing, BREAKDOWN_SCALE as MILLION, BalancesByTier as Shares,
     BreakdownLine as ReckonedLine, DepositDayCount as Counting, EarlyWithdrawalTerms as Early,
     HoldingPeriodRate as HeldRate, InterestBreakdown as Reckoning, InterestPostingSchedule as Posting,
-    MinimumBalance as Minimum, PostingKind as What, ReversedPayment as TakenBack, breakdown as reckoning,
+    MinimumBalance as Minimum, NetInterestAndTax as PeriodInterest, PostingKind as What,
+    PostingPeriodBoundary as PeriodEnd, ReversedPayment as TakenBack, breakdown as reckoning,
     breakdown_with_reversals as reckoning_with_taken_back,
     interest_on_principal_before_version_5 as interest_on_principal_before_fifth,
     interest_with_reversals as interest_with_taken_back,
+    postings_withdrawing_interest_first as interest_on_balance,
 };

@@ -28,7 +28,7 @@ pub struct RunningDeposit<'a> {
 
 /// The end date of one interest posting period, with the booking date of its interest and whether that interest compounds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct PeriodEnd {
+pub struct PostingPeriodBoundary {
     /// The posting period's exclusive end date, which is the first day of the next period.
     pub to: Day,
     /// The booking date of the interest.
@@ -50,7 +50,7 @@ pub struct EarnedInPeriod {
 
 /// The result of [`RunningDeposit::earned`]: a period's net interest and the tax withheld, in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct PeriodInterest {
+pub struct NetInterestAndTax {
     /// The period's credit interest net of overdraft interest. Negative if the holder owes it.
     pub interest: i128,
     /// Tax withheld.
@@ -69,11 +69,11 @@ impl RunningDeposit<'_> {
     }
 
     /// Returns the end of the period that starts on `from`, or `None` if interest is posted only at the end.
-    pub fn end_after(&self, from: Day) -> Option<PeriodEnd> {
+    pub fn end_after(&self, from: Day) -> Option<PostingPeriodBoundary> {
         let flow = BalanceTimeline::from_movements([]);
         let interval = self.open_ended_interval(&flow);
         let to = interval.posting_end_after(from)?;
-        Some(PeriodEnd {
+        Some(PostingPeriodBoundary {
             to,
             booked_on: interval.booking_date(to, true),
             compounds: interval.compounds_by_period_end(from, to),
@@ -92,16 +92,16 @@ impl RunningDeposit<'_> {
         to: Day,
         is_full_period: bool,
         balances: &[(Day, i128)],
-    ) -> Result<PeriodInterest, DepositStatus> {
+    ) -> Result<NetInterestAndTax, DepositStatus> {
         if from >= to {
-            return Ok(PeriodInterest::default());
+            return Ok(NetInterestAndTax::default());
         }
         if !balances.iter().all(|(_, balance)| is_safe_from_overflow(balance)) {
             return Err(DepositStatus::AmountTooLarge);
         }
         let EarnedInPeriod { on_credit, on_overdraft, tax } =
             self.credit_and_overdraft_interest(from, to, is_full_period, balances)?;
-        Ok(PeriodInterest { interest: on_credit.saturating_add(on_overdraft), tax })
+        Ok(NetInterestAndTax { interest: on_credit.saturating_add(on_overdraft), tax })
     }
 
     /// Returns credit and overdraft interest separately, for any balances that a ledger can hold.

@@ -77,7 +77,8 @@ pub(crate) fn calculate_postings(
     let mut term = TermDepositCalculator::calculate(deposit, movements, matures_on, withdrawals)?;
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after_maturity(&deposit.terms, after);
-        let result = term.after_maturity(after, &terms, (matures_on, ends_on)).calculate_postings()?;
+        let result =
+            term.interval_after_maturity(after, &terms, (matures_on, ends_on)).calculate_postings()?;
         term.postings.extend(posting_lines(&result.postings));
         term.withdrawn_interest.extend(result.non_earning_interest.withdrawn_interest);
     }
@@ -188,10 +189,10 @@ fn calculate_interval(
     until: Day,
     settles: bool,
 ) -> Result<IntervalResult, DepositStatus> {
-    interest_calculation_for_range(terms, flow, (from, until), settles).calculate_postings()
+    new_deposit_interval(terms, flow, (from, until), settles).calculate_postings()
 }
 
-fn interest_calculation_for_range<'a>(
+fn new_deposit_interval<'a>(
     terms: &'a DepositTerms,
     balance_timeline: &'a BalanceTimeline,
     (from, until): (Day, Day),
@@ -405,7 +406,7 @@ impl<'a> TermDepositCalculator<'a> {
     }
 
     /// Returns the interval after maturity, under [`terms_after_maturity`]: simple interest, posted at the end.
-    fn after_maturity<'l>(
+    fn interval_after_maturity<'l>(
         &'l self,
         after_maturity: AfterMaturity,
         terms: &'l DepositTerms,
@@ -424,7 +425,7 @@ impl<'a> TermDepositCalculator<'a> {
         DepositInterval {
             capitalised_interest,
             non_earning_interest,
-            ..interest_calculation_for_range(terms, &self.balance_timeline, days, true)
+            ..new_deposit_interval(terms, &self.balance_timeline, days, true)
         }
     }
 }
@@ -469,7 +470,7 @@ pub(crate) fn visit_interest_periods(
     let (opened_on, ends_on) = (deposit.opened_on, deposit.ends_on());
     let Some(matures_on) = deposit.matures_on().or(deposit.terms.early.map(|_| Day::MAX)) else {
         let balance_timeline = BalanceTimeline::allowing_interest_withdrawals(&deposit.movements, reversals);
-        interest_calculation_for_range(&deposit.terms, &balance_timeline, (opened_on, ends_on), true)
+        new_deposit_interval(&deposit.terms, &balance_timeline, (opened_on, ends_on), true)
             .calculate_postings_with(&mut |period, posted| visit(None, period, posted))?;
         return Ok(());
     };
@@ -482,7 +483,7 @@ pub(crate) fn visit_interest_periods(
     for TermDepositInterval { balance_timeline, date_range: (since, end), ending_withdrawal } in
         &term.intervals
     {
-        interest_calculation_for_range(
+        new_deposit_interval(
             &deposit.terms,
             balance_timeline,
             (opened_on, term.end_date),
@@ -495,7 +496,7 @@ pub(crate) fn visit_interest_periods(
         if let (Some(ending_withdrawal), Some(early)) = (ending_withdrawal, deposit.terms.early) {
             let terms =
                 early_withdrawal_terms(&deposit.terms, early, (opened_on, ending_withdrawal.withdrawn_on));
-            interest_calculation_for_range(
+            new_deposit_interval(
                 &terms,
                 &ending_withdrawal.balance_timeline,
                 (opened_on, ending_withdrawal.withdrawn_on),
@@ -506,7 +507,7 @@ pub(crate) fn visit_interest_periods(
     }
     if let Some(after) = deposit.terms.after_maturity.filter(|_| ends_on > matures_on) {
         let terms = terms_after_maturity(&deposit.terms, after);
-        term.after_maturity(after, &terms, (matures_on, ends_on))
+        term.interval_after_maturity(after, &terms, (matures_on, ends_on))
             .calculate_postings_with(&mut |period, posted| visit(None, period, posted))?;
     }
     Ok(())

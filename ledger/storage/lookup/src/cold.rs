@@ -15,7 +15,7 @@ const BINCODE_CONFIG: Configuration<LittleEndian, Fixint, Limit<TABLE_BYTES_MAX>
     bincode::config::standard().with_fixed_int_encoding().with_limit::<TABLE_BYTES_MAX>();
 
 /// Encodes a table. The callback computes the checksum over the version and content.
-pub fn encode_table<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
+pub fn encode_checksummed<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u8; 4]) -> Vec<u8> {
     let mut bytes = vec![0, 0, 0, 0, version];
     let content = bincode::encode_to_vec(table, BINCODE_CONFIG)
         .expect("bincode cannot fail to encode a table of plain numbers");
@@ -25,8 +25,12 @@ pub fn encode_table<T: Encode>(version: u8, table: &T, sum: impl Fn(&[u8]) -> [u
     bytes
 }
 
-/// Decodes a table written by [`encode_table`], if it is intact and has this version.
-pub fn decode_table<T: Decode<()>>(version: u8, bytes: &[u8], sum: impl Fn(&[u8]) -> [u8; 4]) -> Option<T> {
+/// Decodes a table written by [`encode_checksummed`], if it is intact and has this version.
+pub fn decode_checksummed<T: Decode<()>>(
+    version: u8,
+    bytes: &[u8],
+    sum: impl Fn(&[u8]) -> [u8; 4],
+) -> Option<T> {
     let (stored_checksum, body) = bytes.split_first_chunk::<4>()?;
     let (stored_version, content) = body.split_first()?;
     if *stored_checksum != sum(body) || *stored_version != version {

@@ -90,13 +90,13 @@ const RUN_LIST_VERSION: u8 = 3;
 
 /// Encodes the run list.
 pub(crate) fn encode_run_list(runs: &[IndexRun]) -> Vec<u8> {
-    cold::encode_table(RUN_LIST_VERSION, &runs, |bytes| checksum(&RUN_LIST_KEY, bytes))
+    cold::encode_checksummed(RUN_LIST_VERSION, &runs, |bytes| checksum(&RUN_LIST_KEY, bytes))
 }
 
 /// Decodes the run list, if it is intact and the runs are contiguous from the first unit.
 pub(crate) fn decode_run_list(value: &[u8]) -> Option<Vec<IndexRun>> {
     let runs: Vec<IndexRun> =
-        cold::decode_table(RUN_LIST_VERSION, value, |bytes| checksum(&RUN_LIST_KEY, bytes))?;
+        cold::decode_checksummed(RUN_LIST_VERSION, value, |bytes| checksum(&RUN_LIST_KEY, bytes))?;
     let mut next = 0;
     for run in &runs {
         let is_valid = run.first_unit == next

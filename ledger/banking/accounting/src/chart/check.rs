@@ -6,7 +6,7 @@ use crate::balances::{ChartMappingKey, MappingKeyBalance};
 use crate::internal;
 use crate::sum::{DebitsAndCredits, PostingSide};
 use fen_book::loan::codes::CONTROL_CODE;
-use fen_book::loan::control::control_account_product_bits;
+use fen_book::loan::control::product_bits_from_product_id;
 use std::collections::BTreeMap;
 
 /// A ledger balance whose mapping key is not in the chart.
@@ -96,7 +96,7 @@ impl Chart {
             for product in account
                 .products
                 .iter()
-                .filter(|id| !ledger_products.contains(&control_account_product_bits(**id)))
+                .filter(|id| !ledger_products.contains(&product_bits_from_product_id(**id)))
             {
                 let line = account.source_line;
                 unknown.push(format!(

@@ -4,7 +4,7 @@
 use crate::error::ImportError;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::control::control_account_product_bits;
+use fen_book::loan::control::product_bits_from_product_id;
 use fen_book::loan::day_end::TIMESTAMPS_PER_CHUNK;
 use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_book::{AccountId, BusinessDate, Code, LedgerCode, Timestamp};
@@ -163,7 +163,7 @@ impl ControlAccounts {
             } else {
                 continue;
             };
-            products.insert(control_account_product_bits(product));
+            products.insert(product_bits_from_product_id(product));
         }
         Ok(Self(products))
     }

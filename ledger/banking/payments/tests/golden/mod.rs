@@ -81,7 +81,7 @@ impl PaymentLedger for InMemoryLedger {
         &self,
         which: InstructionFilter,
     ) -> Result<StandingInstructionListing, LedgerError> {
-        Ok(self.0.borrow().payment_files().standing_instructions().find(which))
+        Ok(self.0.borrow().payment_files().standing_instructions().list_matching(which))
     }
 
     fn batch_limits(&self) -> BatchLimits {

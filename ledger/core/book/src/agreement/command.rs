@@ -64,7 +64,7 @@ const TAG_REACTIVATE_ACCOUNT: u8 = 13;
 const TAG_VALUE_DATE_WITH_CORRECTION: u8 = 14;
 const TAG_RECEIVABLE_OPERATION: u8 = 30;
 const TAG_MICROFINANCE_OPERATION: u8 = 50;
-const TAG_COLLECTION_OPERATION: u8 = 60;
+const TAG_DEBT_COLLECTION_OPERATION: u8 = 60;
 
 /// The adjustments to a deposit's already posted interest and tax after a value date change, in minor units: positive if
 /// too little was posted, negative if too much.
@@ -473,7 +473,7 @@ impl FieldWriter {
             AgreementAction::EndSweep => self.u8(TAG_END_SWEEP),
             AgreementAction::Reactivate => self.u8(TAG_REACTIVATE_ACCOUNT),
             AgreementAction::Collections(order) => {
-                self.u8(TAG_COLLECTION_OPERATION);
+                self.u8(TAG_DEBT_COLLECTION_OPERATION);
                 self.write_collection_operation(order);
             }
             AgreementAction::SetCustomer(record) => {
@@ -521,7 +521,7 @@ impl FieldReader<'_> {
             TAG_MICROFINANCE_OPERATION => AgreementAction::Microfinance(self.read_microfinance_action()?),
             TAG_END_SWEEP => AgreementAction::EndSweep,
             TAG_REACTIVATE_ACCOUNT => AgreementAction::Reactivate,
-            TAG_COLLECTION_OPERATION => AgreementAction::Collections(self.read_collection_operation()?),
+            TAG_DEBT_COLLECTION_OPERATION => AgreementAction::Collections(self.read_collection_operation()?),
             TAG_SET_CUSTOMER => AgreementAction::SetCustomer(Box::new(self.read_customer_record()?)),
             TAG_CLOSE_PERIOD => AgreementAction::ClosePeriod { through: self.day()? },
             TAG_REOPEN_PERIOD => AgreementAction::ReopenPeriod { from: self.day()? },

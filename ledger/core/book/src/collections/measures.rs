@@ -62,14 +62,14 @@ named! {
 
 /// A number of loans and an amount.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct LoanTally {
+pub struct CountAndAmountTally {
     /// The number of loans.
     pub loans: i64,
     /// The loans' total amount, in minor units.
     pub amount: i128,
 }
 
-impl LoanTally {
+impl CountAndAmountTally {
     /// Adds another tally.
     pub fn add(&mut self, other: Self) {
         self.loans = self.loans.saturating_add(other.loans);
@@ -78,7 +78,7 @@ impl LoanTally {
 }
 
 /// The totals of one month, by product, team, measure and detail.
-pub(super) type MonthlyLoanTotals = BTreeMap<(ProductId, u16, Measure, i32), LoanTally>;
+pub(super) type MonthlyLoanTotals = BTreeMap<(ProductId, u16, Measure, i32), CountAndAmountTally>;
 
 /// Returns the number of months from January of the year 0 to a day's month.
 pub fn month_number(day: Day) -> i32 {
@@ -134,7 +134,7 @@ impl CollectionCaseRecord {
         if self.roll_rate_state == STATE_WRITTEN_OFF { self.principal.into() } else { 0 }
     }
 
-    fn with_month_end_state(&self, loan: &LoanPerformance, month: &ReportingMonth) -> Self {
+    fn with_month_end_figures(&self, loan: &LoanPerformance, month: &ReportingMonth) -> Self {
         let stored = |money: Money| u64::try_from(money.clamp_to_non_negative().get()).unwrap_or(u64::MAX);
         let roll_rate_state = match (loan.portfolio_status, loan.days_past_due(month.end_day_exclusive)) {
             (LoanPortfolioStatus::Open, 0) => 0,
@@ -190,7 +190,7 @@ impl ProductTallyWriter<'_> {
             self.tallies
                 .entry((self.product, team, measure, detail))
                 .or_default()
-                .add(LoanTally { loans, amount });
+                .add(CountAndAmountTally { loans, amount });
         }
     }
 
@@ -322,7 +322,7 @@ impl ReportingMonth {
         before: &CollectionCaseRecord,
         has_baseline: bool,
     ) -> CollectionCaseRecord {
-        let now = before.with_month_end_state(loan, self);
+        let now = before.with_month_end_figures(loan, self);
         if !now.has_left_portfolio() {
             contribution.add_balance_measures(&now, loan.is_restructured);
         }

@@ -26,7 +26,7 @@ mod view;
 
 pub(crate) use lending::AllLoans;
 pub(crate) use measures::CollectionCaseRecord;
-pub use measures::{DAYS_PAST_DUE_BUCKETS, LoanTally, Measure, ROLL_RATE_STATES, month_number};
+pub use measures::{CountAndAmountTally, DAYS_PAST_DUE_BUCKETS, Measure, ROLL_RATE_STATES, month_number};
 pub use order::{CollectionAction, CollectionCaseOperation, LABEL_BYTES_MAX, is_valid_label};
 pub(crate) use register::CollectionTables;
 pub use register::{CollectionCaseRegister, PromiseState, PromiseToPay};

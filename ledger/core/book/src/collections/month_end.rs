@@ -6,7 +6,7 @@
 
 use super::lending::{AllLoans, LoanLocation};
 use super::measures::{
-    CollectionCaseRecord, LoanTally, MonthlyLoanTotals, ReportingMonth, month_number, month_start,
+    CollectionCaseRecord, CountAndAmountTally, MonthlyLoanTotals, ReportingMonth, month_number, month_start,
 };
 use super::register::{CollectionCaseRegister, MonthEndPass, MonthEndTotalRecord, PromiseState};
 use crate::loan::order::LoanId;
@@ -136,8 +136,9 @@ impl CollectionCaseRegister {
         let Some(pass) = self.month_end_in_progress.take() else { return true };
         let month_end = pass.month_end().number();
         for ((product, team_number, measure, measure_bucket), tally) in pass.tallies {
-            if tally != LoanTally::default() {
-                let (LoanTally { loans, amount }, measure, padding) = (tally, measure.number(), [0; 12]);
+            if tally != CountAndAmountTally::default() {
+                let (CountAndAmountTally { loans, amount }, measure, padding) =
+                    (tally, measure.number(), [0; 12]);
                 self.month_end_totals.push(MonthEndTotalRecord {
                     product,
                     amount,

@@ -3,7 +3,8 @@
 
 use super::lending::{AllLoans, LoanLocation};
 use super::measures::{
-    CollectionCaseRecord, LoanTally, Measure, MonthlyLoanTotals, ReportingMonth, TakingsLoanCaseRecord,
+    CollectionCaseRecord, CountAndAmountTally, Measure, MonthlyLoanTotals, ReportingMonth,
+    TakingsLoanCaseRecord,
 };
 use super::order::{CollectionAction, CollectionCaseOperation, is_valid_label};
 use crate::agreement::status::AgreementStatus as Status;
@@ -474,7 +475,10 @@ fn read_month_end_pass(reader: &mut FieldReader<'_>) -> Option<MonthEndPass> {
     let (ended_at, next_loan_slot) = (Timestamp::new(reader.u64()?), reader.u32()?);
     let tallies = reader.map(|reader| {
         let key = (reader.u128()?, reader.u16()?, Measure::from_number(reader.u16()?)?, reader.i32()?);
-        Some((key, LoanTally { loans: reader.u64()?.cast_signed(), amount: reader.u128()?.cast_signed() }))
+        Some((
+            key,
+            CountAndAmountTally { loans: reader.u64()?.cast_signed(), amount: reader.u128()?.cast_signed() },
+        ))
     })?;
     Some(MonthEndPass { month, ended_at, next_loan_slot, tallies })
 }

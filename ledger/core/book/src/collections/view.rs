@@ -4,7 +4,7 @@
 //! a schedule are calculated for that page alone.
 
 use super::lending::{AllLoans, LoanLocation, OpenLoanListEntry};
-use super::measures::{LoanTally, Measure, MonthlyLoanTotals, ReportingMonth, month_start};
+use super::measures::{CountAndAmountTally, Measure, MonthlyLoanTotals, ReportingMonth, month_start};
 use super::register::{CollectionCaseRegister, PromiseState, PromiseToPay};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
@@ -192,7 +192,7 @@ pub struct CollectionsReportTotal {
     /// The bucket, transition or vintage; see [`Measure`].
     pub measure_bucket: i32,
     /// The number of loans and their total amount.
-    pub tally: LoanTally,
+    pub tally: CountAndAmountTally,
 }
 
 /// Read access to the collections of a book.
@@ -370,7 +370,8 @@ impl<'a> CollectionsView<'a> {
         with_current: bool,
     ) -> Vec<CollectionsReportTotal> {
         let selection = self.prepare_scan_filter(filter);
-        let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), LoanTally> = BTreeMap::new();
+        let mut sums: BTreeMap<(LedgerCode, String, Day, Measure, i32), CountAndAmountTally> =
+            BTreeMap::new();
         let mut add = |month_end: Day,
                        (product, team, measure, measure_bucket): (ProductId, u16, Measure, i32),
                        tally| {
@@ -388,7 +389,7 @@ impl<'a> CollectionsView<'a> {
         for total in self.register.month_end_totals.values().skip(self.register.inherited_total_count) {
             let month_end = Day::from_number(total.month_end).filter(is_wanted);
             if let (Some(month_end), Some(measure)) = (month_end, Measure::from_number(total.measure)) {
-                let tally = LoanTally { loans: total.loan_count, amount: total.amount };
+                let tally = CountAndAmountTally { loans: total.loan_count, amount: total.amount };
                 add(month_end, (total.product, total.team_number, measure, total.measure_bucket), tally);
             }
         }
@@ -402,7 +403,7 @@ impl<'a> CollectionsView<'a> {
         for (key, tally) in current {
             add(Day::MAX, key, tally);
         }
-        let sums = sums.into_iter().filter(|(_, tally)| *tally != LoanTally::default());
+        let sums = sums.into_iter().filter(|(_, tally)| *tally != CountAndAmountTally::default());
         sums.map(|((ledger, group, day, measure, measure_bucket), tally)| CollectionsReportTotal {
             ledger,
             group,

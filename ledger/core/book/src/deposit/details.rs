@@ -265,7 +265,7 @@ impl DepositDetails {
     }
 
     /// Returns whether every deposit index is below `deposits`.
-    pub(crate) fn has_valid_indices(&self, deposits: usize) -> bool {
+    pub(crate) fn has_valid_deposit_indices(&self, deposits: usize) -> bool {
         let per_transfer =
             self.future_valued_transfers.keys().chain(self.reversals.keys()).map(|(index, _)| index);
         let per_deposit = self.early_withdrawal_penalties.keys().chain(self.charged_overdrawn_days.keys());

@@ -183,7 +183,7 @@ impl NonEarningInterestState {
     }
 
     /// Adds interest to the last completed day if it was posted on that day, otherwise to a new entry.
-    fn add_posted_interest(&mut self, value_date: Day, net: i128) {
+    fn add_interest_to_daily_movements(&mut self, value_date: Day, net: i128) {
         match self.daily_movements.last_mut() {
             Some(last) if last.value_date == value_date => {
                 last.net_interest_posted = last.net_interest_posted.saturating_add(net);
@@ -204,7 +204,7 @@ impl NonEarningInterestState {
             self.current_day = today.plus_days(1).unwrap_or(today);
         }
         if net != 0 {
-            self.add_posted_interest(today, net);
+            self.add_interest_to_daily_movements(today, net);
         }
         self.non_earning_interest = self.non_earning_interest.saturating_add(net);
         self.opening_balance = self.opening_balance.saturating_add(net);
@@ -217,7 +217,7 @@ impl NonEarningInterestState {
         let bounded = self.non_earning_interest.clamp(minimum, self.opening_balance.max(0));
         if bounded != self.non_earning_interest {
             let on = self.daily_movements.last().map_or(self.current_day, |last| last.value_date);
-            self.add_posted_interest(on, bounded.saturating_sub(self.non_earning_interest));
+            self.add_interest_to_daily_movements(on, bounded.saturating_sub(self.non_earning_interest));
             self.non_earning_interest = bounded;
         }
     }

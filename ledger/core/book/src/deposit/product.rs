@@ -2,7 +2,7 @@
 //! posted through.
 
 use crate::bank_ids::LOW_64_BITS_MASK;
-use crate::loan::control::control_account_product_bits;
+use crate::loan::control::product_bits_from_product_id;
 use crate::quantity::{AccountId, Amount, LedgerCode};
 use fen_deposits::DepositTerms;
 use fen_terms::{Day, Money};
@@ -187,7 +187,7 @@ impl DepositRole {
 
 /// Returns the id of a deposit product's control account.
 pub fn deposit_control_account(product_id: u128, role: DepositRole) -> AccountId {
-    let low = u128::from(control_account_product_bits(product_id)) << 8 | u128::from(role.number());
+    let low = u128::from(product_bits_from_product_id(product_id)) << 8 | u128::from(role.number());
     AccountId::new(LOW_64_BITS_MASK << 64 | low)
 }
 

@@ -38,7 +38,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the principal and interest that were paid on a row since the last early settlement.
-    fn paid_in_advance(&self, row: &ScheduleRow) -> Parts {
+    fn paid_on_row_since_settlement(&self, row: &ScheduleRow) -> Parts {
         let paid = row.paid - self.paid_by_settlement.get(&row.key).copied().unwrap_or(Parts::ZERO);
         Parts {
             principal: paid.principal.clamp_to_non_negative(),
@@ -49,7 +49,9 @@ impl LoanLifecycle<'_> {
 
     /// Returns whether advance payments were made in the order of `rows`: every row after the first unsettled one is unpaid.
     fn is_paid_in_order<'r>(&self, rows: impl Iterator<Item = &'r ScheduleRow>) -> bool {
-        rows.skip_while(|row| row.is_settled()).skip(1).all(|row| self.paid_in_advance(row) == Parts::ZERO)
+        rows.skip_while(|row| row.is_settled())
+            .skip(1)
+            .all(|row| self.paid_on_row_since_settlement(row) == Parts::ZERO)
     }
 
     /// Withdraws the principal and interest paid on instalments that are due after a day.
@@ -66,7 +68,7 @@ impl LoanLifecycle<'_> {
         } else {
             self.is_paid_in_order(future().rev()).then_some(InAdvance::LastInstalments)
         };
-        let paid_by_row_key = future().map(|row| (row.key, self.paid_in_advance(row)));
+        let paid_by_row_key = future().map(|row| (row.key, self.paid_on_row_since_settlement(row)));
         let paid_by_row_key: Vec<(u32, Parts)> =
             paid_by_row_key.filter(|(_, parts)| *parts != Parts::ZERO).collect();
         for (key, parts) in &paid_by_row_key {

@@ -86,7 +86,7 @@ impl LoanLifecycle<'_> {
     pub(super) fn prorate_period(&mut self, ordinal: usize) -> Result<(), LoanStatus> {
         let row = self.instalment_row_indices().nth(ordinal).and_then(|index| self.rows.get(index));
         let Some(span) = row.and_then(|row| row.span) else { return Ok(()) };
-        let timing = Timing::Dates { due_dates: vec![span.due], period: self.instalment_period() };
+        let timing = Timing::Dates { due_dates: vec![span.due], period: self.repayment_frequency() };
         let terms = Terms { timing, disbursed_on: span.from, ..self.terms.clone() };
         for span in spans(&terms).map_err(LoanStatus::Terms)? {
             self.record_rescheduled_period(span);

@@ -108,7 +108,7 @@ impl Loans {
                 .step_by(loans_per_thread)
                 .map(|first| {
                     let slots = self.register.slots().skip(first).take(loans_per_thread);
-                    scope.spawn(move || self.totals_for_slots(slots, accounts))
+                    scope.spawn(move || self.totals_for_loans(slots, accounts))
                 })
                 .collect();
             for worker in workers {
@@ -120,7 +120,7 @@ impl Loans {
         sums
     }
 
-    fn totals_for_slots(
+    fn totals_for_loans(
         &self,
         slots: impl Iterator<Item = LoanSlot>,
         accounts: &Accounts,

@@ -22,7 +22,7 @@ const KIND_LOAN_OPERATIONS: u8 = 2;
 const KIND_DAY_END: u8 = 3;
 
 /// The space reserved for each event of a command. It fits a repayment, the most common event.
-const REPAYMENT_BYTES_MAX: usize = 80;
+const RESERVED_BYTES_PER_EVENT: usize = 80;
 
 /// Timestamps reserved for a product: one per control account.
 const TIMESTAMPS_PER_PRODUCT: usize = 32;
@@ -73,7 +73,7 @@ impl LoanCommand {
                 writer.write_loan_product(product);
             }
             Self::Orders(orders) => {
-                writer.bytes.reserve(orders.len().saturating_mul(REPAYMENT_BYTES_MAX));
+                writer.bytes.reserve(orders.len().saturating_mul(RESERVED_BYTES_PER_EVENT));
                 writer.u8(KIND_LOAN_OPERATIONS);
                 writer.u32(u32::try_from(orders.len()).unwrap_or(u32::MAX));
                 for order in orders {

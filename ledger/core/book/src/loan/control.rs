@@ -87,7 +87,7 @@ impl Role {
 }
 
 /// Returns the part of a control account's id that identifies its product.
-pub fn control_account_product_bits(product: ProductId) -> u64 {
+pub fn product_bits_from_product_id(product: ProductId) -> u64 {
     const HASHED_PRODUCT_ID_BIT: u64 = 1 << 55;
     match u64::try_from(product) {
         Ok(small) if small < HASHED_PRODUCT_ID_BIT => small,
@@ -102,14 +102,14 @@ pub fn control_account_product_bits(product: ProductId) -> u64 {
 
 /// Returns the id of a product's control account for a role.
 pub fn control_account(product: ProductId, role: Role) -> AccountId {
-    let lower = (control_account_product_bits(product) << 8) | u64::from(role.number());
+    let lower = (product_bits_from_product_id(product) << 8) | u64::from(role.number());
     AccountId::new(LOW_64_BITS_MASK << 64 | u128::from(lower))
 }
 
 /// Returns the product bits of an id that has the format of a control account, whether or not that product
 /// exists.
 #[inline]
-pub(crate) fn control_product_bits(account: AccountId) -> Option<u64> {
+pub(crate) fn product_bits_from_account_id(account: AccountId) -> Option<u64> {
     let id = account.get();
     if id >> 64 != LOW_64_BITS_MASK {
         return None;
@@ -123,7 +123,7 @@ pub(crate) fn control_product_bits(account: AccountId) -> Option<u64> {
 /// a subsidy provider, a compensating party or a buyer of loans. Such balances are settled by payments.
 #[inline]
 pub(crate) fn counterparty_product_and_role(account: AccountId) -> Option<(u64, Role)> {
-    let product = control_product_bits(account)?;
+    let product = product_bits_from_account_id(account)?;
     let role = Role::ALL.get(usize::try_from(account.get() & 0xff).ok()?)?;
     let is_counterparty_role = matches!(
         role,
@@ -324,7 +324,10 @@ pub(crate) fn match_legs_in_role_order(
 
 // Deprecated name from earlier releases.
 #[doc(hidden)]
-pub use self::control_account_product_bits as product_bits;
+pub use self::{
+    product_bits_from_product_id as control_account_product_bits,
+    product_bits_from_product_id as product_bits,
+};
 
 #[cfg(test)]
 mod tests {
@@ -335,9 +338,9 @@ mod tests {
         let principal = control_account(7, Role::Principal).get();
         assert_eq!(principal >> 64, u128::from(u64::MAX));
         assert_eq!(control_account(7, Role::InterestReceivable).get(), principal + 1);
-        assert_ne!(control_account_product_bits(u128::MAX - 1), control_account_product_bits(u128::MAX - 2));
+        assert_ne!(product_bits_from_product_id(u128::MAX - 1), product_bits_from_product_id(u128::MAX - 2));
         assert_eq!(
-            control_account_product_bits(u128::MAX - 1) >> 55,
+            product_bits_from_product_id(u128::MAX - 1) >> 55,
             1,
             "hashed ids do not collide with plain ids"
         );
@@ -345,8 +348,8 @@ mod tests {
             assert_eq!(usize::from(role.number()), index);
             for product in [1, 7, u128::MAX - 1] {
                 assert_eq!(
-                    control_product_bits(control_account(product, *role)),
-                    Some(control_account_product_bits(product))
+                    product_bits_from_account_id(control_account(product, *role)),
+                    Some(product_bits_from_product_id(product))
                 );
             }
         }

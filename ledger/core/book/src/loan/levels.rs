@@ -31,8 +31,10 @@ impl LoanLifecycle<'_> {
             .sum();
         let rows = indices.iter().filter_map(|index| self.rows.get(*index));
         let settled: Vec<Money> = rows.map(|row| self.principal_settled_before_draw(row)).collect();
-        let principal =
-            self.drawn() - self.non_instalment_principal() - before - settled.iter().copied().sum::<Money>();
+        let principal = self.drawn()
+            - self.down_payment_and_prepayment_principal()
+            - before
+            - settled.iter().copied().sum::<Money>();
         let Some(start) = indices.first().and_then(|index| self.rows.get(*index)) else { return Ok(()) };
         self.changed_periods.rescheduled_principal = principal.clamp_to_non_negative();
         self.changed_periods.included_draw_count = self.draws.len();
@@ -52,7 +54,7 @@ impl LoanLifecycle<'_> {
         let terms = Terms {
             principal: to_schedule_money(principal),
             rate,
-            timing: Timing::Dates { due_dates: due_dates.collect(), period: self.instalment_period() },
+            timing: Timing::Dates { due_dates: due_dates.collect(), period: self.repayment_frequency() },
             disbursed_on: self.schedule_start_from_row(start),
             down_payment: None,
             grace,

@@ -3,8 +3,8 @@
 use super::bank_days::{BankDays, calendar_day};
 use super::compact::{CompactLoanState, CompactLoanTerms};
 use super::control::{
-    ControlAccountSlots, Position, ROLES, Role, control_account, control_account_product_bits,
-    control_product_bits, counterparty_product_and_role,
+    ControlAccountSlots, Position, ROLES, Role, control_account, counterparty_product_and_role,
+    product_bits_from_account_id, product_bits_from_product_id,
 };
 use super::event::{Event, EventId};
 use super::lifecycle::LoanLifecycle;
@@ -108,7 +108,8 @@ impl Loans {
     /// Returns whether an account is a control account of any product.
     #[inline]
     pub fn is_control_account(&self, account: AccountId) -> bool {
-        control_product_bits(account).is_some_and(|bits| self.control_account_product_bits.contains(&bits))
+        product_bits_from_account_id(account)
+            .is_some_and(|bits| self.control_account_product_bits.contains(&bits))
     }
 
     /// Returns whether only the book itself may post to an account. This applies to all control accounts,
@@ -126,7 +127,7 @@ impl Loans {
     /// account.
     pub(crate) fn record_counterparty_payment(&mut self, account: AccountId, paid: Money) {
         let Some((product, role)) = counterparty_product_and_role(account) else { return };
-        let entry = self.products.iter_mut().find(|(id, _)| control_account_product_bits(**id) == product);
+        let entry = self.products.iter_mut().find(|(id, _)| product_bits_from_product_id(**id) == product);
         if let Some((_, entry)) = entry {
             entry.third_party_settlements[role] += paid;
         }
@@ -319,7 +320,7 @@ impl Loans {
             }
             return ProductStatus::Created;
         }
-        if self.control_account_product_bits.contains(&control_account_product_bits(product.id)) {
+        if self.control_account_product_bits.contains(&product_bits_from_product_id(product.id)) {
             return ProductStatus::IdCollides;
         }
         if self.products.len() >= PRODUCTS_MAX {
@@ -338,7 +339,7 @@ impl Loans {
         for (slot, role) in control_account_slots.iter_mut().zip(Role::ALL) {
             *slot = accounts.slot_of(control_account(product.id, *role))?;
         }
-        self.control_account_product_bits.insert(control_account_product_bits(product.id));
+        self.control_account_product_bits.insert(product_bits_from_product_id(product.id));
         let entry = self.products.entry(product.id).or_insert_with(|| ProductVersions {
             versions: Vec::new(),
             control_account_slots,

@@ -239,7 +239,7 @@ impl LoanLifecycle<'_> {
                 }
             }
             Component::Principal => {
-                let owed = self.outstanding_principal();
+                let owed = self.outstanding_drawn_principal();
                 // The only instalment with unpaid principal takes the remainder, even beyond its level.
                 let takes_remainder = self.allocates_whole_advance_payment()
                     && self.rows.iter().all(|row| {
@@ -262,7 +262,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the principal that the schedule has yet to collect, excluding credited amounts.
-    fn outstanding_principal(&self) -> Money {
+    fn outstanding_drawn_principal(&self) -> Money {
         let credited: Money =
             self.rows.iter().map(|row| row.credited - row.unpaid_credited_principal()).sum();
         let settled: Money = self.rows.iter().map(|row| row.paid.principal + row.written_off.principal).sum();

@@ -224,9 +224,9 @@ impl Loans {
             total_paid: principal_interest_paid
                 + compact.settled_penalty_interest
                 + compact.current_penalty_paid,
-            due_in_period: run.scheduled_amount_between(first, as_of),
+            due_in_period: run.scheduled_amount_between_dates(first, as_of),
             due_after_period: if is_closed {
-                run.scheduled_amount_between(as_of, Day::MAX)
+                run.scheduled_amount_between_dates(as_of, Day::MAX)
             } else {
                 Money::ZERO
             },

@@ -134,8 +134,9 @@ impl ProductPortfolio {
 
     fn add_loan(&mut self, entry: &PortfolioLoan) {
         let Some(first_drawn_on) = entry.first_drawn_on else {
-            self.approved =
-                self.approved.saturating_add(u64::from(entry.category != PortfolioLoanCategory::Cancelled));
+            self.approved = self
+                .approved
+                .saturating_add(u64::from(entry.category != LoanCategoryIgnoringWriteOff::Cancelled));
             return;
         };
         let PortfolioLoan { drawn, principal, classification, provision, .. } = *entry;
@@ -156,9 +157,9 @@ impl ProductPortfolio {
             vintage.written_off += lost;
             self.given_up.count_loan(lost, Money::ZERO);
             self.recovered += entry.recovered;
-        } else if entry.category == PortfolioLoanCategory::Sold {
+        } else if entry.category == LoanCategoryIgnoringWriteOff::Sold {
             self.sold.count_loan(principal, Money::ZERO);
-        } else if entry.category == PortfolioLoanCategory::Closed {
+        } else if entry.category == LoanCategoryIgnoringWriteOff::Closed {
             self.closed = self.closed.saturating_add(1);
         } else {
             vintage.principal += principal;
@@ -198,12 +199,12 @@ struct PortfolioLoan {
     lost_principal: Option<Money>,
     /// The amount recovered since the write-off or charge-off, including the funders' shares.
     recovered: Money,
-    category: PortfolioLoanCategory,
+    category: LoanCategoryIgnoringWriteOff,
 }
 
 /// The category of a loan that was not written off or charged off.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum PortfolioLoanCategory {
+enum LoanCategoryIgnoringWriteOff {
     Open,
     Closed,
     Sold,
@@ -231,21 +232,25 @@ impl Loans {
                 provision,
                 lost_principal: None,
                 recovered: Money::ZERO,
-                category: if is_closed { PortfolioLoanCategory::Closed } else { PortfolioLoanCategory::Open },
+                category: if is_closed {
+                    LoanCategoryIgnoringWriteOff::Closed
+                } else {
+                    LoanCategoryIgnoringWriteOff::Open
+                },
             };
         }
         let loan = self.loan_at(slot, accounts);
         let (state, product) = (self.life(&loan), self.product_of(&loan));
         let control_position = compute_loan_position(&state, product, self.today());
         let category = if loan.is_cancelled {
-            PortfolioLoanCategory::Cancelled
+            LoanCategoryIgnoringWriteOff::Cancelled
         } else if state.sold.is_some() {
-            PortfolioLoanCategory::Sold
+            LoanCategoryIgnoringWriteOff::Sold
         } else if !state.outstanding().total().is_positive() {
             // An overpayment is owed to the borrower and does not keep the loan open.
-            PortfolioLoanCategory::Closed
+            LoanCategoryIgnoringWriteOff::Closed
         } else {
-            PortfolioLoanCategory::Open
+            LoanCategoryIgnoringWriteOff::Open
         };
         PortfolioLoan {
             is_first_time_borrower,
@@ -272,7 +277,7 @@ impl Loans {
         served.filter_map(|slot| {
             let portfolio_entry = self.portfolio_entry(slot, accounts);
             portfolio_entry.first_drawn_on?;
-            let is_defaulted = portfolio_entry.category == PortfolioLoanCategory::Open
+            let is_defaulted = portfolio_entry.category == LoanCategoryIgnoringWriteOff::Open
                 && portfolio_entry.classification.class.is_non_performing();
             Some(LoanCreditOutcome {
                 decision_id: OriginationData::from(*self.register.origination_records.get(to_usize(slot)))
@@ -348,7 +353,7 @@ impl Loans {
         for slot in self.register.active_slots() {
             let PortfolioLoan { classification, lost_principal, category, .. } =
                 self.portfolio_entry(slot, accounts);
-            let is_open = category == PortfolioLoanCategory::Open && lost_principal.is_none();
+            let is_open = category == LoanCategoryIgnoringWriteOff::Open && lost_principal.is_none();
             if is_open && (classification.days_past_due > 0 || classification.class != Class::Normal) {
                 found.push((Reverse(classification.days_past_due), self.register.record(slot).id));
             }

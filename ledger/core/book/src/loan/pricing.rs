@@ -38,9 +38,9 @@ const UNITS_PER_PERCENT: u64 = 1_000_000_000_000;
 
 /// A sum or difference of rates, in units of 10^-12 percentage points.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub struct Points(i128);
+pub struct PercentagePoints(i128);
 
-impl Points {
+impl PercentagePoints {
     pub(crate) fn from_percent(percent: Percent) -> Self {
         let scaled = i128::from(percent.numerator()).saturating_mul(i128::from(UNITS_PER_PERCENT));
         Self(scaled.checked_div(i128::from(percent.denominator())).unwrap_or(0))
@@ -60,7 +60,7 @@ impl Points {
     }
 }
 
-impl core::fmt::Display for Points {
+impl core::fmt::Display for PercentagePoints {
     fn fmt(&self, f: &mut core::fmt::Formatter<'_>) -> core::fmt::Result {
         let sign = if self.0 < 0 { "-" } else { "" };
         write!(f, "{sign}{}", Self(self.0.saturating_abs()).to_percent().unwrap_or(Percent::ZERO))
@@ -70,8 +70,8 @@ impl core::fmt::Display for Points {
 impl FloatingRate {
     /// Returns the reference plus the product's margin, if it has one.
     pub fn rate(&self) -> Option<Rate> {
-        Points::from_percent(self.reference)
-            .plus(Points::from_percent(self.margin?))
+        PercentagePoints::from_percent(self.reference)
+            .plus(PercentagePoints::from_percent(self.margin?))
             .to_percent()
             .map(Rate::annual)
     }

@@ -4,7 +4,7 @@ use super::event::{Event, EventKind};
 use super::loans::Loans;
 use super::money::{Money, Parts};
 use super::order::LoanId;
-use super::pricing::Points;
+use super::pricing::PercentagePoints;
 use super::record::Loan;
 use super::status::LoanStatus;
 use crate::accounts::Accounts;
@@ -35,7 +35,7 @@ pub struct LoanPricing {
     /// The reference of a floating rate on the business date, in percent a year.
     pub reference: Option<Percent>,
     /// The loan's margin over the reference rate, which may be negative.
-    pub margin: Option<Points>,
+    pub margin: Option<PercentagePoints>,
     /// The amortised disbursement fees that are not income yet.
     pub unearned_fee: Option<Money>,
     /// The price for which the loan was sold.

@@ -14,11 +14,11 @@ use fen_terms::{Day, Rate};
 pub(super) struct PlanBeforeRateChange {
     rate_changed_on: Day,
     rate: Rate,
-    rows: Vec<PlannedRow>,
+    rows: Vec<SavedPlanRow>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct PlannedRow {
+struct SavedPlanRow {
     row_key: u32,
     constant_amount: ConstantAmount,
     interest: Money,

@@ -37,7 +37,7 @@ impl LoanLifecycle<'_> {
             let terms = Terms { disbursed_on: on, ..self.terms.clone() };
             let spans = spans(&terms).map_err(LoanStatus::Terms)?;
             let due_dates = self.rolled_due_dates(spans.iter().map(|span| span.due), on);
-            self.terms.timing = Timing::Dates { due_dates, period: self.instalment_period() };
+            self.terms.timing = Timing::Dates { due_dates, period: self.repayment_frequency() };
         }
         Ok(())
     }
@@ -114,7 +114,7 @@ impl LoanLifecycle<'_> {
     /// and overdue amounts count as paid on it; without, planned balances are used throughout.
     pub(super) fn recalculate_instalments(&mut self, first: usize, as_of: Option<Day>) {
         let indices: Vec<usize> = self.instalment_row_indices().collect();
-        let total = self.drawn() - self.non_instalment_principal();
+        let total = self.drawn() - self.down_payment_and_prepayment_principal();
         let scheduled = |state: &Self, index: &usize| {
             state.rows.get(*index).map_or(Money::ZERO, ScheduleRow::principal_scheduled)
         };
@@ -196,7 +196,7 @@ impl LoanLifecycle<'_> {
         }
     }
 
-    pub(super) fn non_instalment_principal(&self) -> Money {
+    pub(super) fn down_payment_and_prepayment_principal(&self) -> Money {
         let is_non_instalment =
             |row: &&ScheduleRow| matches!(row.kind, RowKind::DownPayment | RowKind::Prepayment);
         self.rows.iter().filter(is_non_instalment).map(ScheduleRow::principal_scheduled).sum()

@@ -13,7 +13,7 @@
 
 use super::event::{Event, EventKind};
 use super::loans::Loans;
-use super::pricing::{Points, Repricing};
+use super::pricing::{PercentagePoints, Repricing};
 use super::product::{Product, percent_exceeds};
 use super::record::Loan;
 use super::register::{LoanSlot, to_usize};
@@ -72,20 +72,20 @@ impl<'a> AnnouncedLoanRates<'a> {
     }
 
     /// Returns the margin of a floating rate: the rate that was last agreed, less the reference at that time.
-    pub(crate) fn margin(&self, events: &[Event]) -> Option<Points> {
+    pub(crate) fn margin(&self, events: &[Event]) -> Option<PercentagePoints> {
         let agreed = latest_rate_change(events.iter().filter(|event| !is_bank_generated_id(event.id)));
         let (rate, reference) = match agreed {
             Some((event, rate)) => (rate, self.reference_rate_on(event.effective_on)?),
             None => (self.terms.rate.percent, self.product.pricing.floating_rate?.reference),
         };
-        Some(Points::from_percent(rate).minus(Points::from_percent(reference)))
+        Some(PercentagePoints::from_percent(rate).minus(PercentagePoints::from_percent(reference)))
     }
 
     /// Returns the rate that the product prescribes on a day.
     pub(crate) fn prescribed_rate_on(&self, day: Day, events: &[Event]) -> Option<Percent> {
         let announced = self.announced_rate_on(day)?;
         let percent = match self.margin(events) {
-            Some(margin) => Points::from_percent(announced).plus(margin).to_percent()?,
+            Some(margin) => PercentagePoints::from_percent(announced).plus(margin).to_percent()?,
             None => announced,
         };
         let basis = self.terms.rate.basis;

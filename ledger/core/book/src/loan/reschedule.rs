@@ -76,7 +76,7 @@ impl LoanLifecycle<'_> {
             .iter()
             .skip(first)
             .enumerate()
-            .map(|(count, day)| self.shifted_due_date(to, *day, from, count));
+            .map(|(count, day)| self.due_date_after_move(to, *day, from, count));
         let moved: Vec<Day> = moved.collect::<Option<_>>().ok_or(LoanStatus::DueDateOutOfRange)?;
         let mut start = before;
         let keeps_past = self.event_behaviour.keeps_past_days_when_moving_due_dates();
@@ -260,14 +260,14 @@ impl LoanLifecycle<'_> {
         row.replan_interest(accrual::round_interest(self.contract, &exact));
     }
 
-    fn shifted_due_date(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
-        match self.instalment_period() {
+    fn due_date_after_move(&self, to: Day, old: Day, old_first: Day, count: usize) -> Option<Day> {
+        match self.repayment_frequency() {
             Some(period) => to.plus_periods(period, u32::try_from(count).ok()?),
             None => to.plus_days(i64::from(old_first.days_until(old))),
         }
     }
 
-    pub(crate) fn instalment_period(&self) -> Option<Period> {
+    pub(crate) fn repayment_frequency(&self) -> Option<Period> {
         match &self.terms.timing {
             Timing::Regular { period, .. } => Some(*period),
             Timing::Dates { period, .. } => *period,
@@ -282,7 +282,7 @@ impl LoanLifecycle<'_> {
         }
         let due_dates =
             due_dates.split_off(self.schedule_start().prior_instalment_count.min(due_dates.len()));
-        self.terms.timing = Timing::Dates { due_dates, period: self.instalment_period() };
+        self.terms.timing = Timing::Dates { due_dates, period: self.repayment_frequency() };
         self.sort_rows();
         self.assign_interest_periods(first)
     }
@@ -439,7 +439,7 @@ impl LoanLifecycle<'_> {
             return Err(LoanStatus::InstalmentsPaidInAdvance);
         }
         let mut due_dates = self.due_dates();
-        let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let period = self.repayment_frequency().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let (anchor_index, anchor) =
             self.anchor_due_date(&due_dates, period).ok_or(LoanStatus::EventMustNotPrecedeDisbursement)?;
         while due_dates.len() < target_count {
@@ -476,7 +476,7 @@ impl LoanLifecycle<'_> {
     /// that term had been agreed at origination. After a prepayment or rescheduling, interest accrues from
     /// the day of that event.
     fn change_bullet_term(&mut self, periods: u16, on: Day) -> Result<(), LoanStatus> {
-        let period = self.instalment_period().ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let period = self.repayment_frequency().ok_or(LoanStatus::PeriodMustBeKnown)?;
         let start_date = self.schedule_start_date();
         // Reject the new term after an early settlement: the schedule would bill the settled amount's interest a second time.
         if self.early_settlements.iter().any(|settlement| settlement.settled_on >= start_date) {

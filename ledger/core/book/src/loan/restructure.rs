@@ -44,7 +44,7 @@ impl LoanLifecycle<'_> {
         new_rate: Option<Percent>,
         on: Day,
     ) -> Result<(), LoanStatus> {
-        let period = period.or_else(|| self.instalment_period()).ok_or(LoanStatus::PeriodMustBeKnown)?;
+        let period = period.or_else(|| self.repayment_frequency()).ok_or(LoanStatus::PeriodMustBeKnown)?;
         let due_dates = self.new_due_dates(first_due_on, (periods, period), on)?;
         self.reschedule_debt(
             NewSchedule { new_rate, ..NewSchedule::from_due_dates(due_dates, Some(period)) },
@@ -59,7 +59,7 @@ impl LoanLifecycle<'_> {
         if due_dates.is_empty() {
             return Err(LoanStatus::PeriodsMustExceedPast);
         }
-        self.reschedule_debt(NewSchedule::from_due_dates(due_dates, self.instalment_period()), on)
+        self.reschedule_debt(NewSchedule::from_due_dates(due_dates, self.repayment_frequency()), on)
     }
 
     /// Moves an overdue instalment, given by its index and due date, and all later ones to new due dates.
@@ -72,7 +72,7 @@ impl LoanLifecycle<'_> {
         let kept = u16::try_from(first.saturating_sub(self.schedule_start().prior_instalment_count))
             .unwrap_or(u16::MAX);
         let principal_grace_periods = self.grace_in_instalments().principal.saturating_sub(kept);
-        let schedule = NewSchedule::from_due_dates(due_dates, self.instalment_period());
+        let schedule = NewSchedule::from_due_dates(due_dates, self.repayment_frequency());
         self.reschedule_debt(
             NewSchedule { first_moved_due_date: Some(from), principal_grace_periods, ..schedule },
             on,

@@ -16,7 +16,7 @@ use zerocopy::IntoBytes;
 pub(super) const COLUMN_BYTES: usize = 4;
 
 /// The number of bytes read at once. It covers 32 bits at any bit offset.
-const READ_WINDOW_BYTES: usize = 8;
+const BIT_UNPACK_WORD_BYTES: usize = 8;
 
 /// A column whose value differs between rows.
 #[derive(Clone, Copy)]
@@ -45,7 +45,7 @@ pub(crate) struct PackedRows {
     column_minimums: Box<[u8]>,
     varying_columns: Box<[VaryingColumn]>,
     row_bits: usize,
-    /// The bit-packed rows, followed by [`READ_WINDOW_BYTES`] of padding.
+    /// The bit-packed rows, followed by [`BIT_UNPACK_WORD_BYTES`] of padding.
     packed_data: Box<[u8]>,
 }
 
@@ -68,7 +68,7 @@ fn minimums_and_widths(rows: &[u8], row_bytes: usize) -> (Vec<u8>, Vec<u8>) {
 }
 
 impl PackedRows {
-    fn with_layout_only(minimums: &[u8], widths: &[u8]) -> Self {
+    fn from_minimums_and_widths(minimums: &[u8], widths: &[u8]) -> Self {
         let columns = (0..=u16::MAX).zip(column_values(minimums)).zip(widths);
         let columns = columns.map(|((column_index, min), width)| VaryingColumn {
             min,
@@ -85,14 +85,14 @@ impl PackedRows {
 
     /// Returns the size of `packed_data` in bytes for this many rows.
     fn packed_bytes(&self, count: usize) -> usize {
-        (self.row_bits * count).div_ceil(8) + READ_WINDOW_BYTES
+        (self.row_bits * count).div_ceil(8) + BIT_UNPACK_WORD_BYTES
     }
 
     /// Packs consecutive rows of `row_bytes` each, which must be a positive multiple of [`COLUMN_BYTES`].
     pub(crate) fn pack(rows: &[u8], row_bytes: usize) -> Self {
         assert!(row_bytes.is_multiple_of(COLUMN_BYTES), "a row consists of whole columns");
         let (minimums, widths) = minimums_and_widths(rows, row_bytes);
-        let packed = Self::with_layout_only(&minimums, &widths);
+        let packed = Self::from_minimums_and_widths(&minimums, &widths);
         let mut bits = vec![0; packed.packed_bytes(rows.len() / row_bytes)];
         let (mut buffer, mut buffered_bits, mut written) = (0_u64, 0_usize, 0_usize);
         for row in rows.chunks_exact(row_bytes) {
@@ -101,7 +101,7 @@ impl PackedRows {
                 let value = u32::from_le_bytes(values[usize::from(column.column_index)]);
                 buffer |= u64::from(value - column.min) << buffered_bits;
                 buffered_bits += usize::from(column.width_bits);
-                bits[written..written + READ_WINDOW_BYTES].copy_from_slice(&buffer.to_le_bytes());
+                bits[written..written + BIT_UNPACK_WORD_BYTES].copy_from_slice(&buffer.to_le_bytes());
                 let full_bytes = buffered_bits / 8;
                 (buffer, buffered_bits) = (buffer >> (full_bytes * 8), buffered_bits % 8);
                 written += full_bytes;
@@ -125,7 +125,7 @@ impl PackedRows {
     pub(crate) fn decode(bytes: &[u8], row_bytes: usize, count: usize) -> Option<Self> {
         let (minimums, rest) = bytes.split_at_checked(row_bytes)?;
         let (widths, bits) = rest.split_at_checked(row_bytes / COLUMN_BYTES)?;
-        let packed = Self::with_layout_only(minimums, widths);
+        let packed = Self::from_minimums_and_widths(minimums, widths);
         let is_valid = row_bytes.is_multiple_of(COLUMN_BYTES)
             && widths.iter().all(|width| u32::from(*width) <= u32::BITS)
             && bits.len() == packed.packed_bytes(count);

@@ -90,10 +90,10 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
 
     #[cold]
     fn unpacked_cold_records(&self) -> &[T] {
-        self.unpacked_cold_records.get_or_init(|| self.unpack_all())
+        self.unpacked_cold_records.get_or_init(|| self.unpack_all_cold_records())
     }
 
-    fn unpack_all(&self) -> Box<[T]> {
+    fn unpack_all_cold_records(&self) -> Box<[T]> {
         let mut records = vec![T::new_zeroed(); self.cold_len];
         self.packed_cold_records.with_rows(|rows| rows.read_all(records.as_mut_bytes()));
         records.into_boxed_slice()
@@ -101,7 +101,8 @@ impl<T: Copy + FromBytes + IntoBytes + Immutable> PackedPage<T> {
 
     /// Returns copies of all records, without keeping the cold ones unpacked.
     pub(crate) fn read_all(&self) -> Vec<T> {
-        let cold = self.unpacked_cold_records.get().cloned().unwrap_or_else(|| self.unpack_all());
+        let cold =
+            self.unpacked_cold_records.get().cloned().unwrap_or_else(|| self.unpack_all_cold_records());
         let record = |index| match self.locate(index) {
             HotOrColdPosition::Hot(position) => self.hot_records[position],
             HotOrColdPosition::Cold(position) => cold[position],

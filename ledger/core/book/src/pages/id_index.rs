@@ -83,7 +83,7 @@ pub(crate) struct IdIndex {
 }
 
 fn entry_at(bytes: &[u8], position: usize) -> IdSlotEntry {
-    let entry = FieldReader::new(&bytes[position * ENTRY_BYTES..]).read_index_entry();
+    let entry = FieldReader::new(&bytes[position * ENTRY_BYTES..]).read_id_slot_entry();
     entry.expect("a leaf's entries fit in its page")
 }
 
@@ -238,7 +238,7 @@ impl IdIndex {
             assert!(page < 1 << (u32::BITS - INDEX_TAG_BITS), "an index has fewer than 2^24 leaves");
             let mut writer = FieldWriter { bytes: Vec::with_capacity(PAGE_BYTES) };
             for entry in part {
-                writer.write_index_entry(*entry);
+                writer.write_id_slot_entry(*entry);
             }
             writer.bytes.resize(PAGE_BYTES, 0);
             self.uncheckpointed_pages.insert(page, Arc::new(writer.bytes));
@@ -292,10 +292,10 @@ impl IdIndex {
     pub(super) fn encode(&self, writer: &mut FieldWriter) {
         writer.u32(self.allocated_page_count);
         writer.list(&self.levels, |writer, level| {
-            writer.write_index_entry(level.compaction_cursor);
+            writer.write_id_slot_entry(level.compaction_cursor);
             writer.map(&level.leaves, |writer, (first, leaf)| {
-                writer.write_index_entry(*first);
-                writer.write_index_entry(leaf.last_entry);
+                writer.write_id_slot_entry(*first);
+                writer.write_id_slot_entry(leaf.last_entry);
                 writer.u32(leaf.page);
                 writer.u16(leaf.len);
             });
@@ -309,11 +309,14 @@ impl IdIndex {
         }
         for _ in 0..reader.u16()? {
             let mut level =
-                LeafLevel { compaction_cursor: reader.read_index_entry()?, ..LeafLevel::default() };
+                LeafLevel { compaction_cursor: reader.read_id_slot_entry()?, ..LeafLevel::default() };
             for _ in 0..reader.u32()? {
-                let first = reader.read_index_entry()?;
-                let leaf =
-                    Leaf { last_entry: reader.read_index_entry()?, page: reader.u32()?, len: reader.u16()? };
+                let first = reader.read_id_slot_entry()?;
+                let leaf = Leaf {
+                    last_entry: reader.read_id_slot_entry()?,
+                    page: reader.u32()?,
+                    len: reader.u16()?,
+                };
                 if first > leaf.last_entry
                     || leaf.page >= index.allocated_page_count
                     || usize::from(leaf.len) > LEAF_ENTRIES_MAX
@@ -330,14 +333,14 @@ impl IdIndex {
 }
 
 impl FieldWriter {
-    fn write_index_entry(&mut self, (id, slot): IdSlotEntry) {
+    fn write_id_slot_entry(&mut self, (id, slot): IdSlotEntry) {
         self.u128(id);
         self.u64(slot);
     }
 }
 
 impl FieldReader<'_> {
-    fn read_index_entry(&mut self) -> Option<IdSlotEntry> {
+    fn read_id_slot_entry(&mut self) -> Option<IdSlotEntry> {
         Some((self.u128()?, self.u64()?))
     }
 }

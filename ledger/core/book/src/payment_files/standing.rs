@@ -139,7 +139,7 @@ impl StandingInstructions {
     }
 
     /// Returns all selected instructions.
-    pub fn find(&self, filter: InstructionFilter) -> StandingInstructionListing {
+    pub fn list_matching(&self, filter: InstructionFilter) -> StandingInstructionListing {
         let found = self.after("", filter).cloned().collect();
         StandingInstructionListing { found, begun: self.started_through, next_on: self.next_due_date() }
     }
@@ -152,7 +152,7 @@ impl StandingInstructions {
     /// Returns the first rule that an instruction command violates, in the order of [`BatchStatus`].
     pub(super) fn validate(&self, command: &BatchOperation) -> Option<BatchStatus> {
         match command {
-            BatchOperation::Instruct(requested) => self.validate_instruction(requested),
+            BatchOperation::Instruct(requested) => self.validate_new_instruction(requested),
             BatchOperation::Withdraw { name, by } => match self.by_name.get(name) {
                 None => Some(BatchStatus::NotFound),
                 Some(existing) if existing.cancelled_by.is_empty() => {
@@ -170,7 +170,7 @@ impl StandingInstructions {
         }
     }
 
-    fn validate_instruction(&self, requested: &Instruction) -> Option<BatchStatus> {
+    fn validate_new_instruction(&self, requested: &Instruction) -> Option<BatchStatus> {
         if requested.name.is_empty() {
             return Some(BatchStatus::KeyMustNotBeZero);
         }
@@ -304,7 +304,11 @@ mod tests {
             [BatchStatus::Exists, BatchStatus::AlreadyEnded]
         );
         let standing = batches.standing_instructions();
-        assert_eq!(standing.find(InstructionFilter::OfDay).found.len(), 1, "that day's file is unchanged");
+        assert_eq!(
+            standing.list_matching(InstructionFilter::OfDay).found.len(),
+            1,
+            "that day's file is unchanged"
+        );
         assert_eq!(
             (standing.next_due_date(), standing.last_started_day()),
             (None, parse_business_date("2026-02-28"))

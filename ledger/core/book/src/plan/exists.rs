@@ -45,7 +45,7 @@ fn previous_failure_status(request: TransferRequest<'_>, tombstone: &Transfer) -
     stored_status.filter(is_repeatable).unwrap_or(Status::IdAlreadyFailed)
 }
 
-fn first_violation(rules: &[(bool, Status)]) -> Option<Status> {
+fn first_mismatch_status(rules: &[(bool, Status)]) -> Option<Status> {
     rules.iter().find_map(|(is_violated, status)| is_violated.then_some(*status))
 }
 
@@ -68,11 +68,11 @@ fn compare_with_record<'a>(
         (transfer.timeout != existing.timeout, Status::ExistsWithDifferentTimeout),
     ];
     let resolution_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
-    first_violation(&first).or_else(|| {
+    first_mismatch_status(&first).or_else(|| {
         if transfer.flags.intersects(resolution_flags) {
-            first_violation(&resolution_field_mismatches(transfer, existing, reserved()))
+            first_mismatch_status(&resolution_field_mismatches(transfer, existing, reserved()))
         } else {
-            first_violation(&field_mismatches(transfer, existing))
+            first_mismatch_status(&field_mismatches(transfer, existing))
         }
     })
 }

@@ -25,7 +25,7 @@ impl PlanningView<'_> {
     /// Checks a transfer from an account that has a rule or a hold. Returns the status of the first violated
     /// restriction.
     #[cold]
-    pub(crate) fn transfer_violation(
+    pub(crate) fn transfer_restriction_violation(
         &self,
         payer: (AccountSlot, &Account),
         payee: &Account,

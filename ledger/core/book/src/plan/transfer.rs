@@ -238,7 +238,7 @@ impl PlanningView<'_> {
             return request.reject_with(status);
         }
         if debit.flags.contains(AccountFlags::RESTRICTED)
-            && let Some(status) = self.transfer_violation(
+            && let Some(status) = self.transfer_restriction_violation(
                 (sides.debit_slot, debit),
                 credit,
                 request.transfer,

@@ -204,7 +204,7 @@ impl Book {
     /// Returns at most `filter.limit` matching transfers from the tail, ordered by timestamp.
     pub fn query_tail_transfers(&self, filter: &QueryFilter) -> Vec<Transfer> {
         let Some(range) = filter.range() else { return Vec::new() };
-        self.collect_matching_tail_records(filter.reversed, filter.limit, |record| {
+        self.collect_tail_transfers(filter.reversed, filter.limit, |record| {
             range.holds(record.timestamp) && filter.matches_transfer(record)
         })
     }
@@ -212,12 +212,12 @@ impl Book {
     /// Returns at most `filter.limit` matching transfers of one account from the tail, ordered by timestamp.
     pub fn tail_account_transfers(&self, filter: &AccountFilter) -> Vec<Transfer> {
         let Some(range) = filter.range() else { return Vec::new() };
-        self.collect_matching_tail_records(filter.reversed, filter.limit, |record| {
+        self.collect_tail_transfers(filter.reversed, filter.limit, |record| {
             range.holds(record.timestamp) && filter.matches(record)
         })
     }
 
-    fn collect_matching_tail_records(
+    fn collect_tail_transfers(
         &self,
         reversed: bool,
         limit: u32,

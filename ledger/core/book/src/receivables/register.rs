@@ -184,7 +184,7 @@ impl Receivables {
         all.into_iter()
     }
 
-    pub(crate) fn insert_receivable(&mut self, claim: Claim) -> u32 {
+    pub(crate) fn insert_claim(&mut self, claim: Claim) -> u32 {
         let index = to_u32(self.claims.push(claim));
         self.index_claim(index);
         index
@@ -202,7 +202,7 @@ impl Receivables {
     }
 
     /// Appends the assignment of a part to its claim's history and indexes it. The claim's parts are not changed.
-    pub(crate) fn record_assignment(&mut self, assignment: Assignment) -> u32 {
+    pub(crate) fn append_assignment_to_history(&mut self, assignment: Assignment) -> u32 {
         let index = to_u32(self.assignments.push(assignment));
         let link = index.saturating_add(1);
         let claim = *self.claim_at(assignment.claim_index);
@@ -253,7 +253,7 @@ impl Receivables {
     }
 
     /// Records that a cross-shard payment was delivered or rejected.
-    pub(crate) fn record_payment_outcome(&mut self, index: u32, is_paid: bool) {
+    pub(crate) fn set_payment_outcome_flags(&mut self, index: u32, is_paid: bool) {
         self.assignments_in_flight.remove(&index);
         let assignment = self.assignments.get_mut(to_usize(index));
         assignment.flags &= !FLAG_PAYMENT_IN_FLIGHT;
@@ -391,7 +391,7 @@ impl Receivables {
     }
 
     /// Reduces a claim's outstanding amount by a payment from the debtor. The claim's parts are not changed.
-    pub(crate) fn record_debtor_payment(&mut self, index: u32, amount: u128) {
+    pub(crate) fn reduce_outstanding_amount(&mut self, index: u32, amount: u128) {
         let claim = self.claims.get_mut(to_usize(index));
         claim.outstanding = claim.outstanding.saturating_sub(amount);
     }
@@ -479,10 +479,10 @@ impl Receivables {
     /// # Errors
     /// Returns an error message if the bytes and the tables are inconsistent.
     pub(crate) fn restore(tables: ReceivableTables) -> Result<Self, RestoreError> {
-        Self::read(tables).ok_or(RestoreError::CorruptReceivables)
+        Self::from_checkpoint_tables(tables).ok_or(RestoreError::CorruptReceivables)
     }
 
-    fn read(tables: ReceivableTables) -> Option<Self> {
+    fn from_checkpoint_tables(tables: ReceivableTables) -> Option<Self> {
         let ReceivableTables { encoded_free_list_head, claims, parts, assignments, guarantors } = tables;
         let mut receivables = Self { claims, claim_parts: parts, assignments, guarantors, ..Self::default() };
         let mut reader = FieldReader::new(&encoded_free_list_head);
@@ -603,7 +603,7 @@ mod tests {
         let holders = [1, 2, 3, 4, 5].map(AccountId::new);
         let mut receivables = Receivables::default();
         for id in 1..=3 {
-            let index = receivables.insert_receivable(Claim {
+            let index = receivables.insert_claim(Claim {
                 id,
                 amount: 1_000,
                 outstanding: 1_000,

@@ -15,8 +15,8 @@ use crate::quantity::{AccountId, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
-    Compounding, Deposit, DepositStatus, InterestPosting, MaturedOn, Movement, PeriodEnd, PostingKind,
-    interest_on_principal, interest_on_principal_before_version_5,
+    Compounding, Deposit, DepositStatus, InterestPosting, MaturedOn, Movement, PostingKind,
+    PostingPeriodBoundary, interest_on_principal, interest_on_principal_before_version_5,
 };
 use fen_terms::Day;
 
@@ -198,7 +198,7 @@ impl Book {
     }
 
     /// Returns the period ends of a deposit according to its terms, starting with the open period.
-    fn period_end_dates(&self, index: u32) -> impl Iterator<Item = PeriodEnd> {
+    fn period_end_dates(&self, index: u32) -> impl Iterator<Item = PostingPeriodBoundary> {
         let record = self.deposits.record(index);
         let running = self.savings_calculator(
             &self.deposits.product_version_by_index(record.product_version_index).terms,

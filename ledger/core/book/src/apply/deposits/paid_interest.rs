@@ -46,7 +46,7 @@ impl Book {
         let (today, current_balance) = (self.loans.today(), self.value_dated_balance(index));
         self.track_paid_interest(index, current_balance.saturating_sub(net));
         if self.deposits.update_non_earning_interest_state(index, |paid| {
-            paid.record_posted_interest(today, current_balance, net)
+            paid.record_posted_interest(today, current_balance, net);
         }) {
             self.refresh_uncompounded_interest(index);
         } else {
@@ -66,7 +66,7 @@ impl Book {
         let has_overdraft_interest =
             self.deposits.product_version_by_index(record.product_version_index).terms.overdraft.is_some();
         if self.deposits.update_non_earning_interest_state(index, |paid| {
-            paid.clamp_non_earning_interest(has_overdraft_interest)
+            paid.clamp_non_earning_interest(has_overdraft_interest);
         }) {
             return self.refresh_uncompounded_interest(index);
         }

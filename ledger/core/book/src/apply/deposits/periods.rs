@@ -11,7 +11,7 @@ use crate::deposit::product::{ChargedOverdraftDays, Charges, DepositProduct, yea
 use crate::deposit::register::{DepositRecord, FLAG_MONTHLY_FEE_CHARGED, day_from_number};
 use crate::prefetch::Prefetch;
 use crate::quantity::{Amount, Timestamp};
-use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PeriodEnd};
+use fen_deposits::{BalanceRule, ChangeRule, DepositStatus, EarnedInPeriod, PostingPeriodBoundary};
 use fen_terms::{Day, Money};
 
 /// A savings period whose interest is not posted yet.
@@ -23,7 +23,7 @@ pub(crate) struct UnpostedInterestPeriod {
     /// The first day after the period.
     pub(crate) to: Day,
     /// The scheduled end of the period; `None` if the deposit is closed before then.
-    pub(crate) scheduled_end: Option<PeriodEnd>,
+    pub(crate) scheduled_end: Option<PostingPeriodBoundary>,
 }
 
 /// Adds an amount to all balances from a day on.

@@ -32,7 +32,7 @@ use crate::reversal::returned_payment;
 use crate::transfer::{Transfer, TransferFlags};
 use fen_deposits::{
     BalanceRule, Compounding, Deposit, DepositStatus, DepositTerms, InterestPosting, Movement, PostingKind,
-    RateChange, interest_on_balance,
+    RateChange, postings_withdrawing_interest_first,
 };
 use fen_terms::Day;
 
@@ -329,7 +329,7 @@ impl Book {
             // The ledger does not record which withdrawals from savings were made with notice.
             let terms = DepositTerms { early: None, ..terms.clone() };
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
-            interest_on_balance(&deposit, &paid.reversals())
+            postings_withdrawing_interest_first(&deposit, &paid.reversals())
         };
         let (corrected, _) = paid.with_value_date_change(
             balance,

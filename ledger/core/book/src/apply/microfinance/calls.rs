@@ -64,7 +64,7 @@ impl Book {
         let loan = self.find_securable_loan(ids)?;
         let link = loan.security_link(guarantor, SecurityProviderRole::Guarantor);
         let liability = self.guarantor_liability(&link).ok_or(Status::GuaranteeNotFound)?;
-        let callable = self.callable_amount(guarantor, loan.id, liability)
+        let callable = self.funded_guarantee_amount(guarantor, loan.id, liability)
             - self.microfinance.cross_shard_security.security_link_state(&link).called_uncollected;
         let amount = self.arrears_not_yet_called(&loan)?.min(callable);
         require(amount.is_positive(), Status::NothingToCall)?;
@@ -133,7 +133,7 @@ impl Book {
         let liability = self.guarantor_liability(&link).unwrap_or_default();
         let id = bank_generated_transfer_id(Timestamp::new(after.get().saturating_add(1))).get();
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
-            self.collect_for_takings_loan(key, (payer, amount), after);
+            self.post_takings_repayment(key, (payer, amount), after);
         } else {
             let act = if loan.is_written_off {
                 LoanAction::Recover { account_id, amount: amount.to_amount() }

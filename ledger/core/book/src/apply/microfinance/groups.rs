@@ -43,7 +43,7 @@ impl Book {
         if is_owed { Err(Status::GroupHasLoans) } else { Ok(()) }
     }
 
-    pub(super) fn check_group_is_current(&self, leader: AccountId) -> Result<(), Status> {
+    pub(super) fn check_no_group_loan_overdue(&self, leader: AccountId) -> Result<(), Status> {
         let is_overdue = self.unpaid_group_loans(leader).any(|loan| loan.overdue.is_positive());
         if is_overdue { Err(Status::GroupInArrears) } else { Ok(()) }
     }
@@ -106,7 +106,7 @@ impl Book {
         require(!is_secured, AgreementStatus::Exists)?;
         require(loan.debt.is_positive(), Status::NothingOwed)?;
         require(!loan.overdue.is_positive(), Status::GroupInArrears)?;
-        self.check_group_is_current(leader)?;
+        self.check_no_group_loan_overdue(leader)?;
         self.security_mut(&loan).liable_group_leader = Some(leader);
         if let Some(group) = self.microfinance.joint_liability_groups.get_mut(&leader) {
             group.loans.insert(loan.id);

@@ -192,7 +192,7 @@ impl Book {
     }
 
     /// Returns the part of a guarantor's hold that the account's balance covers after all other holds.
-    pub(super) fn local_callable_amount(
+    pub(super) fn local_funded_guarantee_amount(
         &self,
         guarantor: AccountId,
         loan_id: LoanId,
@@ -219,9 +219,14 @@ impl Book {
     }
 
     /// Returns the part of a guarantor's liability that their held savings cover, on whichever shard they are.
-    pub(super) fn callable_amount(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
+    pub(super) fn funded_guarantee_amount(
+        &self,
+        guarantor: AccountId,
+        loan_id: LoanId,
+        liability: Money,
+    ) -> Money {
         if self.is_local_account(guarantor) {
-            return self.local_callable_amount(guarantor, loan_id, liability);
+            return self.local_funded_guarantee_amount(guarantor, loan_id, liability);
         }
         self.remote_party_available_amount(loan_id, guarantor, SecurityProviderRole::Guarantor)
             .unwrap_or(liability)
@@ -232,7 +237,9 @@ impl Book {
     fn guarantee_and_collateral_cover(&self, id: LoanId, security: &LoanSecurity) -> (Money, Money) {
         let guarantees = security.guarantees.iter();
         let held = guarantees
-            .map(|(guarantor, guarantee)| self.callable_amount(*guarantor, id, guarantee.amount_on_hold))
+            .map(|(guarantor, guarantee)| {
+                self.funded_guarantee_amount(*guarantor, id, guarantee.amount_on_hold)
+            })
             .sum();
         let pledges = security.pledges.keys().filter_map(|key| self.pledge_view(id, *key));
         (held, pledges.map(|pledge| pledge.covered_amount).sum())
@@ -262,7 +269,7 @@ impl Book {
             held: if self.is_local_account(guarantor) {
                 self.locally_held_liability(guarantor, loan_id, guarantee.amount_on_hold)
             } else {
-                self.callable_amount(guarantor, loan_id, guarantee.amount_on_hold)
+                self.funded_guarantee_amount(guarantor, loan_id, guarantee.amount_on_hold)
             },
             paid_by_guarantor: guarantee.paid_by_guarantor,
         })

@@ -20,7 +20,7 @@ fn message_delivery_operation(from: AccountId, to: AccountId, payload: Payload) 
     AgreementOperation { account_id: to, effective_on: BusinessDate::default(), act }
 }
 
-fn reply_payload(result: Result<(), MicrofinanceStatus>) -> Payload {
+fn inquiry_result_to_payload(result: Result<(), MicrofinanceStatus>) -> Payload {
     result.map_or_else(Payload::Rejected, |()| Payload::InquiryPassed)
 }
 
@@ -88,11 +88,15 @@ impl Book {
         };
         let reply = match payload {
             Payload::ListUndelivered(loan_id) => return Some(self.outbox_for_account_and_loan(to, *loan_id)),
-            Payload::CoverInquiry(link, amount) => reply_payload(self.check_security_party(link, *amount)),
-            Payload::ArrearsInquiry(leader) => reply_payload(self.check_group_is_current(*leader)),
+            Payload::CoverInquiry(link, amount) => {
+                inquiry_result_to_payload(self.check_security_party(link, *amount))
+            }
+            Payload::ArrearsInquiry(leader) => {
+                inquiry_result_to_payload(self.check_no_group_loan_overdue(*leader))
+            }
             Payload::GroupInquiry { ledger, is_member, has_leavers } => {
                 let may_join = if *is_member { self.check_group_member(*from, to, *ledger) } else { Ok(()) };
-                reply_payload(may_join.and(if *has_leavers {
+                inquiry_result_to_payload(may_join.and(if *has_leavers {
                     self.check_group_is_repaid(*from)
                 } else {
                     Ok(())

@@ -192,12 +192,12 @@ impl Book {
                 Timestamp::new(after.get().saturating_add(1)),
             );
         }
-        self.collect_for_takings_loan(key, (key.0, amount), after);
+        self.post_takings_repayment(key, (key.0, amount), after);
         Ok(())
     }
 
     /// Repays a takings loan from an account that has the funds.
-    pub(super) fn collect_for_takings_loan(
+    pub(super) fn post_takings_repayment(
         &mut self,
         key: TakingsLoanKey,
         (payer, amount): (AccountSlot, Money),

@@ -343,7 +343,7 @@ impl Book {
         }
         let value_dated =
             if self.behaviour().pays_remote_holders_on_the_due_date() { FLAG_VALUE_DATED } else { 0 };
-        let assignment = self.receivables.record_assignment(Assignment {
+        let assignment = self.receivables.append_assignment_to_history(Assignment {
             id,
             from: due.holder,
             to: due.payer,

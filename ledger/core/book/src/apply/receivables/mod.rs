@@ -181,8 +181,8 @@ impl Book {
             overdue_loan_product_id: request.late_payment_terms.product_id,
             ..Claim::default()
         };
-        let claim_index = self.receivables.insert_receivable(claim.with_amount_on_hold(held));
-        self.receivables.record_assignment(Assignment {
+        let claim_index = self.receivables.insert_claim(claim.with_amount_on_hold(held));
+        self.receivables.append_assignment_to_history(Assignment {
             id,
             from: debtor,
             to: request.supplier,
@@ -339,7 +339,7 @@ impl Book {
         timestamp: Timestamp,
     ) {
         let recourse = if request.with_recourse { FLAG_WITH_RECOURSE } else { 0 };
-        let assignment = self.receivables.record_assignment(Assignment {
+        let assignment = self.receivables.append_assignment_to_history(Assignment {
             id: request.id,
             from: request.from,
             to: request.to,
@@ -413,7 +413,7 @@ impl Book {
             }
             let guarantor = match existing.kind() {
                 Some(Hand::Paid) => {
-                    self.receivables.record_debtor_payment(claim_index, amount);
+                    self.receivables.reduce_outstanding_amount(claim_index, amount);
                     continue;
                 }
                 Some(Hand::Returned) => self.receivables.previous_guarantor(guarantor),
@@ -491,7 +491,7 @@ impl Book {
             };
         }
         self.complete_assignment(assignment_index, is_paid);
-        self.receivables.record_payment_outcome(assignment_index, is_paid);
+        self.receivables.set_payment_outcome_flags(assignment_index, is_paid);
         if is_paid {
             self.update_discounts(assignment_index);
         }

@@ -38,7 +38,7 @@ impl Book {
 
     /// Builds the new payment for each receivable sale in a command that reverses an earlier sale. Each references
     /// the original payment, which storage must prefetch.
-    pub fn sale_reversals(&self, command: &Command<'_>) -> Vec<Transfer> {
+    pub fn build_sale_reversal_payments(&self, command: &Command<'_>) -> Vec<Transfer> {
         let Command::Agreements(body) = command else { return Vec::new() };
         if !self.receivables.has_claims() {
             return Vec::new();

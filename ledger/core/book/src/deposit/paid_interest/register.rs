@@ -67,7 +67,7 @@ impl Deposits {
         if self.value_date_movements.has_day_ended(index, today) {
             let value_dated_balance = balance.saturating_sub(self.sparse_details.future_dated_amount(index));
             self.update_non_earning_interest_state(index, |paid| {
-                paid.advance_to_day(today, value_dated_balance)
+                paid.advance_to_day(today, value_dated_balance);
             });
         }
     }

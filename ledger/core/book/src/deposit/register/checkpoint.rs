@@ -148,7 +148,7 @@ impl Deposits {
         }
         let deposits = self.records.len();
         let fits = self.sweeps.indexes_in_bounds(deposits)
-            && self.sparse_details.has_valid_indices(deposits)
+            && self.sparse_details.has_valid_deposit_indices(deposits)
             && self.value_date_movements.indexes_in_bounds(deposits);
         fits.then_some(())
     }

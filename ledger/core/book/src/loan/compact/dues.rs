@@ -17,7 +17,7 @@ impl CompactLoanState {
 
 impl CompactLoan<'_> {
     /// Returns the scheduled principal and interest of the instalments due from the date `first` up to, but excluding, `end`.
-    pub(crate) fn scheduled_amount_between(&mut self, first: Day, end: Day) -> Money {
+    pub(crate) fn scheduled_amount_between_dates(&mut self, first: Day, end: Day) -> Money {
         self.instalments.calculate_through(0, end);
         let rows = self.instalments.iter().filter(|row| (first..end).contains(&row.due_on));
         rows.map(|row| row.principal + row.interest).sum()

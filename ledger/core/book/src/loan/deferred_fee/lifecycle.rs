@@ -33,7 +33,7 @@ impl LoanLifecycle<'_> {
     }
 
     /// Returns the disbursement fees that are not income as of a day.
-    fn fee_not_earned(&self, product: &Product, as_of: Day) -> Money {
+    fn unearned_disbursement_fees(&self, product: &Product, as_of: Day) -> Money {
         if !product.pricing.amortises_fee {
             return Money::ZERO;
         }
@@ -63,13 +63,13 @@ impl LoanLifecycle<'_> {
         if self.loss_date_and_principal().is_some() {
             Money::ZERO
         } else {
-            self.fee_not_earned(product, as_of)
+            self.unearned_disbursement_fees(product, as_of)
         }
     }
 
     /// Takes the unearned fees out of a position's income.
     pub(in crate::loan) fn defer_fees(&self, position: &mut Position, product: &Product, as_of: Day) {
-        let unearned = self.fee_not_earned(product, as_of);
+        let unearned = self.unearned_disbursement_fees(product, as_of);
         if unearned.is_positive() {
             position[Role::FeeIncome] += unearned;
             position

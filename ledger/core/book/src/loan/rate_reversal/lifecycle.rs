@@ -1,6 +1,6 @@
 //! Saves and restores the plan around a change of rate.
 
-use super::{PlanBeforeRateChange, PlannedRow};
+use super::{PlanBeforeRateChange, SavedPlanRow};
 use crate::loan::lifecycle::LoanLifecycle;
 use fen_terms::Day;
 
@@ -12,7 +12,7 @@ impl LoanLifecycle<'_> {
         if is_saved || !self.event_behaviour.ignores_unchanged_terms() {
             return;
         }
-        let rows = self.rows.iter().filter(|row| row.due_on > rate_changed_on).map(|row| PlannedRow {
+        let rows = self.rows.iter().filter(|row| row.due_on > rate_changed_on).map(|row| SavedPlanRow {
             row_key: row.key,
             constant_amount: row.level,
             interest: row.interest_planned,

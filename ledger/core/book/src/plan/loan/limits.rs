@@ -172,12 +172,12 @@ fn maturity_after_event(loan: &Loan, kind: &EventKind, on: Day) -> Option<Day> {
         EventKind::ShiftDueDate { from, to } if to > from => {
             let state = state()?;
             let later = state.rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on > from);
-            (to, u32::try_from(later.count()).ok()?, state.instalment_period()?)
+            (to, u32::try_from(later.count()).ok()?, state.repayment_frequency()?)
         }
         EventKind::Restructure { first_due_on, periods, period, .. } => (
             first_due_on,
             u32::from(periods.saturating_sub(1)),
-            period.or_else(|| state()?.instalment_period())?,
+            period.or_else(|| state()?.repayment_frequency())?,
         ),
         _ => return None,
     };

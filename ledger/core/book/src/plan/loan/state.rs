@@ -60,15 +60,15 @@ impl LoanPlanner<'_> {
         if is_sale && !self.loans.product_of(loan).funders.is_empty() {
             return Err(Status::LoanHasFunders);
         }
-        self.check_waiver(loan, &state, action)?;
+        self.check_waived_charge_is_unpaid(loan, &state, action)?;
         check_amount_against_history(&state, action, amount, self.loans.behaviour)?;
-        self.check_amounts_as_of(loan, action, (on, amount))?;
-        check_reschedule(action)
+        self.check_backdated_refund_or_chargeback(loan, action, (on, amount))?;
+        check_reschedule_field_combination(action)
     }
 
     /// Checks that a refund or chargeback is covered by payments received up to its effective date, even if
     /// it is backdated before other events.
-    fn check_amounts_as_of(
+    fn check_backdated_refund_or_chargeback(
         &self,
         loan: &Loan,
         action: &LoanAction,
@@ -87,7 +87,7 @@ impl LoanPlanner<'_> {
         )
     }
 
-    pub(super) fn check_waiver(
+    pub(super) fn check_waived_charge_is_unpaid(
         &self,
         loan: &Loan,
         state: &LoanLifecycle<'_>,
@@ -148,7 +148,7 @@ fn check_amount_against_history(
     }
 }
 
-fn check_reschedule(action: &LoanAction) -> Result<(), Status> {
+fn check_reschedule_field_combination(action: &LoanAction) -> Result<(), Status> {
     let LoanAction::Reschedule(Reschedule { shift, rate, periods, first_due_on, period, is_reamortisation }) =
         action
     else {

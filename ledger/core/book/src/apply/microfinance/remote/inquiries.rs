@@ -23,16 +23,17 @@ impl Book {
         action: &Action,
     ) -> Option<Vec<AgreementOperation>> {
         let inquiries = match action {
-            Action::AddGuarantee { loan_id, guarantor, amount } => self.new_security_inquiry(
+            Action::AddGuarantee { loan_id, guarantor, amount } => self.guarantee_or_pledge_inquiries(
                 (account, *loan_id),
                 (*guarantor, SecurityProviderRole::Guarantor),
                 *amount,
             ),
-            Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => self.new_security_inquiry(
-                (account, *loan_id),
-                (*owner, SecurityProviderRole::CollateralOwner(*collateral_id)),
-                *amount,
-            ),
+            Action::PledgeCollateral { loan_id, owner, collateral_id, amount } => self
+                .guarantee_or_pledge_inquiries(
+                    (account, *loan_id),
+                    (*owner, SecurityProviderRole::CollateralOwner(*collateral_id)),
+                    *amount,
+                ),
             Action::CallGuarantee { loan_id, guarantor, .. } => {
                 self.microfinance.security_by_loan.get(loan_id)?.guarantees.get(guarantor)?;
                 self.funds_inquiries((account, *loan_id), &[*guarantor], SecurityProviderRole::Guarantor)
@@ -58,7 +59,7 @@ impl Book {
         Some(remote.map(|(party, payload)| message_delivery_operation(account, party, payload)).collect())
     }
 
-    fn new_security_inquiry(
+    fn guarantee_or_pledge_inquiries(
         &self,
         ids: (AccountId, LoanId),
         (party, role): (AccountId, SecurityProviderRole),

@@ -59,7 +59,7 @@ impl Book {
     fn amount_available_from_party(&self, link: &SecurityLink, held: Money) -> Money {
         match link.role {
             SecurityProviderRole::Guarantor => {
-                self.local_callable_amount(link.provider_account, link.loan_id, held)
+                self.local_funded_guarantee_amount(link.provider_account, link.loan_id, held)
             }
             SecurityProviderRole::CollateralOwner(id) => {
                 self.microfinance.pledge_cover((link.provider_account, id), held)
