@@ -21,9 +21,9 @@ const RELEASED: &[(&str, &[&str])] = &[
     ("ledger/core/book::agreement::command", &["decode"]),
     ("ledger/core/book::command", &["decode", "decode_log_entry"]),
     ("ledger/core/book::loan::command", &["check", "decode"]),
-    ("ledger/core/book::non_money", &["applied"]),
+    ("ledger/core/book::non_money", &["decode_command"]),
     ("ledger/core/book::payment_files::codec", &["decode", "from_bytes"]),
-    ("ledger/core/book::snapshot", &["finish", "of", "page"]),
+    ("ledger/core/book::snapshot", &["add_page_bytes", "finish", "for_header"]),
 ];
 
 /// Returns the names of the functions whose return type contains a `Result` with a string error.

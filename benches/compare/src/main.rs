@@ -88,7 +88,7 @@ struct Arguments {
 enum Benchmark {
     /// Transfers in batches of 8,189 from 4 clients.
     Transfers,
-    /// The benchmark in which 32 clients each send one transfer per request.
+    /// Transfers from 32 clients, one per request.
     Singles,
     /// The close of a day on which a thirtieth of the loans fall due.
     DayEnd,

@@ -73,7 +73,7 @@ pub struct NodeEvent {
     pub text: String,
 }
 
-/// The kind of a node [`NodeEvent`] that the console shows to operators.
+/// The kind of a [`NodeEvent`] that the console shows to operators.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, prost::Enumeration)]
 #[repr(i32)]
 pub enum EventKind {

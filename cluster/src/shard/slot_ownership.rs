@@ -2,7 +2,7 @@
 //! `docs/sharding.md`, "Split a shard".
 //!
 //! Both shards start with the complete ledger. Each serves its own customers; its copy of the others is
-//! frozen and never reported ([`fen_book::Side`]). The bank's own accounts have a part on every shard: the
+//! frozen and never reported ([`fen_book::ShardSplitSide`]). The bank's own accounts have a part on every shard: the
 //! child has a copy of the parent's balances, and reports only the changes since the split.
 //!
 //! **Invariants.** Slot ownership is part of the shard's replicated state, and is included in its checkpoint

@@ -66,7 +66,7 @@ error_causes! {
     };
     /// The request has too many items or bytes.
     LimitExceeded "limit_exceeded" {
-        /// The maximum number of items or bytes in a request.
+        /// The maximum number of items or bytes allowed, in one request or in the cluster.
         limit: u64,
     };
     /// The request must stay within one shard, but involves several.

@@ -217,7 +217,7 @@ pub fn colocated_transfer_id(customer: AccountId, parts: &[&[u8]]) -> TransferId
     let id = customer.get();
     let customer = if id >> 64 == 0 { id & LOW_64_BITS_MASK } else { id >> 64 };
     // Such a transfer is routed like the customer whose number is the XOR of the two halves of its id: see
-    // `fen_book::home::path`.
+    // `fen_book::home::slot_route`.
     TransferId::new(upper << 64 | (upper ^ customer))
 }
 

@@ -14,7 +14,7 @@ use crate::callers::CallerTrackingState;
 use crate::collections::{CollectionCaseRecord, CollectionCaseRegister, CollectionTables};
 use crate::decision::register::{DecisionTable, Decisions};
 use crate::deposit::register::{ClosingBalanceTable, DepositTable, Deposits};
-use crate::deposit::value_days::PackedValueDaysTable;
+use crate::deposit::value_days::PackedNonEarningInterestTable;
 use crate::error::RestoreError;
 use crate::journal::{Chunk, OpeningBalance, PartialPost};
 use crate::loan::loans::Loans;
@@ -269,7 +269,7 @@ pub struct Restore {
     receivables: ReceivableTables,
     deposit_records: DepositTable,
     deposit_closing_balances: ClosingBalanceTable,
-    value_date_movements: PackedValueDaysTable,
+    value_date_movements: PackedNonEarningInterestTable,
     behaviour: Behaviour,
     callers: CallerTrackingState,
     retirement: RecordRetirementState,

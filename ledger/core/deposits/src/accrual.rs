@@ -82,7 +82,7 @@ impl InterestTotals {
 
     /// Adds a breakdown line, if requested. The amount is over `scaled_minor_unit`, and its interest is
     /// over `scaled_minor_unit` times `scale.denominator`.
-    fn add_line(
+    fn record_breakdown_line(
         &mut self,
         from: Day,
         annual_rate: AnnualRate,
@@ -178,7 +178,7 @@ impl RoundingPeriod<'_> {
                     let amount = balance_on(&interest_bearing_balances, start)
                         * &sums.scaled_minor_unit_per_day
                         + self.capitalised_interest * &sums.scaled_minor_unit;
-                    sums.add_line(
+                    sums.record_breakdown_line(
                         start,
                         AnnualRate::ZERO,
                         (&amount, &BigInt::ZERO),
@@ -332,7 +332,7 @@ impl RoundingPeriod<'_> {
             let rate = rates.get(index).or(rates.last()).map_or(AnnualRate::ZERO, |tier| tier.annual_rate);
             let interest = &part * self.interest_denominator.interest_numerator(rate, ticks);
             if part.sign() != Sign::NoSign {
-                sums.add_line(day, rate, (&part, &interest), self.interest_denominator);
+                sums.record_breakdown_line(day, rate, (&part, &interest), self.interest_denominator);
             }
             (index, interest)
         });
@@ -364,7 +364,12 @@ impl RoundingPeriod<'_> {
                 &charged * self.interest_denominator.interest_numerator(overdraft.annual_rate, ticks);
             let is_rounded = self.terms.rounding.each == RoundedEach::Day;
             let interest = if is_rounded { self.round_daily_interest(sums, &interest)? } else { interest };
-            sums.add_line(day, overdraft.annual_rate, (&charged, &interest), self.interest_denominator);
+            sums.record_breakdown_line(
+                day,
+                overdraft.annual_rate,
+                (&charged, &interest),
+                self.interest_denominator,
+            );
             sums.overdraft_interest += interest;
         }
         Some(())

@@ -55,7 +55,7 @@ pub use interest::{
 };
 pub use posting::{Posting as InterestPosting, PostingKind};
 pub use rate::{AnnualRate, RoundingUnit};
-pub use running::{EarnedInPeriod, NetInterestAndTax, PostingPeriodBoundary, RunningDeposit};
+pub use running::{EarnedInPeriod, PostingPeriodBoundary, PreTaxInterestAndTax, RunningDeposit};
 pub use status::{CHANGES_MAX, COMPOUNDINGS_MAX, CORRECTIONS_MAX, DepositStatus, MOVEMENTS_MAX};
 pub use terms::{
     AfterMaturity, Backdated, BalanceRule, Booked, ChangeRule, ChargedOverdraft, Compounding, Deposit,
@@ -70,8 +70,8 @@ pub use self::{
     AccrualCalculator as Accruing, BREAKDOWN_SCALE as MILLION, BalancesByTier as Shares,
     BreakdownLine as ReckonedLine, DepositDayCount as Counting, EarlyWithdrawalTerms as Early,
     HoldingPeriodRate as HeldRate, InterestBreakdown as Reckoning, InterestPostingSchedule as Posting,
-    MinimumBalance as Minimum, NetInterestAndTax as PeriodInterest, PostingKind as What,
-    PostingPeriodBoundary as PeriodEnd, ReversedPayment as TakenBack, breakdown as reckoning,
+    MinimumBalance as Minimum, PostingKind as What, PostingPeriodBoundary as PeriodEnd,
+    PreTaxInterestAndTax as PeriodInterest, ReversedPayment as TakenBack, breakdown as reckoning,
     breakdown_with_reversals as reckoning_with_taken_back,
     interest_on_principal_before_version_5 as interest_on_principal_before_fifth,
     interest_with_reversals as interest_with_taken_back,

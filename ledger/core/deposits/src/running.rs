@@ -50,7 +50,7 @@ pub struct EarnedInPeriod {
 
 /// The result of [`RunningDeposit::earned`]: a period's net interest and the tax withheld, in minor units.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
-pub struct NetInterestAndTax {
+pub struct PreTaxInterestAndTax {
     /// The period's credit interest net of overdraft interest. Negative if the holder owes it.
     pub interest: i128,
     /// Tax withheld.
@@ -92,16 +92,16 @@ impl RunningDeposit<'_> {
         to: Day,
         is_full_period: bool,
         balances: &[(Day, i128)],
-    ) -> Result<NetInterestAndTax, DepositStatus> {
+    ) -> Result<PreTaxInterestAndTax, DepositStatus> {
         if from >= to {
-            return Ok(NetInterestAndTax::default());
+            return Ok(PreTaxInterestAndTax::default());
         }
         if !balances.iter().all(|(_, balance)| is_safe_from_overflow(balance)) {
             return Err(DepositStatus::AmountTooLarge);
         }
         let EarnedInPeriod { on_credit, on_overdraft, tax } =
             self.credit_and_overdraft_interest(from, to, is_full_period, balances)?;
-        Ok(NetInterestAndTax { interest: on_credit.saturating_add(on_overdraft), tax })
+        Ok(PreTaxInterestAndTax { interest: on_credit.saturating_add(on_overdraft), tax })
     }
 
     /// Returns credit and overdraft interest separately, for any balances that a ledger can hold.

@@ -69,7 +69,7 @@ pub(crate) fn calculate_postings(
         let flow = withdrawals.balance_timeline(movements);
         let result = calculate_interval(&deposit.terms, &flow, deposit.opened_on, ends_on, true)?;
         return Ok(DepositPostings {
-            postings: posting_lines(&result.postings),
+            postings: to_nonzero_postings(&result.postings),
             overdraft_interest: total_overdraft_interest(&result.postings),
             withdrawn_interest: result.non_earning_interest.withdrawn_interest,
         });
@@ -79,7 +79,7 @@ pub(crate) fn calculate_postings(
         let terms = terms_after_maturity(&deposit.terms, after);
         let result =
             term.interval_after_maturity(after, &terms, (matures_on, ends_on)).calculate_postings()?;
-        term.postings.extend(posting_lines(&result.postings));
+        term.postings.extend(to_nonzero_postings(&result.postings));
         term.withdrawn_interest.extend(result.non_earning_interest.withdrawn_interest);
     }
     Ok(DepositPostings {
@@ -216,7 +216,7 @@ fn interest_posted_before(postings: &[PostedInterestAndTax], day: Option<Day>) -
 }
 
 /// An interval of a term deposit with no early withdrawal.
-pub(crate) struct TermDepositInterval {
+pub(crate) struct IntervalBetweenEarlyWithdrawals {
     /// The balances, as if the amounts withdrawn earlier had never been deposited.
     balance_timeline: BalanceTimeline,
     /// The date range of the interval's postings. The last interval is open-ended.
@@ -249,7 +249,7 @@ pub(crate) struct TermDepositCalculator<'a> {
     /// Paid interest that does not earn interest.
     non_earning_interest: NonEarningInterest,
     overdraft_interest: i128,
-    intervals: Vec<TermDepositInterval>,
+    intervals: Vec<IntervalBetweenEarlyWithdrawals>,
 }
 
 impl<'a> TermDepositCalculator<'a> {
@@ -347,7 +347,7 @@ impl<'a> TermDepositCalculator<'a> {
             let date_range = (since, Some(withdrawal.withdrawn_on));
             since = withdrawal.withdrawn_on;
             if amount == 0 && withdrawal.amount.is_some() {
-                self.intervals.push(TermDepositInterval {
+                self.intervals.push(IntervalBetweenEarlyWithdrawals {
                     balance_timeline: self.balance_timeline.clone(),
                     date_range,
                     ending_withdrawal: None,
@@ -379,7 +379,11 @@ impl<'a> TermDepositCalculator<'a> {
                 amount,
                 interest_posted: before,
             });
-            self.intervals.push(TermDepositInterval { balance_timeline, date_range, ending_withdrawal });
+            self.intervals.push(IntervalBetweenEarlyWithdrawals {
+                balance_timeline,
+                date_range,
+                ending_withdrawal,
+            });
         }
         let rest = planned.postings.iter().filter(|posted| posted.posted_on >= since);
         if withdraws_interest_first && !early_withdrawals.is_empty() {
@@ -389,7 +393,7 @@ impl<'a> TermDepositCalculator<'a> {
         self.postings.sort_by_key(|line| line.on);
         self.overdraft_interest = total_overdraft_interest(&planned.postings);
         if early_withdrawals.last().is_none_or(|withdrawal| withdrawal.amount.is_some()) {
-            self.intervals.push(TermDepositInterval {
+            self.intervals.push(IntervalBetweenEarlyWithdrawals {
                 balance_timeline: self.balance_timeline.clone(),
                 date_range: (since, None),
                 ending_withdrawal: None,
@@ -480,7 +484,7 @@ pub(crate) fn visit_interest_periods(
         matures_on,
         WithdrawalSource::InterestFirst(&[]),
     )?;
-    for TermDepositInterval { balance_timeline, date_range: (since, end), ending_withdrawal } in
+    for IntervalBetweenEarlyWithdrawals { balance_timeline, date_range: (since, end), ending_withdrawal } in
         &term.intervals
     {
         new_deposit_interval(
@@ -583,7 +587,7 @@ fn forfeited_interest(
     simple_interest(&terms, amount, on, ticks).ok_or(DepositStatus::AmountTooLarge)
 }
 
-fn posting_lines(postings: &[PostedInterestAndTax]) -> Vec<Posting> {
+fn to_nonzero_postings(postings: &[PostedInterestAndTax]) -> Vec<Posting> {
     iter_posting_lines(postings.iter()).collect()
 }
 

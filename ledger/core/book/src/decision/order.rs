@@ -98,7 +98,7 @@ impl CreditDecision {
         self.outcome == DecisionOutcome::Approve
     }
 
-    /// Returns the amount that an approval counts against a sandbox: the requested amount, or the limit if
+    /// Returns the amount that an approval counts against [`ModelTrialLimits`]: the requested amount, or the limit if
     /// none was specified.
     pub fn approved_amount(&self) -> Amount {
         if self.amount.is_zero() { self.limit } else { self.amount }

@@ -430,7 +430,7 @@ impl Decisions {
     }
 }
 
-/// Returns whether a decision fits its sandbox, given the model's earlier approvals.
+/// Returns whether a decision fits its model's trial limits, given the model's earlier approvals.
 pub(crate) fn is_within_sandbox_limits(
     registered: Option<&RegisteredModel>,
     decision: &CreditDecision,

@@ -84,7 +84,7 @@ impl DepositRecord {
     }
 }
 
-/// A balance that applies from a day until the next step.
+/// A balance that applies from a day until the day of the next entry.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
 #[repr(C)]
 pub struct ClosingBalanceEntry {
@@ -107,7 +107,7 @@ pub struct Deposits {
     product_versions: Vec<DepositProduct>,
     pub(crate) records: DepositTable,
     closing_balances: ClosingBalanceTable,
-    /// The index, plus one, of the head of the free list of steps, which is linked through `next_step_link`.
+    /// The index, plus one, of the head of the free list of closing balance entries, which is linked through `next_step_link`.
     free_list_head: u32,
     /// The index, plus one, of each account's deposit record.
     record_link_by_account: Vec<u32>,

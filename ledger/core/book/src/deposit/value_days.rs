@@ -48,13 +48,13 @@ impl Default for PackedNonEarningInterest {
 }
 
 /// The paged table of [`PackedNonEarningInterest`] records.
-pub(crate) type PackedValueDaysTable =
+pub(crate) type PackedNonEarningInterestTable =
     PagedTable<PackedNonEarningInterest, { per_page::<PackedNonEarningInterest>() }>;
 
 /// The value days of all deposits. See the module documentation.
 #[derive(Default)]
 pub(crate) struct NonEarningInterestStore {
-    pub(crate) table: PackedValueDaysTable,
+    pub(crate) table: PackedNonEarningInterestTable,
     /// Record numbers by deposit index.
     by_deposit: BTreeMap<u32, u32>,
     free_records: BTreeSet<u32>,
@@ -164,7 +164,7 @@ impl PackedNonEarningInterest {
 impl NonEarningInterestStore {
     /// Restores from a checkpoint's table and rebuilds the derived indexes. Returns `None` if a record is
     /// invalid.
-    pub(crate) fn restore(table: PackedValueDaysTable) -> Option<Self> {
+    pub(crate) fn restore(table: PackedNonEarningInterestTable) -> Option<Self> {
         let mut restored = Self { table, ..Self::default() };
         for (record, number) in restored.table.iter().zip(0_u32..) {
             match record.deposit_link.checked_sub(1) {
@@ -307,7 +307,7 @@ mod tests {
         all.remove(9);
         all.insert(400, &paid(400));
         assert_eq!(all.table.len(), 300);
-        let mut table = PackedValueDaysTable::new();
+        let mut table = PackedNonEarningInterestTable::new();
         for record in all.table.iter() {
             table.push(*record);
         }

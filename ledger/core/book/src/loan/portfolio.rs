@@ -202,7 +202,7 @@ struct PortfolioLoan {
     category: LoanCategoryIgnoringWriteOff,
 }
 
-/// The category of a loan that was not written off or charged off.
+/// The category of a loan, regardless of whether it was written off or charged off.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum LoanCategoryIgnoringWriteOff {
     Open,

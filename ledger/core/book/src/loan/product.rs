@@ -148,7 +148,8 @@ pub struct Product {
     pub prepayment: Prepayment,
     /// Whether interest is based on the scheduled principal or the actual balance when payments deviate from the schedule.
     pub interest_on: InterestOn,
-    /// Whether interest on an early repayment stops before the settlement day, includes that day, or runs to the next due date.
+    /// Whether interest on an early repayment stops before the settlement day, includes that day or, for a full settlement only,
+    /// runs to the next due date.
     pub settlement_day: SettlementDay,
     /// How a draw's down payment is collected.
     pub down_payment_from: DownPaymentFrom,

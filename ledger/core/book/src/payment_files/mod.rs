@@ -174,7 +174,7 @@ pub enum BatchOperation {
         /// The file's next step.
         next: BatchNextStep,
     },
-    /// Makes the one-time decision on the reservations of an [`BatchAcceptanceMode::Held`] file.
+    /// Makes the one-time decision on the reservations of a [`BatchAcceptanceMode::Held`] file.
     Decide {
         /// The file's key.
         key: u128,

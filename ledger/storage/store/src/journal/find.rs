@@ -6,7 +6,7 @@ use crate::segment::{SegmentReader, field, from_halves};
 use fen_book::{RecordNumber, TransferId};
 
 impl Journal {
-    /// Returns the transfer with this id, or its burned id marker. Use `record.is_transfer()` to distinguish
+    /// Returns the transfer with this id, or its burned id marker. Use `record.is_money_transfer()` to distinguish
     /// them.
     pub fn find_transfer(&self, id: TransferId) -> Result<Option<FoundRecord>, JournalError> {
         Ok(self.find_transfers(&[id])?.pop().map(|(_, found)| found))

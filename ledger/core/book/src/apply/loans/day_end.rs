@@ -110,7 +110,11 @@ impl Book {
                 self.activate_future_dated_transfers(day);
                 let accrued = self.accrue_deposits(day, &mut timestamp, prefetch);
                 budget = budget.saturating_sub(accrued / PRODUCT_ACCRUALS_PER_WORK_UNIT);
-                budget = budget.saturating_sub(self.accrue_discounts(day, (&mut timestamp, last), prefetch));
+                budget = budget.saturating_sub(self.accrue_purchased_receivable_discounts(
+                    day,
+                    (&mut timestamp, last),
+                    prefetch,
+                ));
                 self.loans.business_date = Some(day.max(self.loans.today()));
                 self.begin_business_date(day, timestamp);
             }
@@ -214,7 +218,8 @@ impl Book {
             shared_fields: &marks,
         };
         let posted = self.post_loan_change(&posting, TimestampPlacement::StartingAfter(*timestamp), prefetch);
-        *timestamp = posted.expect("only the bank posts to control accounts or uses its reserved ids");
+        *timestamp =
+            posted.expect("this posting cannot fail: clients cannot use control accounts or reserved ids");
     }
 
     /// Rolls at most `budget` loans forward to `day`. Collects what was due the day before, then bills and

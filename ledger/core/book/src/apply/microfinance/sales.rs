@@ -33,7 +33,7 @@ use crate::transfer::{Transfer, TransferFlags};
 use core::marker::PhantomData;
 
 /// [`TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS`] as a number of timestamps.
-const TIMESTAMPS_PER_SALE_U64: u64 = 8;
+const TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64: u64 = 8;
 const _: () = assert!(TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS == 8, "the two constants must be equal");
 
 /// The number of a transfer's timestamps that precede its own.
@@ -57,7 +57,7 @@ impl<B: BatchProcessor<Event = Transfer, Plan = TransferPlan>> BatchProcessor
     type Status = B::Status;
     type Output = B::Output;
 
-    const TIMESTAMPS_PER_EVENT: u64 = TIMESTAMPS_PER_SALE_U64;
+    const TIMESTAMPS_PER_EVENT: u64 = TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64;
     const LINKED_EVENT_FAILED: B::Status = B::LINKED_EVENT_FAILED;
     const LINKED_EVENT_CHAIN_OPEN: B::Status = B::LINKED_EVENT_CHAIN_OPEN;
 
@@ -193,7 +193,7 @@ impl Book {
 
     /// Returns the number of timestamps per transfer in this book.
     pub(crate) fn timestamps_per_transfer(&self) -> u64 {
-        if self.microfinance.has_takings_loans() { TIMESTAMPS_PER_SALE_U64 } else { 1 }
+        if self.microfinance.has_takings_loans() { TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS_U64 } else { 1 }
     }
 
     /// Runs a client's transfers, whose timestamps end at `last`.
@@ -203,7 +203,7 @@ impl Book {
         last: Timestamp,
         prefetch: &Prefetch,
     ) -> Vec<B::Output> {
-        // Imported transfers bring their own timestamps and are not sales.
+        // Imported transfers keep their own timestamps. They are not a merchant's takings, so they repay no loan.
         let is_imported = events.first().is_some_and(|event| event.flags.contains(TransferFlags::IMPORTED));
         if !self.microfinance.has_takings_loans() || is_imported {
             return run::<B>(self, events, last, prefetch);

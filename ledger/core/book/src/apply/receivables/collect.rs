@@ -58,7 +58,7 @@ impl LatePenalty {
     }
 
     /// Returns the largest part of `amount` that `money` covers, including penalty interest.
-    fn max_repayment_with_penalty(self, money: u128, amount: u128) -> u128 {
+    fn max_amount_payable_after_penalty(self, money: u128, amount: u128) -> u128 {
         let total_cost = |amount: u128| amount.saturating_add(self.penalty_on(amount));
         if total_cost(amount) <= money {
             return amount;
@@ -159,7 +159,7 @@ impl Book {
             terms: claim.late_terms(),
             days_late: u32::try_from(day_from_number(claim.due_on).days_until(on)).unwrap_or(0),
         };
-        let payable = late.max_repayment_with_penalty(self.debtor_funds_for_claim(&claim), total);
+        let payable = late.max_amount_payable_after_penalty(self.debtor_funds_for_claim(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
         let mut before = 0_u128;
@@ -183,7 +183,8 @@ impl Book {
             let unpaid = if is_paid { amount.saturating_sub(share) } else { amount };
             let payer = self.receivables.guarantors_of(guarantor_link).next();
             if let Some(payer) = payer {
-                let amount = late.max_repayment_with_penalty(self.collectable_amount_max(payer), unpaid);
+                let amount =
+                    late.max_amount_payable_after_penalty(self.collectable_amount_max(payer), unpaid);
                 let total_paid = amount.saturating_add(late.penalty_on(amount));
                 let recourse = ClaimPartPayment {
                     claim_index,

@@ -29,7 +29,7 @@ impl Book {
 
     /// Returns whether the account's holder has any restrictions to check. Earlier behaviour versions did not
     /// check commitments.
-    fn has_commitment_restrictions(&self, slot: AccountSlot) -> bool {
+    fn must_check_promise_to_pay_restrictions(&self, slot: AccountSlot) -> bool {
         let account = self.accounts.get(slot);
         let has_agreements = account.flags.contains(AccountFlags::RESTRICTED)
             || self.account_restrictions.customers.restricted_state(account.id).is_some();
@@ -43,7 +43,7 @@ impl Book {
         amount: Amount,
         (timestamp, prefetch): (Timestamp, &Prefetch),
     ) -> Option<CreateTransferStatus> {
-        if !self.has_commitment_restrictions(slot) {
+        if !self.must_check_promise_to_pay_restrictions(slot) {
             return None;
         }
         let code = self.accounts.slot_of(payee).map(|payee| self.accounts.get(payee).code);
@@ -65,7 +65,7 @@ impl Book {
         amount: Amount,
         timestamp: Timestamp,
     ) {
-        if self.has_commitment_restrictions(commitment.0) {
+        if self.must_check_promise_to_pay_restrictions(commitment.0) {
             self.count_operation_as_spending(commitment, amount, timestamp);
         }
     }
@@ -76,8 +76,10 @@ impl Book {
         request: &ReceivableAssignment,
         context: (Timestamp, &Prefetch),
     ) -> Option<CreateTransferStatus> {
-        let slot =
-            self.accounts.slot_of(request.from).filter(|slot| self.has_commitment_restrictions(*slot))?;
+        let slot = self
+            .accounts
+            .slot_of(request.from)
+            .filter(|slot| self.must_check_promise_to_pay_restrictions(*slot))?;
         if self.deposits.is_dormant(slot) {
             return Some(CreateTransferStatus::DebitAccountIsDormant);
         }

@@ -29,7 +29,7 @@ fn accrued_discount_account(ledger: LedgerCode, code: Code) -> AccountId {
 impl Book {
     /// Posts the discount earned on purchased parts up to the start of a day, in one transfer per bank
     /// account that holds any. Returns the chunk budget consumed.
-    pub(crate) fn accrue_discounts(
+    pub(crate) fn accrue_purchased_receivable_discounts(
         &mut self,
         starting_day: Day,
         (timestamp, last): (&mut Timestamp, Timestamp),

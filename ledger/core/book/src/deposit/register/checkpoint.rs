@@ -9,7 +9,7 @@ use crate::deposit::overdrafts::PastOverdrafts;
 use crate::deposit::paid_interest::NonEarningInterestState;
 use crate::deposit::product::DepositProduct;
 use crate::deposit::sweep::Sweeps;
-use crate::deposit::value_days::{NonEarningInterestStore, PackedValueDaysTable};
+use crate::deposit::value_days::{NonEarningInterestStore, PackedNonEarningInterestTable};
 use crate::error::RestoreError;
 use crate::pages::PageCopy;
 use crate::tables::{Table, TablePage};
@@ -110,7 +110,7 @@ impl Deposits {
     fn read_extensions(
         &mut self,
         reader: &mut FieldReader<'_>,
-        mut value_days: PackedValueDaysTable,
+        mut value_days: PackedNonEarningInterestTable,
     ) -> Option<()> {
         if reader.has_only_zeros() {
             return value_days.restore_len(0).then_some(());
@@ -161,7 +161,7 @@ impl Deposits {
         bytes: &[u8],
         records: DepositTable,
         steps: ClosingBalanceTable,
-        value_days: PackedValueDaysTable,
+        value_days: PackedNonEarningInterestTable,
     ) -> Result<Self, RestoreError> {
         Self::read(bytes, records, steps, value_days).ok_or(RestoreError::CorruptDeposits)
     }
@@ -170,7 +170,7 @@ impl Deposits {
         bytes: &[u8],
         records: DepositTable,
         closing_balances: ClosingBalanceTable,
-        value_days: PackedValueDaysTable,
+        value_days: PackedNonEarningInterestTable,
     ) -> Option<Self> {
         let mut deposits = Self { records, closing_balances, ..Self::default() };
         let mut reader = FieldReader::new(bytes);

@@ -281,7 +281,7 @@ impl<'a> CompactLoan<'a> {
     }
 
     /// Returns the loan's balances in its product's control accounts; see
-    /// [`position`](super::position::position).
+    /// [`compute_loan_position`](super::position::compute_loan_position).
     pub(crate) fn control_account_position(&self) -> Position {
         self.compact_position().to_position()
     }

@@ -81,7 +81,7 @@ impl LoanPlanner<'_> {
         );
         loan.contract.subsidy_room = self.loans.claimable_subsidy(&loan, product, draw_date)?;
         let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
-        let draws = draw_amounts(&loan);
+        let draws = past_disbursement_amounts(&loan);
         let drawn = draws.iter().copied().sum();
         let used = match self.loans.product(loan.product_id).map(|product| product.line) {
             Some(LineKind::ClosedEnd) => drawn,
@@ -232,7 +232,7 @@ pub(super) fn net_disbursement(loan: &Loan, drawn: Money) -> Money {
 }
 
 /// Returns the amounts of a loan's draws, in order of arrival.
-fn draw_amounts(loan: &Loan) -> Vec<Money> {
+fn past_disbursement_amounts(loan: &Loan) -> Vec<Money> {
     let amount =
         |event: &Event| if let EventKind::Disburse { amount } = event.kind { Some(amount) } else { None };
     loan.events.iter().filter_map(amount).collect()
