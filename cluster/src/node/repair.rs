@@ -61,7 +61,8 @@ fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
 }
 
 /// Scrubs a shard's segments in turn, and its index after each pass, for as long as this node serves the
-/// shard, and repairs any corruption. After an audit finds a problem, one full pass runs without pauses.
+/// shard, and repairs any corruption. After an audit finds a problem, one full pass runs without pauses and
+/// verifies every hash.
 pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
     let (mut unthrottled, mut pass_started_at) = (0, Instant::now());
@@ -88,7 +89,8 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
                 pass_started_at = Instant::now();
             }
             next += 1;
-            let verified = executor.run_blocking(move || for_thread.verify_segment(number)).await;
+            let check = if unthrottled > 0 { Journal::verify_segment } else { Journal::scrub_segment };
+            let verified = executor.run_blocking(move || check(&for_thread, number)).await;
             if let Ok(Err(error)) = verified {
                 try_repair_segment((&router, &executor), group, &journal, (number, &error)).await;
             }

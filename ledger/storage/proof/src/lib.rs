@@ -49,7 +49,7 @@ pub use note::{PublicKey, SigningKey};
 #[cfg(feature = "ring")]
 #[allow(deprecated, reason = "programs written for release 0.2.0 use these names")]
 pub use released::{LedgerTotals, Sum};
-pub use sha256::sha256;
+pub use sha256::{Sha256Hasher, sha256};
 pub use tree::TreeHash;
 
 // Deprecated names from earlier releases.

@@ -3,21 +3,50 @@
 //! On a CPU without SHA instructions, ring's vectorised assembly is about twice as fast as the portable
 //! implementation, which serves builds without the `ring` feature.
 
-/// Returns the SHA-256 of the concatenation of `parts`.
-#[cfg(feature = "ring")]
-pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
-    let mut context = ring::digest::Context::new(&ring::digest::SHA256);
-    for part in parts {
-        context.update(part);
+#[cfg(not(feature = "ring"))]
+use sha2::Digest as _;
+
+/// Computes the SHA-256 of data that arrives in parts.
+pub struct Sha256Hasher {
+    #[cfg(feature = "ring")]
+    state: ring::digest::Context,
+    #[cfg(not(feature = "ring"))]
+    state: sha2::Sha256,
+}
+
+impl Default for Sha256Hasher {
+    fn default() -> Self {
+        Self {
+            #[cfg(feature = "ring")]
+            state: ring::digest::Context::new(&ring::digest::SHA256),
+            #[cfg(not(feature = "ring"))]
+            state: sha2::Sha256::new(),
+        }
     }
-    let mut hash = [0; 32];
-    hash.copy_from_slice(context.finish().as_ref());
-    hash
+}
+
+impl Sha256Hasher {
+    /// Appends a part.
+    pub fn update(&mut self, part: &[u8]) {
+        self.state.update(part);
+    }
+
+    /// Returns the hash of all parts.
+    pub fn finish(self) -> [u8; 32] {
+        let mut hash = [0; 32];
+        #[cfg(feature = "ring")]
+        hash.copy_from_slice(self.state.finish().as_ref());
+        #[cfg(not(feature = "ring"))]
+        hash.copy_from_slice(&self.state.finalize());
+        hash
+    }
 }
 
 /// Returns the SHA-256 of the concatenation of `parts`.
-#[cfg(not(feature = "ring"))]
 pub fn sha256(parts: &[&[u8]]) -> [u8; 32] {
-    use sha2::{Digest as _, Sha256};
-    parts.iter().fold(Sha256::new(), Sha256::chain_update).finalize().into()
+    let mut hasher = Sha256Hasher::default();
+    for part in parts {
+        hasher.update(part);
+    }
+    hasher.finish()
 }

@@ -39,8 +39,8 @@ use crate::index::{
     IdRangeFilterCache, JournalIndexRun, SegmentEntries, build_shared_filter, merge, next_merge_group,
 };
 use crate::segment::{
-    RECORDS_PER_BLOCK, Segment, SegmentHash, ZoneMap, encode_and_visit, first_record, u32_to_usize,
-    usize_to_u32,
+    RECORDS_PER_BLOCK, Segment, SegmentChecksum, SegmentHash, ZoneMap, encode_and_visit, first_record,
+    u32_to_usize, usize_to_u32,
 };
 use fen_book::{
     AccountFilter, AccountId, AccountSlot, CHUNK_RECORDS, Chunk, QueryFilter, RecordNumber, Timestamp,
@@ -50,7 +50,7 @@ use files::{JournalFiles, OpenSegments};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
 pub use files::OPEN_SEGMENTS_MAX;
 
@@ -71,6 +71,8 @@ pub struct FoundRecord {
 struct SegmentMeta {
     hash: SegmentHash,
     zone_map: ZoneMap,
+    /// The checksum of bytes with that hash. It is known once this process has written or scrubbed the file.
+    checksum: OnceLock<SegmentChecksum>,
 }
 
 /// An immutable snapshot of the sealed segments and runs.
@@ -210,6 +212,22 @@ impl Journal {
         self.segment_in_snapshot(&view, number)?.verify(&segment_meta.hash)
     }
 
+    /// Reads a whole segment and checks it for accidental corruption, with a fraction of the CPU time of
+    /// [`Self::verify_segment`]. The SHA-256 is computed only for a file that this process has neither written nor
+    /// scrubbed, or whose checksum has changed.
+    pub fn scrub_segment(&self, number: u32) -> Result<(), JournalError> {
+        let view = self.sealed_snapshot();
+        let (meta, segment) = (self.segment_meta(&view, number)?, self.segment_in_snapshot(&view, number)?);
+        if let Some(expected) = meta.checksum.get()
+            && segment.read_checksum()? == *expected
+        {
+            return Ok(());
+        }
+        let checksum = segment.verify_and_checksum(&meta.hash)?;
+        meta.checksum.get_or_init(|| checksum);
+        Ok(())
+    }
+
     fn segment_meta<'a>(
         &self,
         view: &'a SealedSnapshot,
@@ -247,7 +265,7 @@ impl Journal {
         self.seal_with_pauses(chunk, account_ids, &mut || {})
     }
 
-    /// Like [`Journal::seal`], and calls `pause` about 50 times, after similar amounts of work, so that the caller
+    /// Like [`Journal::seal`], and calls `pause` about 70 times, after similar amounts of work, so that the caller
     /// can pace it.
     pub fn seal_with_pauses(
         &self,
@@ -267,7 +285,7 @@ impl Journal {
             }
         });
         pause();
-        let hash = SegmentHash::compute(&bytes);
+        let hash = SegmentHash::compute_with_pauses(&bytes, pause);
         match view.segments.get(u32_to_usize(chunk.number)) {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
             Some(Ok(_)) => {
@@ -309,7 +327,8 @@ impl Journal {
         self.files.write_segment(number, hash, bytes, pause)?;
         self.open_segments.evict(number);
         let segment = self.files.open_segment(number, hash)?;
-        Ok(SegmentMeta { hash: *hash, zone_map: segment.zone_map().clone() })
+        let checksum = OnceLock::from(SegmentChecksum::compute(bytes));
+        Ok(SegmentMeta { hash: *hash, zone_map: segment.zone_map().clone(), checksum })
     }
 
     /// Returns a segment's hash and its verified bytes, which another replica needs to install it.

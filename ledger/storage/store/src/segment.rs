@@ -29,6 +29,7 @@ mod columns;
 mod directory;
 mod encode;
 mod error;
+mod integrity;
 mod layout;
 mod reader;
 mod section;
@@ -40,6 +41,7 @@ mod zone;
 pub use accounts::{BlockSet, SegmentAccount};
 pub use encode::encode;
 pub use error::{FileSection, JournalError};
+pub use integrity::SegmentHash;
 pub use sums::{CodeTurnover, TransferTotal};
 pub use zone::{FieldSpans, ValueSpan, ZoneMap};
 
@@ -50,6 +52,7 @@ pub(crate) use bits::{
 pub(crate) use block::{BlockExtent, RecordBlock, field};
 pub(crate) use columns::{SectionColumns, encode_columns};
 pub(crate) use encode::encode_and_visit;
+pub(crate) use integrity::SegmentChecksum;
 pub(crate) use layout::ROWS_PER_GROUP;
 pub(crate) use reader::SegmentReader;
 pub(crate) use section::{SectionBody, SectionReadContext, seal};
@@ -57,10 +60,8 @@ pub(crate) use zone::timestamps_overlap;
 
 use crate::disk::File;
 use accounts::{OpeningBalancePage, page_and_row};
-use data_encoding::HEXLOWER;
 use directory::SegmentDirectory;
 use fen_book::{AccountId, AccountSlot, Balances, CHUNK_RECORDS, RecordNumber, Timestamp, Transfer};
-use sha2::{Digest, Sha256};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -78,39 +79,6 @@ const ACCOUNTS_PER_PAGE: usize = 256;
 /// The maximum number of accounts in a segment: each record references at most two.
 const ACCOUNTS_PER_SEGMENT_MAX: usize = 2 * CHUNK_RECORDS;
 
-/// The SHA-256 of all bytes of a segment's file.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct SegmentHash([u8; 32]);
-
-impl SegmentHash {
-    /// Hashes these bytes.
-    pub fn compute(bytes: &[u8]) -> Self {
-        Self(fen_proof::sha256(&[bytes]))
-    }
-
-    /// Wraps a previously stored hash.
-    pub const fn new(bytes: [u8; 32]) -> Self {
-        Self(bytes)
-    }
-
-    /// Returns the 32 bytes.
-    pub const fn bytes(&self) -> &[u8; 32] {
-        &self.0
-    }
-}
-
-impl std::fmt::Display for SegmentHash {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(&HEXLOWER.encode(&self.0))
-    }
-}
-
-impl std::fmt::Debug for SegmentHash {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "SegmentHash({self})")
-    }
-}
-
 /// Returns the name of a segment's file, made of its number and hash: `00000012-<64 hex digits>.seg`.
 pub fn file_name(number: u32, hash: &SegmentHash) -> String {
     format!("{number:08}-{hash}.seg")
@@ -126,7 +94,7 @@ pub fn parse_file_name(name: &str) -> Option<(u32, SegmentHash)> {
     for (index, byte) in hash.iter_mut().enumerate() {
         *byte = u8::from_str_radix(hex.get(2 * index..2 * index + 2)?, 16).ok()?;
     }
-    let parsed = (number.parse().ok()?, SegmentHash(hash));
+    let parsed = (number.parse().ok()?, SegmentHash::new(hash));
     (file_name(parsed.0, &parsed.1) == name).then_some(parsed)
 }
 
@@ -199,45 +167,6 @@ impl Segment {
 
     fn missing_part_error(&self, part: FileSection) -> JournalError {
         self.section_read_context().corruption_error(part, 0, "it is referenced but does not exist")
-    }
-
-    /// Reads the entire file and verifies it against the hash in its name.
-    pub fn verify(&self, hash: &SegmentHash) -> Result<(), JournalError> {
-        const VERIFY_READ_BYTES: usize = 1 << 20;
-        let mut digest = Sha256::new();
-        let mut offset = 0;
-        while offset < self.size {
-            let step =
-                usize::try_from(self.size - offset).unwrap_or(VERIFY_READ_BYTES).min(VERIFY_READ_BYTES);
-            let mut bytes = vec![0; step];
-            self.file
-                .read_at(&mut bytes, offset)
-                .map_err(|source| JournalError::from_io(&self.path, "reading", source))?;
-            digest.update(&bytes);
-            offset += u64::from(usize_to_u32(step));
-        }
-        self.check_hash(SegmentHash(digest.finalize().into()), hash)
-    }
-
-    /// Returns the entire file after verifying it against the hash in its name.
-    pub fn read_verified_bytes(&self, hash: &SegmentHash) -> Result<Vec<u8>, JournalError> {
-        let mut bytes = vec![0; usize::try_from(self.size).unwrap_or(0)];
-        self.file
-            .read_at(&mut bytes, 0)
-            .map_err(|source| JournalError::from_io(&self.path, "reading", source))?;
-        self.check_hash(SegmentHash::compute(&bytes), hash)?;
-        Ok(bytes)
-    }
-
-    fn check_hash(&self, actual: SegmentHash, expected: &SegmentHash) -> Result<(), JournalError> {
-        if actual == *expected {
-            return Ok(());
-        }
-        Err(self.section_read_context().corruption_error(
-            FileSection::WholeFile,
-            0,
-            "its SHA-256 does not match its file name",
-        ))
     }
 
     /// Returns the record at a zero-based position within the segment.

@@ -276,7 +276,8 @@ impl JournalListing {
         match self.segments.get(&number).map(Vec::as_slice) {
             Some([(hash, _)]) => {
                 let segment = files.open_segment(number, hash)?;
-                Ok(Arc::new(SegmentMeta { hash: *hash, zone_map: segment.zone_map().clone() }))
+                let (zone_map, checksum) = (segment.zone_map().clone(), std::sync::OnceLock::new());
+                Ok(Arc::new(SegmentMeta { hash: *hash, zone_map, checksum }))
             }
             Some([(_, first), (_, second), ..]) => Err(JournalError::DuplicateSegment {
                 first_path: first.clone(),

@@ -281,6 +281,25 @@ fn segment_file_name(journal: &Journal, number: u32) -> String {
 }
 
 #[test]
+fn scrubbing_finds_a_flipped_bit_in_a_written_scrubbed_or_unread_segment() {
+    let fixture = build_fixture(1, 40, TransferIdOrder::Sequential);
+    let (name, scrubbed) = (segment_file_name(&fixture.journal, 0), open(&fixture.disk));
+    scrubbed.scrub_segment(0).unwrap();
+    for permille in [1, 500, 999] {
+        let unread = open(&fixture.disk);
+        unread.segment(0).unwrap();
+        let journals = [&fixture.journal, &scrubbed, &unread];
+        flip_bit_in_file(&fixture.disk, &name, permille);
+        // The second pass shows that the first has not accepted the corrupt bytes as the reference.
+        for journal in journals.repeat(2) {
+            assert_eq!(journal.scrub_segment(0).unwrap_err().corrupt_segment(), Some(0));
+        }
+        flip_bit_in_file(&fixture.disk, &name, permille);
+        assert!(journals.iter().all(|journal| journal.scrub_segment(0).is_ok()));
+    }
+}
+
+#[test]
 fn corrupt_block_does_not_hide_other_blocks() {
     let fixture = build_fixture(3, 40, TransferIdOrder::Sequential);
     flip_bit_in_file(&fixture.disk, &segment_file_name(&fixture.journal, 1), 400);
