@@ -144,7 +144,8 @@ impl Client {
                     }
                     let hint = self.apply_leader_and_retry_hints(status.metadata());
                     if status.code() == Code::ResourceExhausted {
-                        backoff = hint.unwrap_or(backoff);
+                        // The node's delay is a minimum. Retries at that fixed rate would keep it overloaded.
+                        backoff = backoff.max(hint.unwrap_or_default());
                     } else {
                         // Only a transport error has a source; any other status came from the node.
                         if std::error::Error::source(&status).is_some() {
@@ -275,5 +276,32 @@ pub(crate) fn is_retryable(code: Code) -> bool {
         | Code::Unimplemented
         | Code::DataLoss
         | Code::Unauthenticated => false,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ClientOptions;
+
+    /// Returns the times of a call's attempts, in milliseconds, if a node rejects the first six with this retry delay.
+    async fn attempt_times_ms(retry_delay_ms: u64) -> Vec<u128> {
+        let client = Client::new(&["127.0.0.1:1".to_owned()], ClientOptions::default()).unwrap();
+        client.with_node_pool(|nodes| nodes.mark_responsive(0));
+        let (started, mut times) = (Instant::now(), Vec::new());
+        let attempt = |_connection| {
+            times.push(started.elapsed().as_millis());
+            let mut overloaded = Status::resource_exhausted("overloaded");
+            overloaded.metadata_mut().insert(RETRY_DELAY_METADATA_KEY, retry_delay_ms.into());
+            std::future::ready(if times.len() <= 6 { Err(overloaded) } else { Ok(Response::new(())) })
+        };
+        client.call_with_retry(attempt).await.unwrap();
+        times
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn retries_back_off_exponentially_from_the_delay_that_the_node_requests() {
+        assert_eq!(attempt_times_ms(20).await, [0, 20, 60, 140, 300, 500, 700]);
+        assert_eq!(attempt_times_ms(300).await, [0, 300, 600, 900, 1_200, 1_500, 1_800]);
     }
 }
