@@ -12,6 +12,8 @@ use fen_book::{Timestamp, Transfer, TransferId};
 
 /// Marks a payer that all shards share. No slot has this number.
 const NO_PAYER_SLOT: u16 = u16::MAX;
+/// The number of rows after the previous range in which the next range is looked for before all rows are searched.
+const NEARBY_ROWS: usize = 32;
 
 /// The fields of a [`CrossShardTransfer`] that its reservation does not have.
 #[derive(Clone, Copy)]
@@ -76,6 +78,8 @@ pub(super) struct PaymentRows {
     undecided_count: usize,
     /// Whether a row was added out of order, as happens when a checkpoint is restored.
     needs_sorting: bool,
+    /// The position after the last decided range. It only speeds up the next search, and may be stale.
+    last_range_end: usize,
 }
 
 impl PaymentRows {
@@ -114,6 +118,19 @@ impl PaymentRows {
         self.rows.partition_point(|row| row.timestamp < timestamp)
     }
 
+    /// Like [`Self::position`], but faster if the result is shortly after `guess`.
+    fn position_near(&self, timestamp: Timestamp, guess: usize) -> usize {
+        let is_before = |row: &CrossShardPaymentRow| row.timestamp < timestamp;
+        let previous = guess.checked_sub(1).and_then(|position| self.rows.get(position));
+        if !self.needs_sorting
+            && previous.is_some_and(is_before)
+            && let Some(offset) = self.rows[guess..].iter().take(NEARBY_ROWS).position(|row| !is_before(row))
+        {
+            return guess + offset;
+        }
+        self.position(timestamp)
+    }
+
     /// Returns the undecided payment that was reserved at a timestamp.
     pub(super) fn get(&self, timestamp: Timestamp) -> Option<&CrossShardPaymentRow> {
         self.rows
@@ -147,10 +164,43 @@ impl PaymentRows {
         range: AcceptedRange,
         mut decide: impl FnMut(&CrossShardPaymentRow) -> bool,
     ) {
-        let positions = self.position(range.first_timestamp)..self.position(range.end());
-        for row in self.rows[positions].iter_mut().filter(|row| !row.has_target_decided) {
+        // The ranges of a command ascend, and under load they are short.
+        let start = self.position_near(range.first_timestamp, self.last_range_end);
+        let end = start + self.rows[start..].iter().take_while(|row| row.timestamp < range.end()).count();
+        self.last_range_end = end;
+        for row in self.rows[start..end].iter_mut().filter(|row| !row.has_target_decided) {
             row.has_target_decided = decide(row);
             self.undecided_count -= usize::from(row.has_target_decided);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    proptest! {
+        #[test]
+        fn ranges_in_any_order_remove_exactly_their_payments(
+            mut undecided in prop::collection::btree_set(1_u64..300, 0..200),
+            ranges in prop::collection::vec((1_u64..300, 0_u64..12), 0..60),
+        ) {
+            let mut rows = PaymentRows::default();
+            for &time in &undecided {
+                let transfer = Transfer { timestamp: Timestamp::new(time), ..Transfer::default() };
+                rows.push(CrossShardPaymentRow::new(&CrossShardTransfer::new_single_record(transfer, 2, 0), time));
+            }
+            for (first, payment_count) in ranges {
+                let mut removed = Vec::new();
+                rows.remove_within(AcceptedRange { first_timestamp: Timestamp::new(first), payment_count }, |row| {
+                    removed.push(row.timestamp.get());
+                    true
+                });
+                rows.compact();
+                let expected: Vec<u64> = undecided.extract_if(first..first + payment_count, |_| true).collect();
+                prop_assert_eq!((removed, rows.len()), (expected, undecided.len()));
+            }
         }
     }
 }
