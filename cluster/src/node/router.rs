@@ -1,6 +1,7 @@
 //! Routes a request to the leader of a shard, on whichever node it is, and retries until there is a response
 //! or the deadline passes.
 
+pub(crate) mod backoff;
 mod closed_payees;
 mod directory;
 mod directory_leader;
@@ -32,6 +33,7 @@ use crate::shard::caller::Caller;
 use crate::shard::proposer::Proposer;
 use crate::shard::skipped::FailureRegistry;
 use crate::traces;
+use backoff::RetryBackoff;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_net::{LinkPool, NodeId, StreamKind};
 use fen_raft::{GroupId, ReplicationGroup};
@@ -44,8 +46,6 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Instrument as _;
 
-/// The delay between attempts while there is no leader.
-const NO_LEADER_RETRY_DELAY: Duration = Duration::from_millis(5);
 /// How long to wait for leadership to move to a replica with free disk space, if enough replicas have some.
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Timeout for a request to a peer, after which another one is tried. For commands, see `leader_wait.rs`.
@@ -277,7 +277,8 @@ impl ShardRouter {
             hint = self.remote_leader_of_local_replica(group);
             attempt = usize::from(hint.is_some());
         }
-        let failover_deadline = Instant::now() + DISK_FULL_FAILOVER_TIMEOUT;
+        let (failover_deadline, backoff) =
+            (Instant::now() + DISK_FULL_FAILOVER_TIMEOUT, RetryBackoff::start());
         loop {
             let target = hint.take().unwrap_or_else(|| self.next_replica(group, &mut attempt));
             let sent_at = Instant::now();
@@ -300,7 +301,7 @@ impl ShardRouter {
                     if Instant::now() < failover_deadline
                         && self.has_quorum_without_nodes(group, &disk_full_nodes) =>
                 {
-                    NO_LEADER_RETRY_DELAY
+                    backoff.next_delay()
                 }
                 ServeError::Busy
                 | ServeError::DiskFull(_)
@@ -316,7 +317,7 @@ impl ShardRouter {
                 | ServeError::Unavailable(_)
                 | ServeError::ShardUnavailable { .. } => match self.quorum_rejection_error(group) {
                     Some(rejected) => return Err(rejected.attribute_to_shard(group)),
-                    None => NO_LEADER_RETRY_DELAY,
+                    None => backoff.next_delay(),
                 },
             };
             if Instant::now() + delay >= deadline {

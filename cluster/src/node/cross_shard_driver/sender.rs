@@ -11,6 +11,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::ShardRouter;
+use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::PeerRequest;
 use crate::shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX, kind};
@@ -32,8 +33,8 @@ const STEP_ATTEMPT_TIMEOUT: Duration = Duration::from_mins(1);
 const ATTEMPT_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Timeout for recording ranges, after which individual decisions are recorded instead.
 const RANGES_TIMEOUT: Duration = Duration::from_secs(5);
-/// Delay between attempts.
-const STEP_RETRY_DELAY: Duration = Duration::from_millis(10);
+/// The shortest delay between attempts.
+const STEP_RETRY_DELAY_MIN: Duration = Duration::from_millis(10);
 
 /// The responses of target shards, which the source shard records in its log.
 #[derive(Default)]
@@ -217,6 +218,7 @@ impl CrossShardStepSender {
     ) -> Result<Option<Bytes>, ServeError> {
         let (group, request) =
             (self.destination_group(destination), PeerRequest::SubmitCommand(command.clone()));
+        let backoff = RetryBackoff::start();
         loop {
             if self.router.directory().is_known_to_fail(group, command) {
                 return Ok(None);
@@ -244,7 +246,7 @@ impl CrossShardStepSender {
             if !self.proposer.group().status().is_leader {
                 return Err(error);
             }
-            tokio::time::sleep(STEP_RETRY_DELAY).await;
+            tokio::time::sleep(backoff.next_delay().max(STEP_RETRY_DELAY_MIN)).await;
         }
     }
 

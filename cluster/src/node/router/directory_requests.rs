@@ -1,7 +1,8 @@
 //! Sends requests to the directory leader, retrying until the deadline, and fetches other nodes' versions.
 
+use super::backoff::RetryBackoff;
 use super::directory::DirectoryRequestError;
-use super::{NO_LEADER_RETRY_DELAY, PEER_TIMEOUT, ShardRouter};
+use super::{PEER_TIMEOUT, ShardRouter};
 use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
 use crate::error::ServeError;
@@ -46,7 +47,7 @@ impl ShardRouter {
         request: &PeerRequest,
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
-        let mut attempt = 0_usize;
+        let (mut attempt, backoff) = (0_usize, RetryBackoff::start());
         loop {
             let error = match self.serve_directory_or_redirect(request, deadline, &mut attempt).await {
                 Err(DirectoryRequestError::Replication(GroupError::NotLeader {
@@ -71,7 +72,7 @@ impl ShardRouter {
             if let Some(rejected) = self.quorum_rejection_error(GroupId::DIRECTORY) {
                 return Err(rejected);
             }
-            if Instant::now() + NO_LEADER_RETRY_DELAY >= deadline {
+            if Instant::now() + backoff.next_delay() >= deadline {
                 return Err(match error {
                     ServeError::NotLeader(_) => ServeError::no_quorum("the cluster directory has no leader"),
                     ServeError::Busy
@@ -84,7 +85,7 @@ impl ShardRouter {
                     | ServeError::Unavailable(_) => error,
                 });
             }
-            tokio::time::sleep(NO_LEADER_RETRY_DELAY).await;
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 

@@ -1,7 +1,8 @@
 //! Reads that any replica can serve: stale reads with a bound on their age, and linearizable reads for which a
 //! follower first catches up with the leader.
 
-use super::{NO_LEADER_RETRY_DELAY, ShardRouter};
+use super::ShardRouter;
+use super::backoff::RetryBackoff;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
@@ -77,7 +78,7 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<(Bytes, u64), ServeError> {
         let request = PeerRequest::StaleRead(request.clone());
-        let mut attempt = 0_usize;
+        let (mut attempt, backoff) = (0_usize, RetryBackoff::start());
         loop {
             let target = self.next_replica(group, &mut attempt);
             let pending = tokio::time::timeout_at(deadline, self.send_to_node(target, group, &request));
@@ -91,11 +92,11 @@ impl ShardRouter {
                 Err(_elapsed) => ServeError::timed_out(),
             };
             if matches!(error, ServeError::Busy | ServeError::InvalidRequest(_) | ServeError::Forbidden(_))
-                || Instant::now() + NO_LEADER_RETRY_DELAY >= deadline
+                || Instant::now() + backoff.next_delay() >= deadline
             {
                 return Err(error.attribute_to_shard(group));
             }
-            tokio::time::sleep(NO_LEADER_RETRY_DELAY).await;
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 

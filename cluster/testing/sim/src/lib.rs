@@ -21,6 +21,7 @@ pub mod marks;
 #[cfg(feature = "mutations")]
 pub mod mutations;
 pub mod oracle;
+pub mod outage;
 mod payments;
 pub mod plan;
 pub mod rng;

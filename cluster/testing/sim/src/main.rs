@@ -11,12 +11,13 @@
 //! fen-sim --scripts            the golden scripts on three nodes whose leaders are killed
 //! fen-sim --growth             three nodes join three under load; prints the longest pause
 //! fen-sim --stall              a leader stalls; fails if other nodes send it a command twice
+//! fen-sim --outage             a shard has no quorum; fails if other nodes flood it with retries
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
 use clap::Parser;
 use fen_sim::batch::{SeedBudget, SeedFilter};
-use fen_sim::{batch, entropy, failures, growth, marks, run, scale, scripts, sites, stall};
+use fen_sim::{batch, entropy, failures, growth, marks, outage, run, scale, scripts, sites, stall};
 use std::process::ExitCode;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -60,6 +61,9 @@ struct SimOptions {
     /// A shard's leader stalls; fails if other nodes send it a command twice.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth"])]
     stall: bool,
+    /// A shard has no quorum; fails if other nodes flood it with retries.
+    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall"])]
+    outage: bool,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.
     #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=256))]
     nodes: Option<u64>,
@@ -92,12 +96,19 @@ fn main() -> ExitCode {
         return fen_sim::mutations::run(options.jobs);
     }
     let size = options.nodes.zip(options.shards);
-    if options.scripts || options.failures || options.growth || options.stall || size.is_some() {
+    if options.scripts
+        || options.failures
+        || options.growth
+        || options.stall
+        || options.outage
+        || size.is_some()
+    {
         let seed = options.seed.unwrap_or(0);
         let run = move || match size {
             Some((nodes, shards)) => scale::run(seed, nodes, shards),
             None if options.growth => growth::run(seed),
             None if options.stall => stall::run(seed),
+            None if options.outage => outage::run(seed),
             None if options.failures => failures::run(seed),
             None => scripts::run(seed),
         };

@@ -38,6 +38,11 @@ fn commands_are_not_sent_again_to_a_slow_leader() {
     simulate(&["--stall"]);
 }
 
+#[test]
+fn retries_to_a_shard_without_a_quorum_back_off() {
+    simulate(&["--outage"]);
+}
+
 /// A failover after a split, and a restore after two, yield a prefix of the real history.
 #[test]
 fn failover_and_restore_work_after_shard_splits() {

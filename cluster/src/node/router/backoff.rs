@@ -1,0 +1,31 @@
+//! The delay between attempts to reach a shard or the cluster directory.
+//!
+//! An attempt carries its whole command, up to a megabyte, to a node that may also host healthy shards. Attempts are
+//! therefore frequent only for as long as an election usually takes. After that the delay grows with the time waited.
+
+use std::time::Duration;
+use tokio::time::Instant;
+
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(5);
+const RETRY_DELAY_MAX: Duration = Duration::from_millis(250);
+/// The time for which the delay stays at its minimum. It covers a failover with the default timing.
+const FAST_RETRY_PERIOD: Duration = Duration::from_millis(300);
+/// The delay is the time waited beyond that period, divided by this.
+const WAITED_TIME_DIVISOR: u32 = 8;
+
+/// The retry schedule of one request. See the module documentation.
+pub(crate) struct RetryBackoff {
+    started_at: Instant,
+}
+
+impl RetryBackoff {
+    pub(crate) fn start() -> Self {
+        Self { started_at: Instant::now() }
+    }
+
+    /// Returns the delay before the next attempt.
+    pub(crate) fn next_delay(&self) -> Duration {
+        let waited = self.started_at.elapsed().saturating_sub(FAST_RETRY_PERIOD);
+        (waited / WAITED_TIME_DIVISOR).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX)
+    }
+}
