@@ -71,7 +71,7 @@ pub struct FoundRecord {
 struct SegmentMeta {
     hash: SegmentHash,
     zone_map: ZoneMap,
-    /// The checksum of bytes with that hash. It is known once this process has written or scrubbed the file.
+    /// The checksum of bytes with that hash. It is known once this process has sealed or scrubbed the segment.
     checksum: OnceLock<SegmentChecksum>,
 }
 
@@ -213,7 +213,7 @@ impl Journal {
     }
 
     /// Reads a whole segment and checks it for accidental corruption, with a fraction of the CPU time of
-    /// [`Self::verify_segment`]. The SHA-256 is computed only for a file that this process has neither written nor
+    /// [`Self::verify_segment`]. The SHA-256 is computed only for a file that this process has neither sealed nor
     /// scrubbed, or whose checksum has changed.
     pub fn scrub_segment(&self, number: u32) -> Result<(), JournalError> {
         let view = self.sealed_snapshot();
@@ -285,6 +285,8 @@ impl Journal {
             }
         });
         pause();
+        // The checksum comes first, so that it cannot vouch for bytes that changed in memory after they were hashed.
+        let checksum = SegmentChecksum::compute(&bytes);
         let hash = SegmentHash::compute_with_pauses(&bytes, pause);
         match view.segments.get(u32_to_usize(chunk.number)) {
             Some(Ok(segment_meta)) if segment_meta.hash == hash => return Ok(hash),
@@ -301,6 +303,7 @@ impl Journal {
             None => {}
         }
         let segment_meta = self.write_segment(&view, chunk.number, &hash, &bytes, pause)?;
+        let segment_meta = SegmentMeta { checksum: OnceLock::from(checksum), ..segment_meta };
         pause();
         let run = self.files.write_segment_run(chunk.number, entries)?;
         self.publish_snapshot(|sealed| {
@@ -327,8 +330,7 @@ impl Journal {
         self.files.write_segment(number, hash, bytes, pause)?;
         self.open_segments.evict(number);
         let segment = self.files.open_segment(number, hash)?;
-        let checksum = OnceLock::from(SegmentChecksum::compute(bytes));
-        Ok(SegmentMeta { hash: *hash, zone_map: segment.zone_map().clone(), checksum })
+        Ok(SegmentMeta { hash: *hash, zone_map: segment.zone_map().clone(), checksum: OnceLock::new() })
     }
 
     /// Returns a segment's hash and its verified bytes, which another replica needs to install it.
