@@ -276,10 +276,13 @@ impl Gateway {
         for (_group, response) in self.query_reachable_shards(&query, call).await? {
             let part: wire::AccountsWithPendingTransfers = peer_request::decode_message(response)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
-                for reserved in shard_result.pendings {
-                    let payer_id = TransferId::new(records::u128_from_wire(reserved.id));
-                    let payee_id = records::u128_to_wire(step_id(payer_id, Step::Leg).get());
-                    if let Some(listed) = position.pendings.iter_mut().find(|listed| listed.id == payee_id) {
+                let leg_id = |reserved: &wire::OpenPendingTransfer| {
+                    step_id(TransferId::new(records::u128_from_wire(reserved.id)), Step::Leg).get()
+                };
+                let by_leg_id: BTreeMap<u128, _> =
+                    shard_result.pendings.iter().map(|reserved| (leg_id(reserved), reserved)).collect();
+                for listed in &mut position.pendings {
+                    if let Some(reserved) = by_leg_id.get(&records::u128_from_wire(listed.id)) {
                         (listed.id, listed.expires_at) = (reserved.id, reserved.expires_at);
                     }
                 }

@@ -25,6 +25,7 @@ use crate::shard::books::ShardLedger;
 use crate::shard::books::cut::{ConsistentReadContent, sum_by_ledger};
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 use crate::shard::cross_shard_transfer::submit;
+use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use crate::shard::new_ids::{IdAvailability, IdKind};
 use crate::shard::proposer::Proposer;
 use crate::shard::{ShardMachine, membership};
@@ -41,7 +42,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
 use std::any::Any;
-use std::collections::{BTreeMap, BTreeSet};
+
 use zerocopy::IntoBytes;
 
 /// Maximum number of ids per lookup.
@@ -377,22 +378,14 @@ impl ShardReader<'_> {
     async fn read_incoming_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let accounts: Vec<AccountId> = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         self.read_encoded(move |machine| {
-            let mut reserved: BTreeMap<AccountId, Vec<wire::OpenPendingTransfer>> = BTreeMap::new();
-            let payees: BTreeSet<&AccountId> = accounts.iter().collect();
             let table = machine.books().cross_shard_transfers();
-            for open in table.matching_transfers(|open| {
-                open.is_reservation() && payees.contains(&open.transfer.credit_account_id)
-            }) {
-                reserved.entry(open.transfer.credit_account_id).or_default().push(
-                    wire::OpenPendingTransfer {
-                        id: records::u128_to_wire(open.transfer.id.get()),
-                        amount: records::u128_to_wire(open.transfer.amount.get()),
-                        expires_at: open.expires_at,
-                    },
-                );
-            }
+            let message = |open: CrossShardTransfer| wire::OpenPendingTransfer {
+                id: records::u128_to_wire(open.transfer.id.get()),
+                amount: records::u128_to_wire(open.transfer.amount.get()),
+                expires_at: open.expires_at,
+            };
             let position = |account: &AccountId| wire::AccountWithPendingTransfers {
-                pendings: reserved.get(account).cloned().unwrap_or_default(),
+                pendings: table.reservations_for(*account).map(message).collect(),
                 ..wire::AccountWithPendingTransfers::default()
             };
             wire::AccountsWithPendingTransfers { found: accounts.iter().map(position).collect() }

@@ -42,12 +42,12 @@ impl ShardLedger {
         }
         let requested: BTreeSet<AccountId> =
             request.accounts.iter().map(|id| AccountId::new(u128_from_wire(Some(*id)))).collect();
-        let is_read = |open: &CrossShardTransfer| {
-            content != ConsistentReadContent::RequestedAccounts
-                || requested.contains(&open.transfer.debit_account_id)
+        let open = self.cross_shard_transfers();
+        let in_flight: Vec<InFlightTransfer> = if content == ConsistentReadContent::RequestedAccounts {
+            open.due_from_payers(&requested).map(|open| self.with_payer_amounts(&open)).collect()
+        } else {
+            open.due_after(0).map(|(_, open)| self.with_payer_amounts(&open)).collect()
         };
-        let in_flight = self.cross_shard_transfers().due_after(0).map(|(_, open)| open).filter(is_read);
-        let in_flight: Vec<InFlightTransfer> = in_flight.map(|open| self.with_payer_amounts(&open)).collect();
         let payers: BTreeSet<u128> =
             in_flight.iter().map(|transfer| u128_from_wire(transfer.payer)).collect();
         let mut listed = Vec::new();

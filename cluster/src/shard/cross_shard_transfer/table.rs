@@ -14,10 +14,14 @@ use crate::shard::cross_shard_transfer::steps::LegDecision;
 use crate::shard::error::CheckpointTableError;
 use fen_book::clearing::SHARD_NUMBER_MAX;
 use fen_book::slots::{SlotIndex, hash_of};
-use fen_book::{Amount, Book, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    AccountId, Amount, Book, CreateTransferStatus, LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
+};
+use fen_ledger::Total;
 use fen_store::checkpoint::PAGE_BYTES;
 use payments::{CrossShardPaymentRow, PaymentRows};
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The number of transfers that may wait for a step on one target shard before new ones get `Busy`.
@@ -175,6 +179,10 @@ pub struct CrossShardTable {
     row_index_by_id: SlotIndex,
     free_rows: Vec<u32>,
     expiries: BTreeSet<(u64, TransferId)>,
+    /// The reservations among `rows`, by payee.
+    reservations_by_payee: BTreeSet<(AccountId, TransferId)>,
+    /// The number and the total amount of `rows` in each ledger that has any.
+    row_totals_by_ledger: BTreeMap<LedgerCode, (usize, Total)>,
     undecided_payments: PaymentRows,
     /// The queue of transfers awaiting a step, as ascending sequence numbers with their rows. Some entries
     /// are stale.
@@ -271,7 +279,31 @@ impl CrossShardTable {
         });
         self.rows[row_index(slot)] = Some(CrossShardRow { transfer, step_queue_sequence: 0 });
         self.row_index_by_id.insert(hash_of(id.get()), slot);
+        self.add_to_summaries(&transfer);
         self.enqueue_by_stage(slot);
+    }
+
+    fn add_to_summaries(&mut self, open: &CrossShardTransfer) {
+        let Transfer { id, credit_account_id, amount, ledger, .. } = open.transfer;
+        if open.is_reservation() {
+            self.reservations_by_payee.insert((credit_account_id, id));
+        }
+        let (count, total) = self.row_totals_by_ledger.entry(ledger).or_default();
+        *count += 1;
+        total.add(amount);
+    }
+
+    fn remove_from_summaries(&mut self, open: &CrossShardTransfer) {
+        let Transfer { id, credit_account_id, amount, ledger, .. } = open.transfer;
+        self.reservations_by_payee.remove(&(credit_account_id, id));
+        let Entry::Occupied(mut entry) = self.row_totals_by_ledger.entry(ledger) else { return };
+        let ((count, total), mut removed) = (entry.get_mut(), Total::default());
+        removed.add(amount);
+        total.exclude(removed);
+        *count -= 1;
+        if *count == 0 {
+            entry.remove();
+        }
     }
 
     /// Passes the undecided payments in a range to `decide`, oldest first, and removes those for which it returns
@@ -310,6 +342,7 @@ impl CrossShardTable {
         self.row_index_by_id.remove(hash_of(id.get()), slot);
         self.free_rows.push(slot);
         let Some(row) = self.rows[row_index(slot)].take() else { return };
+        self.remove_from_summaries(&row.transfer);
         self.step_queue_live_count -= usize::from(row.step_queue_sequence != 0);
         self.backlog_by_target_shard[row_index(row.transfer.target_shard)] -=
             usize::from(row.step_queue_sequence != 0);

@@ -27,6 +27,7 @@ mod cuts;
 mod limits;
 mod payments;
 mod ranges;
+mod summaries;
 
 const CNY_LEDGER: LedgerCode = LedgerCode::new(156);
 const USD_LEDGER: LedgerCode = LedgerCode::new(840);
@@ -370,6 +371,9 @@ fn run_scenario(mut seed: u64) {
                 );
                 environment.run_next_step(source, index as usize, delivery);
             }
+        }
+        for shard in 1..=SHARD_COUNT {
+            summaries::assert_summaries_match_scan(environment.shard_books(shard));
         }
     }
     environment.run_pending_steps();

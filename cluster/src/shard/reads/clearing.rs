@@ -3,7 +3,6 @@
 
 use super::{ShardReader, encode_protobuf};
 use crate::error::ServeError;
-use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::tally::{ClearingAccountTotals, ClearingTally};
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -75,12 +74,7 @@ impl ShardReader<'_> {
             .proposer
             .group()
             .read_local(|machine| {
-                let is_in_flight =
-                    |open: &CrossShardTransfer| open.stage() != CrossShardStage::ReservedOnBothShards;
-                (
-                    machine.books().cross_shard_transfers().by_id().filter(is_in_flight).count(),
-                    machine.cross_shard_cut(),
-                )
+                (machine.books().cross_shard_transfers().due_len(), machine.cross_shard_cut())
             })
             .await?;
         let range = (self.own_history_start().await?, Timestamp::new(cut.clock));

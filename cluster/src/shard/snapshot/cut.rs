@@ -29,15 +29,14 @@ impl ClearingAccountIndex {
     pub(crate) fn build_snapshot_cut(&self, books: &ShardLedger) -> wire::ClearingSnapshot {
         let accounts = books.shard().book().accounts();
         let part = |slot: &AccountSlot| records::encode_account(&books.account_view(*accounts.get(*slot)));
+        let mut due: Vec<CrossShardTransfer> =
+            books.cross_shard_transfers().due_after(0).map(|(_, open)| open).collect();
+        due.sort_unstable_by_key(|open| open.transfer.id);
         wire::ClearingSnapshot {
             // The clock is at least 1, because zero means that no data is reported.
             clock: books.shard().book().clock().get().max(1),
             accounts: self.account_table_positions.iter().map(part).collect(),
-            steps: books
-                .cross_shard_transfers()
-                .by_id()
-                .filter_map(|transfer| in_flight_cut_step(&transfer, books.number()))
-                .collect(),
+            steps: due.iter().filter_map(|transfer| in_flight_cut_step(transfer, books.number())).collect(),
         }
     }
 }

@@ -10,6 +10,7 @@
 use crate::account::Balances;
 use crate::bank_ids::HighestIds;
 use crate::home::Slots;
+use crate::journal::NO_SLOT;
 use crate::movement::AccountSide;
 use crate::pages::{PagedTable, per_page};
 use crate::quantity::{AccountSlot, Timestamp, TransferId};
@@ -68,6 +69,9 @@ pub struct Pendings {
     /// The number of transfers without a record, and their highest ids since that number was last zero.
     unrecorded_count: usize,
     unrecorded_highest_ids: HighestIds,
+    /// The payer of the transfer without a record at each position, or [`NO_SLOT`]. It is far quicker to scan than
+    /// the table, and far cheaper to maintain than an index.
+    unrecorded_payers: Vec<AccountSlot>,
     /// After a shard split, the slots whose pending transfers expire here. The others stay open until their
     /// own shard reports the outcome.
     owned_hash_slots: Option<Box<Slots>>,
@@ -88,6 +92,7 @@ impl Pendings {
             by_account: BTreeMap::new(),
             by_chain: BTreeMap::new(),
             unrecorded_count: 0,
+            unrecorded_payers: Vec::new(),
             unrecorded_highest_ids: HighestIds::default(),
             recorded_totals: RecordedReservationTotals::default(),
             owned_hash_slots: None,
@@ -144,6 +149,10 @@ impl Pendings {
             }
             self.unrecorded_count = self.unrecorded_count.saturating_add(1);
             self.unrecorded_highest_ids.record(pending.transfer.id.get());
+            if self.unrecorded_payers.len() <= position {
+                self.unrecorded_payers.resize(position.saturating_add(1), NO_SLOT);
+            }
+            self.unrecorded_payers[position] = pending.debit;
             return;
         }
         self.recorded_totals.add(pending.debit, AccountSide::Debit, pending.transfer.amount);
@@ -201,6 +210,7 @@ impl Pendings {
             self.by_chain.remove(&(pending.chain, timestamp));
         } else {
             self.unrecorded_count = self.unrecorded_count.saturating_sub(1);
+            self.unrecorded_payers[position] = NO_SLOT;
         }
         *self.table.get_mut(position) = Pending::default();
         self.free_slots.push(position);
@@ -240,9 +250,15 @@ impl Pendings {
         slot: AccountSlot,
         balances: Balances,
     ) -> impl Iterator<Item = &Pending> {
-        let has_unrecorded = self.to_journal_balances(slot, balances) != balances;
-        let all = has_unrecorded.then(|| self.unrecorded()).into_iter().flatten();
-        all.filter(move |pending| [pending.debit, pending.credit].contains(&slot))
+        let recorded = self.to_journal_balances(slot, balances);
+        let payers = if recorded == balances { &[][..] } else { &self.unrecorded_payers };
+        // Such payments credit only clearing accounts.
+        let is_credited = recorded.credits_pending != balances.credits_pending;
+        let is_candidate = move |payer: AccountSlot| payer == slot || (is_credited && payer != NO_SLOT);
+        let candidates = payers.iter().enumerate().filter(move |(_, payer)| is_candidate(**payer));
+        candidates
+            .map(|(position, _)| self.table.get(position))
+            .filter(move |pending| [pending.debit, pending.credit].contains(&slot))
     }
 
     /// Returns the in-flight cross-shard payment with this id.

@@ -4,10 +4,11 @@ use super::payments::CrossShardPaymentRow;
 use super::{CrossShardTable, CrossShardTransfer, PAGE_HEADER_BYTES, TRANSFERS_PER_PAGE};
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::LegDecision;
-use fen_book::{Book, CreateTransferStatus, LedgerCode, TransferId};
+use fen_book::home::{Slot, home};
+use fen_book::{AccountId, Book, CreateTransferStatus, LedgerCode, TransferId};
 use fen_ledger::Total;
 use fen_store::checkpoint::PAGE_BYTES;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 
 /// The open cross-shard transfers of a source shard. Dereferences to their table.
@@ -81,10 +82,19 @@ impl<'a> OpenTransfers<'a> {
         all.into_iter()
     }
 
+    /// Iterates over the reservations for a payee, in id order.
+    pub fn reservations_for(self, payee: AccountId) -> impl Iterator<Item = CrossShardTransfer> {
+        let table = self.table;
+        let ids = table.reservations_by_payee.range((payee, TransferId::ZERO)..=(payee, TransferId::MAX));
+        ids.filter_map(|(_, id)| Some(table.row(table.find_row_number(*id)?)?.transfer))
+    }
+
     /// Returns the amounts in flight or reserved, by ledger.
     pub fn in_flight_totals(self) -> BTreeMap<LedgerCode, Total> {
-        let mut sums: BTreeMap<LedgerCode, Total> = BTreeMap::new();
-        for open in self.unordered() {
+        let row_totals = self.table.row_totals_by_ledger.iter();
+        let mut sums: BTreeMap<LedgerCode, Total> =
+            row_totals.map(|(ledger, (_, total))| (*ledger, *total)).collect();
+        for open in self.table.undecided_payments.after(0).map(|row| self.complete_payment(row)) {
             sums.entry(open.transfer.ledger).or_default().add(open.transfer.amount);
         }
         sums
@@ -93,13 +103,31 @@ impl<'a> OpenTransfers<'a> {
     /// Iterates over the transfers that await a step and have a sequence number above `sequence`, oldest first,
     /// with their sequence numbers.
     pub fn due_after(self, sequence: u64) -> impl Iterator<Item = (u64, CrossShardTransfer)> {
+        self.due_after_where(sequence, |_| true)
+    }
+
+    /// Iterates over the transfers of these payers that await a step, oldest first.
+    pub fn due_from_payers(self, payers: &BTreeSet<AccountId>) -> impl Iterator<Item = CrossShardTransfer> {
+        let slots: BTreeSet<Option<Slot>> = payers.iter().map(|payer| home(*payer).slot()).collect();
+        let due = self.due_after_where(0, move |row| slots.contains(&row.payer_slot()));
+        due.map(|(_, open)| open).filter(|open| payers.contains(&open.transfer.debit_account_id))
+    }
+
+    /// Like [`Self::due_after`], but skips the undecided payments that `is_wanted` rejects, without reading their
+    /// reservations.
+    fn due_after_where(
+        self,
+        sequence: u64,
+        is_wanted: impl Fn(&CrossShardPaymentRow) -> bool,
+    ) -> impl Iterator<Item = (u64, CrossShardTransfer)> {
         let table = self.table;
         let queued =
             table.step_queue.range(table.step_queue.partition_point(|(queued, _)| *queued <= sequence)..);
         let rows = queued.filter_map(|(sequence, slot)| {
             table.row(*slot).filter(|row| row.step_queue_sequence == *sequence)
         });
-        let (mut rows, mut payments) = (rows.peekable(), table.undecided_payments.after(sequence).peekable());
+        let payments = table.undecided_payments.after(sequence).filter(move |row| is_wanted(row));
+        let (mut rows, mut payments) = (rows.peekable(), payments.peekable());
         std::iter::from_fn(move || {
             let next_row = rows.peek().map_or(u64::MAX, |row| row.step_queue_sequence);
             let payment = payments.next_if(|payment| payment.step_queue_sequence < next_row);
