@@ -152,7 +152,13 @@ impl Batcher {
         drop(in_flight);
     }
 
-    fn is_merging_paused(&self) -> bool {
+    /// Makes calls be sent separately for at least this long.
+    pub(crate) fn pause_merging(&self, period: Duration) {
+        let mut queue = self.lock_queue();
+        queue.merging_paused_until = queue.merging_paused_until.max(Some(Instant::now() + period));
+    }
+
+    pub(crate) fn is_merging_paused(&self) -> bool {
         self.lock_queue().merging_paused_until.is_some_and(|until| Instant::now() < until)
     }
 }
@@ -236,8 +242,7 @@ async fn send_calls_as_one_request(client: &impl BatchSender, calls: Vec<QueuedC
             return distribute_results_to_calls(calls, &submitted);
         }
         MergedBatchSendOutcome::Succeeded(_) | MergedBatchSendOutcome::MaybeApplied => {
-            client.batcher().lock_queue().merging_paused_until =
-                Some(Instant::now() + MERGE_BACKOFF_AFTER_FAILURE);
+            client.batcher().pause_merging(MERGE_BACKOFF_AFTER_FAILURE);
             true
         }
         MergedBatchSendOutcome::NotSent => false,

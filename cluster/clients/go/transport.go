@@ -189,7 +189,10 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 			state.wasRetried = true
 		}
 		if milliseconds, err := strconv.Atoi(header.Get("Fen-Retry-Ms")); err == nil {
-			backoff = time.Duration(milliseconds) * time.Millisecond
+			// The node's delay is a minimum. Retries at that fixed rate would keep it overloaded.
+			if requested := time.Duration(milliseconds) * time.Millisecond; requested > backoff {
+				backoff = requested
+			}
 		}
 		address = t.failOver(address, err)
 		sleep(ctx, minimum(backoff, time.Until(deadline)))

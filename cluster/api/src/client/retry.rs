@@ -25,6 +25,9 @@ pub(super) const SLOW_CALL_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
 const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
 const RETRY_BACKOFF_INITIAL: Duration = Duration::from_millis(5);
 const RETRY_BACKOFF_MAX: Duration = Duration::from_millis(200);
+/// How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard
+/// with all its calls. The next report comes sooner than this, so merging resumes only after the outage.
+const MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD: Duration = Duration::from_secs(15);
 
 /// A type-erased reply, which lets the retry loop be compiled once for all reply types.
 type AnyReply = Box<dyn Any + Send>;
@@ -159,6 +162,9 @@ impl Client {
                         format_status_with_causes(&status),
                     );
                     unavailable_shard = error.0.shard().map(|_| error.clone());
+                    if unavailable_shard.is_some() {
+                        self.shared.batcher.pause_merging(MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD);
+                    }
                     error
                 }
                 None => {
@@ -284,10 +290,35 @@ mod tests {
     use super::*;
     use crate::ClientOptions;
 
-    /// Returns the times of a call's attempts, in milliseconds, if a node rejects the first six with this retry delay.
-    async fn attempt_times_ms(retry_delay_ms: u64) -> Vec<u128> {
+    /// Returns a client that sends no probe, and so never connects unless a call does.
+    fn client_of_responsive_node() -> Client {
         let client = Client::new(&["127.0.0.1:1".to_owned()], ClientOptions::default()).unwrap();
         client.with_node_pool(|nodes| nodes.mark_responsive(0));
+        client
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn calls_are_not_merged_while_a_shard_is_reported_as_unavailable() {
+        let client = client_of_responsive_node().with_unavailable_shard_timeout(Duration::ZERO);
+        let attempt = |_connection| {
+            let mut status = Status::unavailable("shard 2 is unavailable");
+            status
+                .metadata_mut()
+                .insert(crate::ERROR_CODE_METADATA_KEY, "shard_unavailable".parse().unwrap());
+            status.metadata_mut().insert(crate::UNAVAILABLE_SHARD_METADATA_KEY, 2.into());
+            std::future::ready(Err::<Response<()>, _>(status))
+        };
+        client.call_with_retry(attempt).await.unwrap_err();
+        // A node reports the outage again when the next attempt has timed out.
+        tokio::time::sleep(client.shared.options.attempt).await;
+        assert!(client.shared.batcher.is_merging_paused());
+        tokio::time::sleep(MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD).await;
+        assert!(!client.shared.batcher.is_merging_paused());
+    }
+
+    /// Returns the times of a call's attempts, in milliseconds, if a node rejects the first six with this retry delay.
+    async fn attempt_times_ms(retry_delay_ms: u64) -> Vec<u128> {
+        let client = client_of_responsive_node();
         let (started, mut times) = (Instant::now(), Vec::new());
         let attempt = |_connection| {
             times.push(started.elapsed().as_millis());
