@@ -272,3 +272,20 @@ async fn only_requests_that_need_a_lost_shard_fail() {
         assert_eq!(outcome, Err(LOST_SHARD), "{request}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn payment_to_a_lost_shard_names_that_shard_and_not_the_payers() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let [payer, payee] = [HEALTHY_SHARD, LOST_SHARD]
+        .map(|shard| (ids_homed_on_shard(&cluster, shard, 100).next().unwrap() << 64 | 1).to_string());
+    let accounts = [&payer, &payee].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
+    let opening = json!({"op": "create_accounts", "events": accounts}).to_string();
+    assert_eq!(execute_status(&cluster.client, &opening).await, "created");
+    stop_shard(&cluster, LOST_SHARD).await;
+    let payment = json!({"op": "create_transfers", "events": [{"id": "1", "debit_account_id": payer,
+        "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1}]});
+    // One node leads the payer's shard, and the others forward the payment.
+    let outcomes =
+        join_all([0, 1, 2].map(|node| send(&cluster, node, &payment, EXPECTED_FAILURE_TIMEOUT))).await;
+    assert_eq!(outcomes, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
+}

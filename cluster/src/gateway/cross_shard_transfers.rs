@@ -1,6 +1,8 @@
 //! Presents cross-shard transfers as clients see them: from payer to payee. A payment's record is sufficient
 //! by itself; for a reserved transfer, the reservation on the source is merged with the leg on the target.
 
+mod outage;
+
 use super::transfer_search::{TransferMatchesByShard, search_transfers};
 use crate::error::{ServeError, malformed_response};
 use crate::node::router::ShardRouter;
@@ -16,6 +18,7 @@ use fen_book::{
     AccountId, Behaviour, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId,
 };
 use fen_raft::GroupId;
+use outage::submit_to_source;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -99,10 +102,7 @@ pub(super) async fn submit_cross_shard(
 ) -> Result<Bytes, ServeError> {
     let is_supported = Behaviour::new(router.directory().behaviour_version).forwards_bulk_priority();
     let priority = if is_supported { priority } else { Priority::Normal };
-    let response_bytes = router
-        .request_from_leader(source, &PeerRequest::SubmitCrossShardBatch(batch.clone(), priority), deadline)
-        .await?
-        .bytes;
+    let response_bytes = submit_to_source(router, source, batch.clone(), priority, deadline).await?;
     let mut results = steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?;
     if results.iter().all(|(_, finality)| *finality == EventDisposition::Final) {
         // The response is already in the client format.
@@ -122,10 +122,7 @@ pub(super) async fn submit_cross_shard(
         }
         let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
         let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
-        let response_bytes = router
-            .request_from_leader(source, &PeerRequest::SubmitCrossShardBatch(resubmitted, priority), deadline)
-            .await?
-            .bytes;
+        let response_bytes = submit_to_source(router, source, resubmitted, priority, deadline).await?;
         for (index, result) in needing_code
             .into_iter()
             .zip(steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?)

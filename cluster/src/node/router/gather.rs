@@ -170,6 +170,23 @@ impl ShardRouter {
         }
     }
 
+    /// Queries all replicas of a shard at once, so that an unresponsive one does not hide the leader. Returns an error
+    /// that names the shard unless a leader confirms its quorum, or is busy, before the deadline.
+    pub(crate) async fn probe_shard(&self, group: GroupId, deadline: Instant) -> Result<(), ServeError> {
+        let (directory, request) = (self.directory(), PeerRequest::ReadIndex);
+        let holders = directory.shard_entry(group).map_or(&[][..], |shard| &shard.replica_nodes);
+        let mut probes = FuturesUnordered::new();
+        for holder in holders {
+            probes.push(self.send_to_node(NodeId(*holder), group, &request));
+        }
+        while let Ok(Some(response)) = tokio::time::timeout_at(deadline, probes.next()).await {
+            if matches!(response, Ok(_) | Err(ServeError::Busy)) {
+                return Ok(());
+            }
+        }
+        Err(ServeError::no_quorum("it has no leader with a quorum").attribute_to_shard(group))
+    }
+
     /// Returns whether a shard has a leader with a quorum. Counting its replicas first is faster if they are down.
     async fn has_quorum(&self, group: GroupId) -> bool {
         let directory = self.directory();
