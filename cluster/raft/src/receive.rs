@@ -32,8 +32,15 @@ const DURABLE_COMMIT_BEHAVIOUR_MIN: u16 = 5;
 const STREAM_REQUESTS_MAX: usize = 32;
 /// Maximum number of open streams, and of open snapshot transfers, per connection.
 const OPEN_CALLS_MAX: usize = 256;
-/// Maximum number of in-flight client requests forwarded by peers.
+/// Maximum number of in-flight client requests forwarded by peers, without the slow ones.
 const FORWARDED_REQUESTS_MAX: usize = 1_024;
+/// The time after which a forwarded request is slow. It may be waiting for an unavailable shard, so it must not keep
+/// requests for other shards from starting.
+const SLOW_REQUEST_THRESHOLD: Duration = Duration::from_millis(100);
+/// The memory for slow requests. Beyond it, they count towards [`FORWARDED_REQUESTS_MAX`].
+const SLOW_REQUESTS_KIB_MAX: usize = 256 << 10;
+/// The memory that a request is assumed to need in addition to its message.
+const REQUEST_OVERHEAD_KIB: u32 = 8;
 /// Maximum number of queued frames per incoming snapshot.
 const STATE_SNAPSHOT_FRAMES_MAX: usize = 8;
 /// How long the target of a leadership transfer waits for the rest of the leader's log.
@@ -70,14 +77,20 @@ pub struct GroupRegistry {
     replicas: Arc<RwLock<HashMap<GroupId, Replica>>>,
     forward_handler: Arc<dyn ForwardHandler>,
     forwarded_request_permits: Arc<Semaphore>,
+    slow_request_memory_kib: Arc<Semaphore>,
     snapshot_inbox: SnapshotInbox,
 }
 
 impl GroupRegistry {
     /// Creates an empty registry. Snapshots from peers are received through `snapshot_inbox`.
     pub fn new(snapshot_inbox: SnapshotInbox, forward_handler: Arc<dyn ForwardHandler>) -> Self {
-        let forwarded_request_permits = Arc::new(Semaphore::new(FORWARDED_REQUESTS_MAX));
-        Self { replicas: Arc::default(), forward_handler, forwarded_request_permits, snapshot_inbox }
+        Self {
+            replicas: Arc::default(),
+            forward_handler,
+            forwarded_request_permits: Arc::new(Semaphore::new(FORWARDED_REQUESTS_MAX)),
+            slow_request_memory_kib: Arc::new(Semaphore::new(SLOW_REQUESTS_KIB_MAX)),
+            snapshot_inbox,
+        }
     }
 
     /// Makes a group reachable by peers.
@@ -259,13 +272,24 @@ impl PeerSession {
     }
 
     fn serve_forwarded_request(&self, group: GroupId, message: Bytes, reply: ReplyTarget) {
-        let Ok(permit) = self.group_registry.forwarded_request_permits.clone().try_acquire_owned() else {
+        let Ok(mut permit) = self.group_registry.forwarded_request_permits.clone().try_acquire_owned() else {
             task::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
             return;
         };
-        let serving = self.group_registry.forward_handler.serve(group, message);
+        let kib = u32::try_from(message.len() >> 10).unwrap_or(u32::MAX).saturating_add(REQUEST_OVERHEAD_KIB);
+        let slow_request_memory = self.group_registry.slow_request_memory_kib.clone();
+        let mut serving = self.group_registry.forward_handler.serve(group, message);
         task::spawn(async move {
-            match serving.await {
+            let result = match tokio::time::timeout(SLOW_REQUEST_THRESHOLD, &mut serving).await {
+                Ok(result) => result,
+                Err(_elapsed) => {
+                    if let Ok(memory) = slow_request_memory.try_acquire_many_owned(kib) {
+                        permit = memory;
+                    }
+                    serving.await
+                }
+            };
+            match result {
                 Ok(response) => drop(reply.send(kind::FORWARD, FrameBody::from(response)).await),
                 Err(error) => reply.send_failure(&error.to_string()).await,
             }

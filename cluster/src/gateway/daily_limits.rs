@@ -101,6 +101,8 @@ impl Gateway {
             let decision = content.authorise(&facts.authoriser_for(Some(principal), approval));
             if let Err(rejection) = decision {
                 if is_fresh {
+                    // The search may wait for an unavailable shard, which must not delay the user's other calls.
+                    drop(cached_totals);
                     let is_retry =
                         self.was_already_applied(content, &facts, (principal, approval), call).await?;
                     return Ok((if is_retry { Ok(()) } else { Err(rejection) }, None));

@@ -25,6 +25,8 @@ const LENDING_QUOTA_ROUND_TIMEOUT: Duration = Duration::from_secs(3);
 const LENDING_QUOTA_ROUNDS_MAX: u32 = 6;
 /// The base delay before a retry, after another node's round has superseded this node's.
 const LENDING_QUOTA_ROUND_BACKOFF: Duration = Duration::from_millis(3);
+/// The start of the message for a round that cannot be completed.
+const QUOTA_ROUND_FAILURE: &str = "cannot check the limits of the loan product";
 
 /// Returns the demands if a response asks for larger quotas.
 fn parse_unmet_quota_demands(response: &[u8]) -> Option<Vec<QuotaDemand>> {
@@ -60,7 +62,9 @@ impl ShardRouter {
         } else {
             // The round in progress may leave enough quota for this command, so retry it before starting another round.
             demands.clear();
-            self.lending_quota_lock.lock().await
+            // While a shard is down every round fails, and without a timeout the waiting commands would accumulate.
+            let turn = tokio::time::timeout(LENDING_QUOTA_ROUND_TIMEOUT, self.lending_quota_lock.lock());
+            turn.await.map_err(|_elapsed| ServeError::timed_out().to_unavailable(QUOTA_ROUND_FAILURE))?
         };
         for attempt in 0..LENDING_QUOTA_ROUNDS_MAX {
             for demand in &demands {
@@ -133,11 +137,7 @@ impl ShardRouter {
         let request =
             PeerRequest::SubmitCommand(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
         let response = self.request_from_leader(group, &request, deadline).await.map_err(|error| {
-            if error.is_outcome_unknown() {
-                error.to_unavailable("cannot check the limits of the loan product")
-            } else {
-                error
-            }
+            if error.is_outcome_unknown() { error.to_unavailable(QUOTA_ROUND_FAILURE) } else { error }
         })?;
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }

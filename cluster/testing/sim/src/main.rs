@@ -11,7 +11,7 @@
 //! fen-sim --scripts            the golden scripts on three nodes whose leaders are killed
 //! fen-sim --growth             three nodes join three under load; prints the longest pause
 //! fen-sim --stall              a leader stalls; fails if other nodes send it a command twice
-//! fen-sim --outage             a shard has no quorum; fails if other nodes flood it with retries
+//! fen-sim --outage             a shard has no quorum; fails if retries flood it or healthy shards are delayed
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
@@ -61,7 +61,7 @@ struct SimOptions {
     /// A shard's leader stalls; fails if other nodes send it a command twice.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth"])]
     stall: bool,
-    /// A shard has no quorum; fails if other nodes flood it with retries.
+    /// A shard has no quorum; fails if retries flood it or healthy shards are delayed.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall"])]
     outage: bool,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.

@@ -39,7 +39,7 @@ fn commands_are_not_sent_again_to_a_slow_leader() {
 }
 
 #[test]
-fn retries_to_a_shard_without_a_quorum_back_off() {
+fn requests_that_wait_for_a_lost_shard_back_off_and_delay_no_others() {
     simulate(&["--outage"]);
 }
 
