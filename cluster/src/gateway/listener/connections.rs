@@ -30,9 +30,9 @@ use tonic::codegen::Service as _;
 
 /// Maximum number of concurrent connections. Further ones are closed without being read.
 const CLIENT_CONNECTIONS_MAX: usize = 4_096;
-/// Maximum number of concurrent calls per connection. Further ones wait. Calls for an unavailable shard count
-/// until they time out, so a low limit would let them block a client's calls for other shards.
-const CALLS_PER_CONNECTION_MAX: u32 = 8_192;
+/// Maximum number of concurrent calls per connection. Further ones wait, even if these are all for an unavailable
+/// shard. With 8,192, an overloaded leader needed twice the memory and completed fewer small calls.
+const CALLS_PER_CONNECTION_MAX: u32 = 1_024;
 /// Keep-alive ping interval for HTTP/2 clients.
 const PING_INTERVAL: Duration = Duration::from_secs(20);
 /// Length of the HTTP/2 connection preface. This many bytes identify the client's protocol.
