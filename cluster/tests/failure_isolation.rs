@@ -289,3 +289,29 @@ async fn payment_to_a_lost_shard_names_that_shard_and_not_the_payers() {
         join_all([0, 1, 2].map(|node| send(&cluster, node, &payment, EXPECTED_FAILURE_TIMEOUT))).await;
     assert_eq!(outcomes, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn post_or_void_for_a_payee_on_a_lost_shard_names_that_shard() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let [payer, payee] = [HEALTHY_SHARD, LOST_SHARD]
+        .map(|shard| (ids_homed_on_shard(&cluster, shard, 100).next().unwrap() << 64 | 1).to_string());
+    let accounts = [&payer, &payee].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
+    let opening = json!({"op": "create_accounts", "events": accounts}).to_string();
+    assert_eq!(execute_status(&cluster.client, &opening).await, "created");
+    for id in ["1", "2", "3"] {
+        let reservation = json!({"op": "create_transfers", "events": [{"id": id, "debit_account_id": payer,
+            "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1, "flags": ["pending"]}]});
+        assert_eq!(execute_status(&cluster.client, &reservation.to_string()).await, "created");
+    }
+    stop_shard(&cluster, LOST_SHARD).await;
+    // An event without the payer's account is routed by a search for its reservation.
+    let commands = [
+        json!({"id": "11", "pending_id": "1", "debit_account_id": payer, "amount": "1", "flags": ["post_pending_transfer"]}),
+        json!({"id": "12", "pending_id": "2", "debit_account_id": payer, "flags": ["void_pending_transfer"]}),
+        json!({"id": "13", "pending_id": "3", "flags": ["void_pending_transfer"]}),
+    ]
+    .map(|event| json!({"op": "create_transfers", "events": [event]}));
+    let outcomes =
+        join_all([0, 1, 2].map(|node| send(&cluster, node, &commands[node], EXPECTED_FAILURE_TIMEOUT))).await;
+    assert_eq!(outcomes, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
+}

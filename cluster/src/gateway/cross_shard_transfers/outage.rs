@@ -1,17 +1,23 @@
 //! Names the shard that makes a batch of cross-shard transfers time out.
 //!
 //! The gateway waits only for the payers' shard, which in turn waits for the payees' shards. Shortly before the deadline
-//! it therefore probes them all, so that the error does not blame a healthy payers' shard. A post or void does not
-//! name its payee's shard, so its error always names the payer's.
+//! it therefore probes them all, so that the error does not blame a healthy payers' shard.
+//!
+//! A post or void does not name its payee's shard, so the gateway reads it from the clearing account of the reservation.
+//! A split may have moved the payee since then, always to a shard with a higher number. Those shards are probed if the
+//! original one is available.
 
+use super::POST_OR_VOID;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::node::router::gather::require_all_shard_results;
-use crate::peer_request::{PeerRequest, Priority};
+use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
 use crate::shard::cross_shard_transfer::steps;
 use bytes::Bytes;
-use fen_book::Transfer;
+use fen_api::{records, wire};
+use fen_book::clearing::{SHARD_NUMBER_MAX, Step, is_clearing, step_id};
+use fen_book::{AccountId, EVENTS_MAX, Transfer, TransferFlags};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -54,11 +60,89 @@ async fn probe_targets(
     batch: &[u8],
     deadline: Instant,
 ) -> Option<ServeError> {
-    let transfers = steps::iter_unaligned_records::<Transfer>(batch)?;
-    let targets: BTreeSet<GroupId> =
-        transfers.filter_map(|transfer| Some(GroupId(steps::unmark_cross_shard(&transfer)?.1))).collect();
+    let events = steps::copy_unaligned_records::<Transfer>(batch)?;
+    let lookup_deadline = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
+    let reservation_targets = look_up_reservation_targets(router, source, &events, lookup_deadline).await;
+    let mut targets: BTreeSet<GroupId> =
+        events.iter().filter_map(|event| Some(GroupId(steps::unmark_cross_shard(event)?.1))).collect();
+    targets.extend(&reservation_targets);
+    if let Some(error) = find_unavailable_targets(router, source, targets, deadline).await {
+        return Some(error);
+    }
+    let oldest = *reservation_targets.first()?;
+    let newer_shards: BTreeSet<GroupId> = router
+        .directory()
+        .shards
+        .iter()
+        .map(|shard| GroupId(shard.group))
+        .filter(|shard| *shard > oldest)
+        .collect();
+    find_unavailable_targets(router, source, newer_shards, deadline).await
+}
+
+/// Returns an error that names those of `targets` that are unavailable, if there are any and the source is available.
+async fn find_unavailable_targets(
+    router: &ShardRouter,
+    source: GroupId,
+    targets: BTreeSet<GroupId>,
+    deadline: Instant,
+) -> Option<ServeError> {
     let shards = targets.into_iter().chain([source]);
     let mut results = join_all(shards.map(|shard| router.probe_shard(shard, deadline))).await;
     results.pop()?.ok()?;
     require_all_shard_results(results).err()
+}
+
+/// Returns the original target shards of the cross-shard reservations that the events post or void. Reservations that
+/// the source does not return in time are omitted.
+async fn look_up_reservation_targets(
+    router: &ShardRouter,
+    source: GroupId,
+    events: &[Transfer],
+    deadline: Instant,
+) -> BTreeSet<GroupId> {
+    let mut ids = Vec::new();
+    for event in events {
+        if event.flags.intersects(POST_OR_VOID) {
+            // A reservation that became cross-shard in a split has a derived id.
+            for id in [event.pending_id, step_id(event.pending_id, Step::Hold)] {
+                ids.extend(records::u128_to_wire(id.get()));
+            }
+        }
+    }
+    let mut targets = BTreeSet::new();
+    for chunk in ids.chunks(EVENTS_MAX) {
+        let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: chunk.to_vec() }));
+        let Ok(response) = router.request_from_leader(source, &request, deadline).await else { break };
+        let Ok(part) = peer_request::decode_message::<wire::Transfers>(response.bytes) else { break };
+        let found =
+            part.found.into_iter().filter_map(|entry| records::decode_transfer(&entry.transfer?).ok());
+        let reservations = found.filter(|record| record.flags.contains(TransferFlags::PENDING));
+        targets
+            .extend(reservations.filter_map(|record| target_of_clearing_account(record.credit_account_id)));
+    }
+    targets
+}
+
+/// Returns the target shard in the id of a clearing account, or `None` for any other account. [`fen_book::clearing`]
+/// defines the layout, which never changes.
+fn target_of_clearing_account(account: AccountId) -> Option<GroupId> {
+    let target = u32::try_from((account.get() >> 8) & u128::from(SHARD_NUMBER_MAX)).ok()?;
+    is_clearing(account).then_some(GroupId(target))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::LedgerCode;
+    use fen_book::clearing::clearing_account;
+
+    #[test]
+    fn clearing_account_identifies_its_target_shard() {
+        for (source, target) in [(1, 2), (SHARD_NUMBER_MAX, 1), (1, SHARD_NUMBER_MAX)] {
+            let account = clearing_account(source, target, LedgerCode::new(156)).unwrap();
+            assert_eq!(target_of_clearing_account(account), Some(GroupId(target)));
+        }
+        assert_eq!(target_of_clearing_account(AccountId::new(0x0010_02ff)), None);
+    }
 }
