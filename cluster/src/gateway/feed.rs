@@ -13,6 +13,7 @@
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
 use crate::error::ServeError;
+use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation};
@@ -33,8 +34,8 @@ const EMPTY_FEED_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum time that a stream stays silent, even if no shard is reachable. Also the time to wait for each
 /// shard's first page.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
-/// Delay before retrying an unavailable shard.
-const FEED_RETRY_DELAY: Duration = Duration::from_millis(50);
+/// Minimum delay before retrying a busy or unavailable shard.
+const FEED_RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
 
@@ -83,6 +84,25 @@ impl FeedCursor {
 
 fn shard_numbers(directory: &Directory) -> BTreeSet<u32> {
     directory.shards.iter().map(|shard| shard.group).collect()
+}
+
+/// Reads a page, and retries while the shard is busy. In follow mode it also retries while the shard is unavailable,
+/// because a leader will be elected.
+async fn read_page_with_retry<F: Future<Output = ShardFeedPage>>(
+    is_following: bool,
+    read: impl Fn() -> F,
+) -> ShardFeedPage {
+    let is_retryable = |error: &ServeError| {
+        matches!(error, ServeError::Busy) || (is_following && error.is_outcome_unknown())
+    };
+    let backoff = RetryBackoff::start();
+    loop {
+        let page = read().await;
+        if !page.as_ref().is_err_and(is_retryable) {
+            return page;
+        }
+        tokio::time::sleep(backoff.next_delay().max(FEED_RETRY_DELAY_MIN)).await;
+    }
 }
 
 impl Gateway {
@@ -158,6 +178,11 @@ impl Gateway {
         scope.require_all_products(allowed.as_slice())
     }
 
+    async fn read_shard_feed_page(&self, shard: u32, request: &wire::FeedRequest) -> ShardFeedPage {
+        let (query, call) = (ShardQuery::Feed(request.clone()), CallContext::with_timeout(None, false));
+        peer_request::decode_message(self.read_shard(GroupId(shard), &query, &call).await?)
+    }
+
     /// Streams one shard's changes, page by page.
     async fn stream_shard_changes(
         self,
@@ -167,24 +192,12 @@ impl Gateway {
     ) {
         let mut last_sent_at: Option<Instant> = None;
         loop {
-            let call = CallContext::with_timeout(None, false);
-            let query = ShardQuery::Feed(request.clone());
             let page = tokio::select! {
-                page = self.read_shard(GroupId(shard), &query, &call) => page,
+                page = read_page_with_retry(request.follow, || self.read_shard_feed_page(shard, &request)) => page,
                 () = pages.closed() => return,
             };
-            let page = page.and_then(peer_request::decode_message);
-            let page: wire::FeedPage = match page {
+            let page = match page {
                 Ok(page) => page,
-                Err(ServeError::Busy) => {
-                    tokio::time::sleep(FEED_RETRY_DELAY).await;
-                    continue;
-                }
-                // In follow mode, keep retrying: a leader will be elected.
-                Err(error) if error.is_outcome_unknown() && request.follow => {
-                    tokio::time::sleep(FEED_RETRY_DELAY).await;
-                    continue;
-                }
                 Err(error) => {
                     // The reader may have disconnected.
                     let _send_result = pages.send((shard, Err(error))).await;
@@ -303,6 +316,25 @@ async fn merge(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
+
+    #[tokio::test(start_paused = true)]
+    async fn feed_backs_off_from_a_busy_or_unavailable_shard() {
+        for error in [ServeError::Busy, ServeError::timed_out()] {
+            let (recovers_at, attempts) = (Instant::now() + Duration::from_secs(10), Cell::new(0_u32));
+            let read = || {
+                attempts.set(attempts.get() + 1);
+                let has_recovered = Instant::now() >= recovers_at;
+                std::future::ready(has_recovered.then(wire::FeedPage::default).ok_or_else(|| error.clone()))
+            };
+            assert!(read_page_with_retry(true, read).await.is_ok());
+            // Attempts at the minimum delay would number 200.
+            assert!(attempts.get() <= 70, "{} attempts", attempts.get());
+            assert!(recovers_at.elapsed() <= Duration::from_millis(250));
+        }
+        let unavailable = || std::future::ready(Err(ServeError::timed_out()));
+        assert!(read_page_with_retry(false, unavailable).await.is_err());
+    }
 
     #[test]
     fn feed_cursor_round_trips_with_a_position_per_shard() {

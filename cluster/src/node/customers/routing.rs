@@ -12,6 +12,7 @@ use crate::directory::Directory;
 use crate::error::{ErrorDetail, ServeError};
 use crate::join::{join_all, try_join_all};
 use crate::node::NodeContext;
+use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::PeerRequest;
 use crate::shard::customer_records::{all_slots, slot_of_customer};
 use fen_api::ErrorCause;
@@ -29,8 +30,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 use uuid::Uuid;
 
-/// The delay before a request is routed again, because its shard was busy or its customer has moved.
-const RETRY_DELAY: Duration = Duration::from_millis(20);
+/// The minimum delay before a request is routed again, because its shard was busy or its customer has moved.
+const RETRY_DELAY_MIN: Duration = Duration::from_millis(20);
+/// The timeout for names on a shard that has lost its quorum.
+const LOST_SHARD_NAMES_TIMEOUT: Duration = Duration::from_millis(20);
 /// How long a query of all shards waits for the others once one has responded.
 const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(3);
 /// Export cursors from this value on count slots; lower ones count the buckets of a local file.
@@ -45,10 +48,11 @@ fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, S
 }
 
 /// Waits before a retry and returns `true` if the result is `Busy` and there is time left.
-async fn wait_if_retryable(is_busy: bool, deadline: Instant) -> bool {
-    let retries = is_busy && Instant::now() + RETRY_DELAY < deadline;
+async fn wait_if_retryable(is_busy: bool, backoff: &RetryBackoff, deadline: Instant) -> bool {
+    let delay = backoff.next_delay().max(RETRY_DELAY_MIN);
+    let retries = is_busy && Instant::now() + delay < deadline;
     if retries {
-        sleep(RETRY_DELAY).await;
+        sleep(delay).await;
     }
     retries
 }
@@ -120,9 +124,10 @@ impl NodeContext {
         if let CustomerRequest::Change(changes) = request {
             return self.change_customers(id, changes, deadline).await;
         }
+        let backoff = RetryBackoff::start();
         loop {
             let result = self.route_customer_request(id, request.clone(), deadline).await;
-            if !wait_if_retryable(is_busy(&result), deadline).await {
+            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
                 return result;
             }
         }
@@ -221,7 +226,8 @@ impl NodeContext {
         for (shard, part) in &by_shard {
             // Console pages and documents omit names that are unavailable, and should not wait for them.
             let is_down = self.has_shard_lost_quorum(directory, GroupId(*shard));
-            let deadline = if is_down { deadline.min(Instant::now() + RETRY_DELAY) } else { deadline };
+            let deadline =
+                if is_down { deadline.min(Instant::now() + LOST_SHARD_NAMES_TIMEOUT) } else { deadline };
             requests.push(self.query_customers_on_shard(
                 directory,
                 GroupId(*shard),
@@ -328,9 +334,10 @@ impl NodeContext {
             let CustomerReply::Found(found) = reply else { return Err(protocol::malformed_message_error()) };
             return Ok(CustomerMatches { found, missing_shards: Vec::new() });
         }
+        let backoff = RetryBackoff::start();
         loop {
             let result = self.search_shards(&self.shard_router.directory(), (&text, limit), deadline).await;
-            if !wait_if_retryable(is_busy(&result), deadline).await {
+            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
                 return result;
             }
         }
@@ -372,6 +379,7 @@ impl NodeContext {
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
         let mut pending = self.validate_and_merge_changes(changes, deadline).await?;
+        let backoff = RetryBackoff::start();
         while !pending.is_empty() {
             let (directory, mut by_shard) =
                 (self.shard_router.directory(), BTreeMap::<u32, CustomerDetailChanges>::new());
@@ -388,7 +396,7 @@ impl NodeContext {
             for remaining in join_all(requests).await {
                 pending.extend(remaining?);
             }
-            if !pending.is_empty() && !wait_if_retryable(true, deadline).await {
+            if !pending.is_empty() && !wait_if_retryable(true, &backoff, deadline).await {
                 return Err(ServeError::not_ready("a customer's shard is busy or is being split"));
             }
         }
@@ -444,6 +452,7 @@ impl NodeContext {
                 "the cluster was upgraded during the backup: run it again",
             )
         })?;
+        let backoff = RetryBackoff::start();
         loop {
             let directory = self.shard_router.directory();
             let group = require_shard_of_slot(&directory, all_slots()[from])?;
@@ -453,7 +462,7 @@ impl NodeContext {
                 .count();
             let request = CustomerLeaderRequest::Export { from, to: from + count };
             let result = self.request_customer_shard::<EntryPage>(group, &request, deadline).await;
-            if !wait_if_retryable(is_busy(&result), deadline).await {
+            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
                 let page = result?;
                 let next = page
                     .next
@@ -477,4 +486,23 @@ fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPa
         entries: protocol::encode_entries(&entries),
         next: (next < TOTAL_BUCKET_COUNT).then_some(next),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn customer_requests_back_off_until_their_deadline() {
+        let (backoff, deadline) = (RetryBackoff::start(), Instant::now() + Duration::from_secs(10));
+        assert!(!wait_if_retryable(false, &backoff, deadline).await);
+        let mut retries = 0_u32;
+        while wait_if_retryable(true, &backoff, deadline).await {
+            retries += 1;
+        }
+        // Retries at the minimum delay would number 500.
+        assert!(retries <= 80, "{retries} retries");
+        assert!(Instant::now() < deadline);
+        assert!(Instant::now() + Duration::from_millis(250) >= deadline);
+    }
 }
