@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Tests the client libraries. Each is installed once, with the commands of its README, and then goes through these stages:
 
+    unit          the unit tests, against a mock node
     examples      the README's first example and the lending app, on three nodes
     suites        the end-to-end test, on the same nodes, while one of them is killed
     released      the public surface and the test programs of earlier releases (compat/clients/check.py)
@@ -29,7 +30,7 @@ import benchmark  # noqa: E402
 import libraries  # noqa: E402
 from nodes import STARTUP_SECONDS, free_ports  # noqa: E402
 
-STAGES = ("examples", "suites", "released", "conformance")
+STAGES = ("unit", "examples", "suites", "released", "conformance")
 PROGRAM_SECONDS_MAX = 600
 # 900.00 at 1 % a month over three months: 900 * 0.01 / (1 - 1.01^-3) = 306.02.
 EXPECTED = {
@@ -82,6 +83,13 @@ class Nodes:
             assert time.monotonic() < deadline, log
             time.sleep(0.1)
         return log
+
+
+def run_unit_tests(command: list[str]) -> bool:
+    output = subprocess.run(command, capture_output=True, text=True, timeout=PROGRAM_SECONDS_MAX, check=False)
+    if output.returncode != 0:
+        print(output.stdout + output.stderr)
+    return output.returncode == 0
 
 
 def run_example(command: list[str], nodes: Nodes, expected: str) -> bool:
@@ -147,6 +155,8 @@ def check(options: argparse.Namespace, work: Path) -> list[bool]:
     passed.append(step("installation", partial(libraries.install, work, languages, options.from_git)))
     if options.cost:
         return [step(one, partial(benchmark.cost, optimised(libraries.command(work, one, "suite")))) for one in languages]
+    if "unit" in stages:
+        passed += [step(f"{one} unit tests", partial(run_unit_tests, libraries.command(work, one, "unit"))) for one in languages]
     if {"examples", "suites"} & set(stages):
         passed.append(step("examples and suites", partial(on_three_nodes, options, work)))
     if "released" in stages:

@@ -4,7 +4,7 @@
     WORK/LANGUAGE              a user's project, in which the commands run
 
 The programs are `readme` (the README's first example), `lending` (the example app), `suite` and `driver`. Each takes the
-addresses of the nodes as its first argument.
+addresses of the nodes as its first argument. The program `unit` runs the unit tests, which need no node.
 """
 
 from __future__ import annotations
@@ -52,7 +52,7 @@ def command(work: Path, language: str, program: str) -> list[str]:
         script = {"readme": project, "lending": library / "examples"}.get(program, library / "tests") / f"{program}.py"
         return ["env", f"PYTHONPATH={project / 'site'}", sys.executable, str(script)]
     if language == "node":
-        return ["node", str((project if program in ("readme", "lending") else library / "test") / f"{program}.mjs")]
+        return ["node", str((project if program in ("readme", "lending", "unit") else library / "test") / f"{program}.mjs")]
     if language == "java":
         name = {"readme": "Lend", "lending": "Lending"}.get(program, f"fen.client.{program.capitalize()}")
         return ["java", *SHORT_JVM, "-cp", f"{project / 'fen-client.jar'}{os.pathsep}{project / 'programs'}", name]
@@ -103,17 +103,23 @@ def _install(work: Path, language: str, from_git: bool) -> None:
 
 def _build_steps(language: str, project: Path, library: Path, only_readme: bool) -> list[list[str]]:
     if language == "java":
-        others = [] if only_readme else [*library.glob("examples/*.java"), *library.glob("src/test/**/*.java")]
+        # `unit` uses internal classes, so it is not in `src/test`, which each release freezes as a compatibility test.
+        patterns = [] if only_readme else ["examples/*.java", "src/test/**/*.java", "unit/*.java"]
+        others = [source for pattern in patterns for source in library.glob(pattern)]
         (library / "classes").symlink_to(project / "fen-classes")
         return [["javac", "-encoding", "UTF-8", "-cp", "fen-client.jar", "-d", "programs", "Lend.java", *map(str, others)]]
     if language == "go":
         others = [] if only_readme else [Path("suite"), Path("driver"), Path("examples/lending")]
-        return [["go", "build", "-o", "./", ".", *[f"git.example/fen/cluster/clients/go/{other}" for other in others]]]
+        module = "git.example/fen/cluster/clients/go"
+        build = ["go", "build", "-o", "./", ".", *[f"{module}/{other}" for other in others]]
+        return [build] if only_readme else [build, ["go", "test", "-c", "-o", "unit", module]]
     if language == "node" and not only_readme:
         shutil.copy(library / "examples/lending.mts", project)
+        shutil.copy(library / "test/unit.mts", project)
         options = ["--strict", "--skipLibCheck", "--target", "es2022", "--module", "nodenext", "--lib", "es2022"]
         modules = library / "node_modules"
-        return [[str(modules / ".bin/tsc"), *options, "--typeRoots", str(modules / "@types"), "--types", "node", "lending.mts"]]
+        options += ["--typeRoots", str(modules / "@types"), "--types", "node"]
+        return [[str(modules / ".bin/tsc"), *options, "lending.mts", "unit.mts"]]
     return []
 
 

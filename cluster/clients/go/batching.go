@@ -23,7 +23,6 @@ type batcher struct {
 	lock        sync.Mutex
 	queue       []*queuedCall
 	dispatchers int
-	pausedUntil time.Time
 }
 
 // queuedCall is written by the dispatcher until it closes dispatched, and read by the caller afterwards.
@@ -58,11 +57,11 @@ func (b *batcher) submit(ctx context.Context, records []byte) ([]Result, error) 
 
 // enqueue reports false while merging is paused.
 func (b *batcher) enqueue(queued *queuedCall) bool {
-	b.lock.Lock()
-	defer b.lock.Unlock()
-	if time.Now().Before(b.pausedUntil) {
+	if b.submitter.transport.isMergingPaused() {
 		return false
 	}
+	b.lock.Lock()
+	defer b.lock.Unlock()
 	b.queue = append(b.queue, queued)
 	if b.dispatchers < requestsInFlight {
 		b.dispatchers++
@@ -137,9 +136,7 @@ func (b *batcher) merge(batch []*queuedCall, finished chan struct{}) {
 		results, err = unpackResults(records, body, names[transferRecords])
 	}
 	if err != nil {
-		b.lock.Lock()
-		b.pausedUntil = time.Now().Add(mergePause)
-		b.lock.Unlock()
+		b.submitter.transport.pauseMerging(mergePause)
 	}
 	for _, queued := range live {
 		queued.wasRetried = attempt.wasRetried || err != nil

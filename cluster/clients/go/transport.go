@@ -24,8 +24,13 @@ const (
 	// The timeout of one attempt. It exceeds a node's own default timeout.
 	attemptTimeout = 12 * time.Second
 	// The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout.
-	mergedTimeout  = 2 * time.Second
-	connectTimeout = 2 * time.Second
+	mergedTimeout = 2 * time.Second
+	// The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time.
+	nodeTimeoutPercent = 95
+	// How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all its
+	// calls. The next attempt repeats the report sooner than this, so merging resumes only after the outage.
+	outageMergePause = 15 * time.Second
+	connectTimeout   = 2 * time.Second
 	// A node that has not responded for this long is probed, to tell a busy node from a hung one.
 	probeTimeout = 2 * time.Second
 	// The interval between two probes of a node that Fen-Leader names.
@@ -74,19 +79,23 @@ type transport struct {
 	addresses []string
 	token     func() string
 	timeout   time.Duration
+	// Tests replace the clock of the merge pause and the wait between attempts.
+	pauseClock func() time.Time
+	backOff    func(context.Context, time.Duration)
 
 	lock         sync.Mutex
 	preferred    string
 	hasResponded bool
 	lastError    string
 	// Each node's last Fen-Accepts-Merged, which is the number of shards.
-	acceptsMerged map[string]string
-	nextProbe     map[string]time.Time
+	acceptsMerged      map[string]string
+	nextProbe          map[string]time.Time
+	mergingPausedUntil time.Time
 }
 
 func newTransport(addresses string, options Options) (*transport, error) {
 	t := &transport{
-		scheme: "http://", token: options.Token, timeout: options.Timeout,
+		scheme: "http://", token: options.Token, timeout: options.Timeout, pauseClock: time.Now, backOff: sleep,
 		lastError: "no request was sent", acceptsMerged: map[string]string{}, nextProbe: map[string]time.Time{},
 	}
 	for _, address := range strings.Split(addresses, ",") {
@@ -188,6 +197,10 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 		if !errors.As(err, &network) || network.Op != "dial" {
 			state.wasRetried = true
 		}
+		var rejection *RequestError
+		if errors.As(err, &rejection) && rejection.Code == ErrorCodeShardUnavailable {
+			t.pauseMerging(outageMergePause)
+		}
 		if milliseconds, err := strconv.Atoi(header.Get("Fen-Retry-Ms")); err == nil {
 			// The node's delay is a minimum. Retries at that fixed rate would keep it overloaded.
 			if requested := time.Duration(milliseconds) * time.Millisecond; requested > backoff {
@@ -195,7 +208,7 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 			}
 		}
 		address = t.failOver(address, err)
-		sleep(ctx, minimum(backoff, time.Until(deadline)))
+		t.backOff(ctx, minimum(backoff, time.Until(deadline)))
 		backoff = minimum(backoff*2, backoffMax)
 	}
 	return nil, ctx.Err()
@@ -210,6 +223,21 @@ func (t *transport) makeContact(ctx context.Context, state *call) (err error) {
 		_, err = t.send(ctx, statusesRequest, state)
 	}
 	return err
+}
+
+// pauseMerging makes calls be sent separately for at least this long.
+func (t *transport) pauseMerging(period time.Duration) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	if until := t.pauseClock().Add(period); until.After(t.mergingPausedUntil) {
+		t.mergingPausedUntil = until
+	}
+}
+
+func (t *transport) isMergingPaused() bool {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	return t.pauseClock().Before(t.mergingPausedUntil)
 }
 
 // mergeTarget returns the preferred node, and whether it is certain not to turn a merged batch into an approval request.
@@ -400,7 +428,7 @@ func (t *transport) open(ctx context.Context, address string, req request) (*htt
 		outgoing.Header.Set("Fen-Reason", req.reason)
 	}
 	if deadline, ok := ctx.Deadline(); ok {
-		outgoing.Header.Set("Fen-Timeout-Ms", strconv.FormatInt(time.Until(deadline).Milliseconds(), 10))
+		outgoing.Header.Set("Fen-Timeout-Ms", strconv.FormatInt(time.Until(deadline).Milliseconds()*nodeTimeoutPercent/100, 10))
 	}
 	if t.token != nil {
 		outgoing.Header.Set("Authorization", "Bearer "+t.token())

@@ -32,13 +32,12 @@ export class Submitter {
   private statusNames: StatusNames | undefined;
   private readonly queue: Queued[] = [];
   private dispatchers = 0;
-  private pausedUntil = 0;
 
   constructor(private readonly transport: Transport) {}
 
   /** Returns the results of one call. */
   submit(kind: Kind, records: Buffer, call: Call): Promise<Results> {
-    if (kind === "accounts" || !isMergeable(records) || performance.now() < this.pausedUntil) {
+    if (kind === "accounts" || !isMergeable(records) || this.transport.isMergingPaused()) {
       return this.sendAlone(kind, records, call);
     }
     return new Promise((resolve) => {
@@ -104,7 +103,7 @@ export class Submitter {
       }
     } catch {
       attempt.wasRetried = true;
-      this.pausedUntil = performance.now() + MERGE_PAUSE_MS;
+      this.transport.pauseMerging(MERGE_PAUSE_MS);
     }
     for (const { call } of live) {
       call.wasRetried = attempt.wasRetried;

@@ -5,12 +5,20 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decode, encode } from "./codec.js";
 import { FenError, RequestError, Unreachable } from "./errors.js";
+import { ErrorCode } from "./models.js";
 import type { ErrorCause } from "./models.js";
 
 /** The timeout of one attempt. It exceeds a node's own default timeout. */
 const ATTEMPT_MS = 12_000;
 /** The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout. */
 const MERGED_MS = 2_000;
+/** The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time. */
+const NODE_TIMEOUT_SHARE = 0.95;
+/**
+ * How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all its
+ * calls. The next attempt repeats the report sooner than this, so merging resumes only after the outage.
+ */
+const OUTAGE_MERGE_PAUSE_MS = 15_000;
 const CONNECT_MS = 2_000;
 /** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
 const PROBE_MS = 2_000;
@@ -82,6 +90,7 @@ export class Transport {
   private readonly acceptsMerged = new Map<string, unknown>();
   private readonly nextProbe = new Map<string, number>();
   private preferred: string;
+  private mergingPausedUntil = 0;
   private hasResponded = false;
   private lastError = "no request was sent";
 
@@ -118,7 +127,11 @@ export class Transport {
           return checked(response);
         }
         call.wasRetried = true;
-        this.lastError = `${address}: ${requestError(response).reason}`;
+        const rejection = requestError(response);
+        this.lastError = `${address}: ${rejection.reason}`;
+        if (rejection.code === ErrorCode.shard_unavailable) {
+          this.pauseMerging(OUTAGE_MERGE_PAUSE_MS);
+        }
         backoff = Math.max(backoff, Number(response.headers["fen-retry-ms"] ?? 0));
         if (response.status !== 429) {
           address = this.failOver(address);
@@ -140,6 +153,15 @@ export class Transport {
     if (!this.hasResponded) {
       await this.send({ method: "GET", path: "/v1/records/statuses" }, call);
     }
+  }
+
+  /** Makes calls be sent separately for at least this long. */
+  pauseMerging(ms: number): void {
+    this.mergingPausedUntil = Math.max(this.mergingPausedUntil, performance.now() + ms);
+  }
+
+  isMergingPaused(): boolean {
+    return performance.now() < this.mergingPausedUntil;
   }
 
   /** Whether the preferred node is certain not to turn a merged batch into an approval request. */
@@ -248,7 +270,7 @@ export class Transport {
     const { token } = this.security;
     return {
       "content-type": contentType,
-      "fen-timeout-ms": Math.floor(ms),
+      "fen-timeout-ms": Math.floor(ms * NODE_TIMEOUT_SHARE),
       "fen-numbers": "text",
       ...(isMerged && { "fen-merged": "true" }),
       ...(reason && { "fen-reason": reason }),

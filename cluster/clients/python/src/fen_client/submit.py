@@ -35,12 +35,11 @@ class Submitter:
     def __init__(self, transport: Transport) -> None:
         self._transport = transport
         self._status_names: dict[str, dict[int, str]] = {}
-        self._paused_until = 0.0
 
     def may_merge(self, submission: Submission) -> bool:
         """Whether a call should be queued for merging."""
         # Until the first response it is not known whether the node accepts merged batches; `send_merged` finds out.
-        is_on = time.monotonic() >= self._paused_until and (self._transport.may_merge() or not self._status_names)
+        is_on = not self._transport.is_merging_paused() and (self._transport.may_merge() or not self._status_names)
         return is_on and chains.is_mergeable(submission.records)
 
     def send_merged(self, submissions: list[Submission]) -> None:
@@ -64,7 +63,7 @@ class Submitter:
             body = self._transport.send_merged(Request("POST", "/v1/records/transfers", records, _PACKED), merged)
             results = _unpack(records, body, self._status_names["transfers"])
         except Exception:
-            self._paused_until = time.monotonic() + _MERGE_PAUSE_SECONDS
+            self._transport.pause_merging(_MERGE_PAUSE_SECONDS)
             return
         start = 0
         for submission in submissions:

@@ -21,13 +21,18 @@ from typing import Any, NamedTuple
 
 from .codec import encode
 from .errors import FenError, RequestError, Unreachable
-from .models import ErrorCause
+from .models import ErrorCause, ErrorCode
 from .process import PerProcess
 
 ATTEMPT_SECONDS = 12.0
 """The timeout of one attempt. It exceeds a node's own default timeout."""
 MERGED_SECONDS = 2.0
 """The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout."""
+NODE_TIMEOUT_SHARE = 0.95
+"""The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time."""
+OUTAGE_MERGE_PAUSE_SECONDS = 15.0
+"""How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all
+its calls. The next attempt repeats the report sooner than this, so merging resumes only after the outage."""
 CONNECT_SECONDS = 2.0
 PROBE_SECONDS = 2.0
 """A node that has not responded for this long is probed, to tell a busy node from a hung one."""
@@ -97,6 +102,8 @@ class Transport:
         self._accepts_merged: dict[str, str | None] = {}
         """Each node's last `Fen-Accepts-Merged`, which is the number of shards."""
         self._next_probe: dict[str, float] = {}
+        self._merging_paused_until = 0.0
+        self._pause_lock = PerProcess(threading.Lock)
         self._has_responded = False
         self._last_error = "no request was sent"
 
@@ -129,7 +136,10 @@ class Transport:
                 if response.status not in RETRYABLE_STATUSES:
                     return _checked(response, body)
                 call.was_retried = True
-                self._last_error = f"{address}: {_request_error(response.status, body).reason}"
+                rejection = _request_error(response.status, body)
+                self._last_error = f"{address}: {rejection.reason}"
+                if rejection.code == ErrorCode.SHARD_UNAVAILABLE:
+                    self.pause_merging(OUTAGE_MERGE_PAUSE_SECONDS)
                 backoff = max(backoff, int(response.headers.get("Fen-Retry-Ms") or 0) / 1000)
                 if response.status != 429:
                     address = self._fail_over(address)
@@ -140,6 +150,15 @@ class Transport:
         """Waits for a first response from any node, so that `FIRST_CONTACT_SECONDS` does not end a slow first operation."""
         if not self._has_responded:
             self.send(Request("GET", "/v1/records/statuses"), call)
+
+    def pause_merging(self, seconds: float) -> None:
+        """Makes calls be sent separately for at least this long."""
+        with self._pause_lock.get():
+            self._merging_paused_until = max(self._merging_paused_until, time.monotonic() + seconds)
+
+    def is_merging_paused(self) -> bool:
+        """Whether new calls must be sent separately."""
+        return time.monotonic() < self._merging_paused_until
 
     def may_merge(self) -> bool:
         """Whether the preferred node is certain not to turn a merged batch into an approval request."""
@@ -274,7 +293,8 @@ class Transport:
         self, connection: http.client.HTTPConnection, address: str, request: Request, call: Call, deadline: float
     ) -> tuple[http.client.HTTPResponse, bytes]:
         seconds = _remaining(deadline)
-        headers = {**self._headers(), "Content-Type": request.content_type, "Fen-Timeout-Ms": str(int(seconds * 1000))}
+        node_timeout_ms = int(seconds * NODE_TIMEOUT_SHARE * 1000)
+        headers = {**self._headers(), "Content-Type": request.content_type, "Fen-Timeout-Ms": str(node_timeout_ms)}
         if request.is_merged:
             headers["Fen-Merged"] = "true"
         if request.reason:

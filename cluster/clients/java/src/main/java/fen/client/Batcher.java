@@ -22,8 +22,8 @@ final class Batcher {
     private static final long QUEUE_DELAY_MS = 50;
     /** How long merging stays off after a merged request has failed. */
     private static final long MERGE_PAUSE_NS = 5_000_000_000L;
-    /** The maximum number of requests in flight. Each occupies a thread. */
-    private static final int REQUESTS_MAX = 256;
+    /** The maximum number of requests in flight in the background. Each occupies a thread. */
+    static final int REQUESTS_MAX = 256;
 
     private record Queued(byte[] records, Call call, CompletableFuture<List<Result>> future, boolean isBlocking) {}
 
@@ -38,7 +38,6 @@ final class Batcher {
     private final ArrayDeque<Queued> queue = new ArrayDeque<>();
     /** Guarded by {@link #queue}. */
     private boolean isDispatching;
-    private volatile long pausedUntilNs = System.nanoTime();
 
     Batcher(Transport transport, Submitter submitter) {
         this.transport = transport;
@@ -51,13 +50,18 @@ final class Batcher {
         workers.setKeepAliveTime(1, TimeUnit.MILLISECONDS);
     }
 
-    /** {@code isBlocking} means that the caller only waits for the future and attaches no callbacks. */
+    /** {@code isBlocking} means that the caller only waits for the future and attaches no callbacks, so its thread may send the call. */
     CompletableFuture<List<Result>> submit(byte[] records, boolean isBlocking) {
         Queued queued = new Queued(records, new Call(), new CompletableFuture<>(), isBlocking);
         // Covers cancel and orTimeout.
         queued.future.whenComplete((results, error) -> queued.call.isCancelled = true);
-        if (!Chains.isMergeable(records) || System.nanoTime() - pausedUntilNs < 0) {
-            workers.execute(() -> sendAlone(queued));
+        if (!Chains.isMergeable(records) || transport.isMergingPaused()) {
+            if (isBlocking) {
+                // Calls that wait for an unavailable shard can occupy every worker.
+                sendAlone(queued);
+            } else {
+                workers.execute(() -> sendAlone(queued));
+            }
             return queued.future;
         }
         synchronized (queue) {
@@ -139,7 +143,7 @@ final class Batcher {
             return submitter.unpack(Kind.TRANSFERS, records.array(), body);
         } catch (RuntimeException error) {
             attempt.wasRetried = true;
-            pausedUntilNs = System.nanoTime() + MERGE_PAUSE_NS;
+            transport.pauseMerging(MERGE_PAUSE_NS);
             return null;
         } finally {
             calls.forEach(queued -> queued.call.wasRetried = attempt.wasRetried);

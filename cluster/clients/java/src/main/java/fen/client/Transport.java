@@ -1,6 +1,7 @@
 package fen.client;
 
 import fen.client.model.ErrorCause;
+import fen.client.model.ErrorCode;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.ConnectException;
@@ -23,6 +24,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
@@ -36,6 +38,13 @@ final class Transport {
     private static final long ATTEMPT_MS = 12_000;
     /** The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout. */
     private static final long MERGED_MS = 2_000;
+    /** The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time. */
+    private static final long NODE_TIMEOUT_PERCENT = 95;
+    /**
+     * How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all its
+     * calls. The next attempt repeats the report sooner than this, so merging resumes only after the outage.
+     */
+    private static final long OUTAGE_MERGE_PAUSE_NS = 15_000_000_000L;
     private static final long CONNECT_MS = 2_000;
     /** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
     private static final long PROBE_MS = 2_000;
@@ -81,11 +90,18 @@ final class Transport {
     /** Each node's last {@code Fen-Accepts-Merged}, which is the number of shards; empty if there was none. */
     private final Map<String, String> acceptsMerged = new ConcurrentHashMap<>();
     private final Map<String, Long> probedAtNs = new ConcurrentHashMap<>();
+    private final LongSupplier pauseClockNs;
+    private volatile long mergingPausedUntilNs;
     private volatile String preferred;
     private volatile boolean hasResponded;
     private volatile String lastError = "no request was sent";
 
     Transport(String addresses, Path certificates, Supplier<String> token, Duration timeout) {
+        this(addresses, certificates, token, timeout, System::nanoTime);
+    }
+
+    /** Tests replace the clock of the merge pause. */
+    Transport(String addresses, Path certificates, Supplier<String> token, Duration timeout, LongSupplier pauseClockNs) {
         this.addresses = Stream.of(addresses.split(",")).map(String::trim).filter(one -> !one.isEmpty()).toList();
         if (this.addresses.isEmpty()) {
             throw new IllegalArgumentException("at least one node address is required, as host:port");
@@ -100,6 +116,8 @@ final class Transport {
         this.token = token;
         this.timeoutMs = timeout.toMillis();
         this.preferred = this.addresses.get(0);
+        this.pauseClockNs = pauseClockNs;
+        this.mergingPausedUntilNs = pauseClockNs.getAsLong();
     }
 
     /** Returns the response body, retrying until the timeout. */
@@ -118,7 +136,11 @@ final class Transport {
                     return checked(response);
                 }
                 call.wasRetried = true;
-                lastError = address + ": " + rejection(response.statusCode(), response.body()).reason;
+                FenException.RequestRefused rejection = rejection(response.statusCode(), response.body());
+                lastError = address + ": " + rejection.reason;
+                if (ErrorCode.SHARD_UNAVAILABLE.wireName().equals(rejection.code)) {
+                    pauseMerging(OUTAGE_MERGE_PAUSE_NS);
+                }
                 backoff = Math.max(backoff, response.headers().firstValueAsLong("Fen-Retry-Ms").orElse(0));
                 address = response.statusCode() == 429 ? address : failOver(address);
             } catch (IOException error) {
@@ -136,6 +158,18 @@ final class Transport {
         if (!hasResponded) {
             send(Request.STATUSES, call);
         }
+    }
+
+    /** Makes calls be sent separately for at least this long. */
+    synchronized void pauseMerging(long periodNs) {
+        long untilNs = pauseClockNs.getAsLong() + periodNs;
+        if (untilNs - mergingPausedUntilNs > 0) {
+            mergingPausedUntilNs = untilNs;
+        }
+    }
+
+    boolean isMergingPaused() {
+        return pauseClockNs.getAsLong() - mergingPausedUntilNs < 0;
     }
 
     /** The preferred node if it is certain not to turn a merged batch into an approval request, otherwise null. */
@@ -218,6 +252,9 @@ final class Transport {
 
     /** One attempt. It ends early if the node hangs while another one responds. */
     private HttpResponse<byte[]> exchange(String address, Request request, Call call, long ms) throws IOException {
+        if (Thread.interrupted()) {
+            throw interrupted(new InterruptedException());
+        }
         Call attempt = new Call();
         CompletableFuture<HttpResponse<byte[]>> pending = http.sendAsync(build(address, request, ms), BodyHandlers.ofByteArray());
         try {
@@ -289,7 +326,8 @@ final class Transport {
     private HttpRequest build(String address, Request request, long ms) {
         HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create((usesTls ? "https://" : "http://") + address + request.path))
                 .method(request.method, request.body == null ? BodyPublishers.noBody() : BodyPublishers.ofByteArray(request.body))
-                .header("Content-Type", request.contentType).header("Fen-Timeout-Ms", Long.toString(ms)).timeout(Duration.ofMillis(ms));
+                .header("Content-Type", request.contentType).timeout(Duration.ofMillis(ms))
+                .header("Fen-Timeout-Ms", Long.toString(ms * NODE_TIMEOUT_PERCENT / 100));
         if (request.isMerged) {
             builder.header("Fen-Merged", "true");
         }

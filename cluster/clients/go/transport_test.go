@@ -1,0 +1,137 @@
+package fen
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"reflect"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+// mockNode replaces a client's HTTP transport and its clocks. It responds to transfers with 503 and the next code in errors, and accepts
+// them once there is none.
+type mockNode struct {
+	t            *testing.T
+	client       *Client
+	now          time.Time
+	errors       []ErrorCode
+	retryDelayMs int
+	timeoutMs    string
+	backoffsMs   []int64
+}
+
+func newMockNode(t *testing.T) *mockNode {
+	client, err := NewClient("mock.invalid:1", Options{Timeout: time.Hour})
+	if err != nil {
+		t.Fatal(err)
+	}
+	node := &mockNode{t: t, client: client, now: time.Unix(0, 0)}
+	client.transport.http.Transport = node
+	client.transport.pauseClock = func() time.Time { return node.now }
+	client.transport.backOff = func(_ context.Context, delay time.Duration) {
+		node.backoffsMs = append(node.backoffsMs, delay.Milliseconds())
+	}
+	return node
+}
+
+func (node *mockNode) RoundTrip(request *http.Request) (*http.Response, error) {
+	status, header, body := http.StatusOK, http.Header{}, `{"transfers": {"0": "created"}}`
+	if request.Method == http.MethodPost {
+		node.timeoutMs = request.Header.Get("Fen-Timeout-Ms")
+		body = string(make([]byte, request.ContentLength/recordBytes*resultBytes))
+		if len(node.errors) > 0 {
+			status, body = http.StatusServiceUnavailable, fmt.Sprintf(`{"error": {"reason": "mock", "code": %q}}`, node.errors[0])
+			header.Set("Fen-Retry-Ms", strconv.Itoa(node.retryDelayMs))
+			node.errors = node.errors[1:]
+		}
+	}
+	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(body))}, nil
+}
+
+func (node *mockNode) pay(errors ...ErrorCode) {
+	node.t.Helper()
+	node.errors = errors
+	if err := Check(node.client.CreateTransfers(context.Background(), []Transfer{{ID: ToID(1)}})); err != nil {
+		node.t.Fatal(err)
+	}
+}
+
+func (node *mockNode) failMergedRequest() {
+	node.errors = []ErrorCode{ErrorCodeUnavailable}
+	node.client.batcher.merge([]*queuedCall{sampleQueuedCall(), sampleQueuedCall()}, make(chan struct{}))
+}
+
+// expectMergingAfter advances the clock, and checks whether the batcher queues a call for merging.
+func (node *mockNode) expectMergingAfter(elapsed time.Duration, expected bool) {
+	node.t.Helper()
+	node.now = node.now.Add(elapsed)
+	// With every dispatcher busy, the call stays in the queue.
+	busy := &batcher{submitter: node.client.submitter, dispatchers: requestsInFlight}
+	if isQueued := busy.enqueue(sampleQueuedCall()); isQueued != expected {
+		node.t.Fatalf("queued for merging: got %v, want %v", isQueued, expected)
+	}
+}
+
+func sampleQueuedCall() *queuedCall {
+	return &queuedCall{ctx: context.Background(), records: make([]byte, recordBytes), dispatched: make(chan struct{})}
+}
+
+func TestCallsAreNotMergedWhileAShardIsReportedAsUnavailable(t *testing.T) {
+	node := newMockNode(t)
+	for report := 0; report < 3; report++ {
+		node.pay(ErrorCodeShardUnavailable)
+		node.expectMergingAfter(attemptTimeout, false)
+	}
+	node.expectMergingAfter(3*time.Second, true)
+}
+
+func TestOtherErrorsDoNotPauseMerging(t *testing.T) {
+	node := newMockNode(t)
+	node.pay(ErrorCodeOverloaded, ErrorCodeUnavailable)
+	node.expectMergingAfter(0, true)
+}
+
+func TestFailedMergedRequestPausesMergingForFiveSeconds(t *testing.T) {
+	node := newMockNode(t)
+	node.failMergedRequest()
+	node.expectMergingAfter(4*time.Second, false)
+	node.expectMergingAfter(time.Second, true)
+}
+
+func TestFailedMergedRequestDoesNotShortenThePause(t *testing.T) {
+	node := newMockNode(t)
+	node.pay(ErrorCodeShardUnavailable)
+	node.failMergedRequest()
+	node.expectMergingAfter(attemptTimeout, false)
+}
+
+func TestNodeTimesOutBeforeTheAttempt(t *testing.T) {
+	node := newMockNode(t)
+	node.pay()
+	// Only an upper bound: the header is calculated from the time that remains.
+	if timeoutMs, err := strconv.Atoi(node.timeoutMs); err != nil || timeoutMs > 11_400 {
+		t.Fatalf("Fen-Timeout-Ms: got %q, want at most 11400", node.timeoutMs)
+	}
+}
+
+func TestRetriesBackOffExponentiallyFromTheDelayThatTheNodeRequests(t *testing.T) {
+	for retryDelayMs, expected := range map[int][]int64{
+		20:  {20, 40, 80, 160, 200, 200},
+		300: {300, 300, 300, 300, 300, 300},
+	} {
+		node := newMockNode(t)
+		node.retryDelayMs = retryDelayMs
+		rejections := make([]ErrorCode, len(expected))
+		for i := range rejections {
+			rejections[i] = ErrorCodeOverloaded
+		}
+		node.pay(rejections...)
+		if !reflect.DeepEqual(node.backoffsMs, expected) {
+			t.Errorf("backoffs with Fen-Retry-Ms %d: got %v, want %v", retryDelayMs, node.backoffsMs, expected)
+		}
+	}
+}
