@@ -193,11 +193,14 @@ type Change struct {
 func (client *Client) Feed(ctx context.Context, position string, options Fields, each func(Change) error) error {
 	query := queryOf(withDefaults(options, Fields{"follow": true}))
 	backoff, lastContact := 50*time.Millisecond, time.Now()
+	picker := client.transport.newPicker()
 	for ctx.Err() == nil {
 		query.Set("from", position)
-		address := client.transport.preferredAddress()
+		if picker.outage == "" {
+			picker = client.transport.newPicker()
+		}
 		var callbackErr error
-		began, err := client.transport.lines(ctx, address, "/v1/feed?"+query.Encode(), func(line []byte) error {
+		began, err := client.transport.lines(ctx, picker, "/v1/feed?"+query.Encode(), func(line []byte) error {
 			var change Change
 			if err := json.Unmarshal(line, &change); err != nil {
 				return err
@@ -217,15 +220,15 @@ func (client *Client) Feed(ctx context.Context, position string, options Fields,
 			return nil
 		}
 		if err != nil && ctx.Err() == nil {
-			if permanent := permanentError(address, err); permanent != nil {
+			if permanent := permanentError(picker.address, err); permanent != nil {
 				return permanent
 			}
 			if time.Since(lastContact) > client.transport.retryTime(feedReconnectTime) {
-				return &Unreachable{"the feed cannot connect: " + err.Error()}
+				return &Unreachable{"the feed cannot connect: " + picker.outageOr(err.Error())}
 			}
-			client.transport.failOver(address, err)
+			picker.failed(err, false)
 		}
-		sleep(ctx, backoff)
+		client.transport.backOff(ctx, maximum(backoff, picker.delayMin))
 		backoff = minimum(backoff*2, time.Second)
 	}
 	return ctx.Err()

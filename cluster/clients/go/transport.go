@@ -25,7 +25,7 @@ const (
 	attemptTimeout = 12 * time.Second
 	// The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout.
 	mergedTimeout = 2 * time.Second
-	// The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time.
+	// The node's share of an attempt's timeout. It may report an unavailable shard only then, which must arrive in time.
 	nodeTimeoutPercent = 95
 	// How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all its
 	// calls. The next attempt repeats the report sooner than this, so merging resumes only after the outage.
@@ -79,9 +79,9 @@ type transport struct {
 	addresses []string
 	token     func() string
 	timeout   time.Duration
-	// Tests replace the clock of the merge pause and the wait between attempts.
-	pauseClock func() time.Time
-	backOff    func(context.Context, time.Duration)
+	// Tests replace the clock and the wait between attempts.
+	clock   func() time.Time
+	backOff func(context.Context, time.Duration)
 
 	lock         sync.Mutex
 	preferred    string
@@ -95,7 +95,7 @@ type transport struct {
 
 func newTransport(addresses string, options Options) (*transport, error) {
 	t := &transport{
-		scheme: "http://", token: options.Token, timeout: options.Timeout, pauseClock: time.Now, backOff: sleep,
+		scheme: "http://", token: options.Token, timeout: options.Timeout, clock: time.Now, backOff: sleep,
 		lastError: "no request was sent", acceptsMerged: map[string]string{}, nextProbe: map[string]time.Time{},
 	}
 	for _, address := range strings.Split(addresses, ",") {
@@ -171,20 +171,23 @@ func tlsConfig(directory string) (*tls.Config, error) {
 
 // send returns the response body, retrying until the timeout.
 func (t *transport) send(ctx context.Context, req request, state *call) ([]byte, error) {
-	address, backoff := t.preferredAddress(), backoffFirst
+	picker, backoff := t.newPicker(), backoffFirst
+	defer picker.end()
 	for attempts := 0; ctx.Err() == nil; attempts++ {
 		timeout := t.timeout
 		if attempts >= firstContactAttempts {
 			timeout = t.retryTime(timeout)
 		}
 		deadline := state.started.Add(timeout)
-		if !time.Now().Before(deadline) {
+		if !t.clock().Before(deadline) {
 			t.lock.Lock()
 			defer t.lock.Unlock()
-			return nil, &Unreachable{fmt.Sprintf("no response within %s; %s", timeout, t.lastError)}
+			return nil, &Unreachable{fmt.Sprintf("no response within %s; %s", timeout, picker.outageOr(t.lastError))}
 		}
-		header, body, err := t.exchange(ctx, address, req, state, minimum(time.Until(deadline), t.retryTime(attemptTimeout)))
+		address := picker.startAttempt()
+		header, body, err := t.exchange(ctx, address, req, state, minimum(deadline.Sub(t.clock()), t.retryTime(attemptTimeout)))
 		if err == nil {
+			picker.succeeded()
 			return body, nil
 		}
 		if ctx.Err() != nil {
@@ -207,8 +210,8 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 				backoff = requested
 			}
 		}
-		address = t.failOver(address, err)
-		t.backOff(ctx, minimum(backoff, time.Until(deadline)))
+		picker.failed(err, !t.clock().Before(deadline))
+		t.backOff(ctx, minimum(maximum(backoff, picker.delayMin), deadline.Sub(t.clock())))
 		backoff = minimum(backoff*2, backoffMax)
 	}
 	return nil, ctx.Err()
@@ -229,7 +232,7 @@ func (t *transport) makeContact(ctx context.Context, state *call) (err error) {
 func (t *transport) pauseMerging(period time.Duration) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	if until := t.pauseClock().Add(period); until.After(t.mergingPausedUntil) {
+	if until := t.clock().Add(period); until.After(t.mergingPausedUntil) {
 		t.mergingPausedUntil = until
 	}
 }
@@ -237,7 +240,7 @@ func (t *transport) pauseMerging(period time.Duration) {
 func (t *transport) isMergingPaused() bool {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	return t.pauseClock().Before(t.mergingPausedUntil)
+	return t.clock().Before(t.mergingPausedUntil)
 }
 
 // mergeTarget returns the preferred node, and whether it is certain not to turn a merged batch into an approval request.
@@ -297,9 +300,7 @@ func (t *transport) followHint(leader string) {
 	t.nextProbe[leader] = time.Now().Add(hintInterval)
 	go func() {
 		if t.responds(context.Background(), leader) {
-			t.lock.Lock()
-			defer t.lock.Unlock()
-			t.preferred = leader
+			t.prefer(leader)
 		}
 	}()
 }
@@ -327,12 +328,12 @@ func (t *transport) responds(ctx context.Context, address string) bool {
 }
 
 // lines passes each line of a streamed response to each. It returns whether the stream began, and nil only if it ended properly.
-func (t *transport) lines(ctx context.Context, address, path string, each func([]byte) error) (began bool, err error) {
+func (t *transport) lines(ctx context.Context, picker *nodePicker, path string, each func([]byte) error) (began bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(silenceTimeout, cancel)
 	defer silence.Stop()
-	response, err := t.open(ctx, address, request{method: http.MethodGet, path: path})
+	response, err := t.open(ctx, picker.startAttempt(), request{method: http.MethodGet, path: path})
 	if err != nil {
 		return false, err
 	}
@@ -341,6 +342,7 @@ func (t *transport) lines(ctx context.Context, address, path string, each func([
 		body, _ := io.ReadAll(response.Body)
 		return false, requestError(response.StatusCode, body)
 	}
+	picker.succeeded()
 	lines := bufio.NewScanner(&watchedReader{response.Body, silence})
 	lines.Buffer(nil, lineBytesMax)
 	for lines.Scan() {
@@ -387,20 +389,26 @@ func (t *transport) preferredAddress() string {
 	return t.preferred
 }
 
-// failOver records a retryable error and returns the node to try next.
-func (t *transport) failOver(address string, err error) string {
+func (t *transport) prefer(address string) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	t.lastError = address + ": " + err.Error()
-	var rejection *RequestError
-	if errors.As(err, &rejection) && rejection.Status == http.StatusTooManyRequests {
-		return address
-	}
+	t.preferred = address
+}
+
+func (t *transport) setLastError(message string) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	t.lastError = message
+}
+
+// failOver prefers the next node if this one was preferred.
+func (t *transport) failOver(address string) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
 	delete(t.acceptsMerged, address)
 	if t.preferred == address {
 		t.preferred = t.next(address)
 	}
-	return t.next(address)
 }
 
 func (t *transport) next(address string) string {
@@ -418,6 +426,7 @@ func (t *transport) open(ctx context.Context, address string, req request) (*htt
 		return nil, err
 	}
 	outgoing.Header.Set("Content-Type", "application/json")
+	outgoing.Header.Set("Fen-Fail-Fast", "true")
 	if req.isPacked {
 		outgoing.Header.Set("Content-Type", "application/octet-stream")
 	}
@@ -486,6 +495,13 @@ func requestError(status int, body []byte) *RequestError {
 
 func minimum[T int | time.Duration](a, b T) T {
 	if a < b {
+		return a
+	}
+	return b
+}
+
+func maximum(a, b time.Duration) time.Duration {
+	if a > b {
 		return a
 	}
 	return b

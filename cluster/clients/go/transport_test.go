@@ -29,9 +29,9 @@ func newMockNode(t *testing.T) *mockNode {
 	if err != nil {
 		t.Fatal(err)
 	}
-	node := &mockNode{t: t, client: client, now: time.Unix(0, 0)}
+	node := &mockNode{t: t, client: client, now: time.Now()}
 	client.transport.http.Transport = node
-	client.transport.pauseClock = func() time.Time { return node.now }
+	client.transport.clock = func() time.Time { return node.now }
 	client.transport.backOff = func(_ context.Context, delay time.Duration) {
 		node.backoffsMs = append(node.backoffsMs, delay.Milliseconds())
 	}

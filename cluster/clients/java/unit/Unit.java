@@ -7,62 +7,113 @@ import java.math.BigInteger;
 import java.net.InetSocketAddress;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Supplier;
 
-/** Unit tests against a mock node, with a clock for the merge pause that only the test advances. */
+/** Unit tests against mock nodes, with a clock for the merge pause and a timer that only the test advances. */
 public final class Unit {
     private static final long ATTEMPT_SECONDS = 12;
-    /** The mock node accepts a transfer with this id. */
-    private static final byte HEALTHY = 1;
-    /** The mock node never responds to a transfer with this id. */
+    private static final Duration TIMEOUT = Duration.ofHours(1);
+    /** The mock nodes respond to a transfer with this id as {@link #errors} says. */
+    private static final byte SCRIPTED = 1;
+    /** The mock nodes never respond to a transfer with this id. */
     private static final byte STRANDED = 2;
+    /** The mock nodes always accept a transfer with this id. */
+    private static final byte HEALTHY = 3;
+    /** The mock nodes always respond to a transfer with this id with {@link #SHARD}. */
+    private static final byte LOST = 4;
+    private static final String SHARD = "shard_unavailable";
+    /** The node closes the connection without a response. */
+    private static final String DROP = "drop";
+    /** Like {@link #DROP}, but at the call's deadline. */
+    private static final String LATE = "late";
 
-    /** The mock node responds to transfers with 503 and the next of these codes, and accepts them once there is none. */
+    /** The mock nodes a, b and c respond with 503 and the next of these codes, and accept requests once there is none. */
     private final Queue<String> errors = new ConcurrentLinkedQueue<>();
     private final Semaphore strandedRequests = new Semaphore(0);
     private final AtomicLong nowNs = new AtomicLong();
-    private final HttpServer node = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), Batcher.REQUESTS_MAX);
-    private final Transport transport =
-            new Transport("127.0.0.1:" + node.getAddress().getPort(), null, null, Duration.ofHours(1), nowNs::get);
-    private final Batcher batcher = new Batcher(transport, new Submitter(transport));
+    private final List<HttpServer> nodes = new ArrayList<>();
+    private final StringBuffer visited = new StringBuffer();
+    private final StringBuffer healthyVisited = new StringBuffer();
+    private final Set<String> failFast = ConcurrentHashMap.newKeySet();
+    private final List<Long> waitsMs = new CopyOnWriteArrayList<>();
+    private final Call call = new Call();
+    private final Transport transport;
+    private final Submitter submitter;
+    private final Batcher batcher;
+    /** Replaces each wait between attempts. */
+    private volatile Supplier<CompletableFuture<Void>> onWait = () -> CompletableFuture.completedFuture(null);
     private volatile String timeoutMs;
 
     private interface Test {
         void run(Unit fixture) throws Exception;
     }
 
-    private Unit() throws IOException {}
+    private Unit() throws IOException {
+        for (String name : List.of("a", "b", "c")) {
+            HttpServer node = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 2 * Batcher.REQUESTS_MAX);
+            node.createContext("/", exchange -> serve(name, exchange));
+            nodes.add(node);
+        }
+        String addresses = String.join(",", nodes.stream().map(node -> "127.0.0.1:" + node.getAddress().getPort()).toList());
+        transport = new Transport(addresses, null, null, TIMEOUT, nowNs::get, ms -> {
+            waitsMs.add(ms);
+            return onWait.get();
+        });
+        submitter = new Submitter(transport);
+        batcher = new Batcher(transport, submitter);
+    }
 
     public static void main(String[] arguments) throws Exception {
+        // The client would otherwise reuse connections that the mock nodes close once 200 are idle.
+        System.setProperty("sun.net.httpserver.maxIdleConnections", "1000");
         List<Test> tests = List.of(
                 Unit::callsAreNotMergedWhileAShardIsReportedAsUnavailable,
                 Unit::otherErrorsDoNotPauseMerging,
                 Unit::shorterPauseDoesNotEndALongerOne,
                 Unit::nodeTimesOutBeforeTheAttempt,
                 Unit::blockingCallsNeedNoWorkerDuringAnOutage,
-                Unit::interruptCancelsACallOnTheCallersThread);
+                Unit::interruptCancelsACallOnTheCallersThread,
+                Unit::requestsHaveTheFailFastHeader,
+                Unit::backoffForALostShardDoublesUpToTwoSeconds,
+                Unit::onlyTheFailingCallTriesOtherNodesUntilOneSucceeds,
+                Unit::unreachablePreferredNodeIsReplacedDuringAnOutage,
+                Unit::timeoutNamesTheShardAfterUnreachableNodes,
+                Unit::timeoutBeforeASecondNodeMovesThePreferredNode,
+                Unit::attemptCutShortByTheDeadlineKeepsThePreferredNode,
+                Unit::feedTriesOtherNodesLikeACall,
+                Unit::waitingCallsOccupyNoWorker,
+                Unit::callThatIsCancelledWhileItWaitsIsNotRetried,
+                Unit::interruptEndsAWait,
+                Unit::scheduledRetryReportsTheCallsOwnException);
         for (Test test : tests) {
             Unit fixture = new Unit();
-            fixture.node.createContext("/", fixture::serve);
-            fixture.node.start();
+            fixture.nodes.forEach(HttpServer::start);
             try {
                 test.run(fixture);
             } finally {
+                // Calls that are still pending must not keep retrying during later tests.
+                fixture.onWait = CompletableFuture::new;
                 fixture.batcher.close();
-                fixture.node.stop(0);
+                fixture.nodes.forEach(node -> node.stop(0));
             }
         }
     }
 
     private void callsAreNotMergedWhileAShardIsReportedAsUnavailable() {
         for (int report = 0; report < 3; report++) {
-            pay("shard_unavailable");
+            pay(SHARD);
             expect(isPausedAfter(ATTEMPT_SECONDS), "merging resumed before the next report");
         }
         expect(!isPausedAfter(3), "merging did not resume after the outage");
@@ -74,7 +125,7 @@ public final class Unit {
     }
 
     private void shorterPauseDoesNotEndALongerOne() {
-        pay("shard_unavailable");
+        pay(SHARD);
         transport.pauseMerging(TimeUnit.SECONDS.toNanos(5));
         expect(isPausedAfter(ATTEMPT_SECONDS), "the pause was shortened");
     }
@@ -85,7 +136,7 @@ public final class Unit {
     }
 
     private void interruptCancelsACallOnTheCallersThread() {
-        pay("shard_unavailable");
+        pay(SHARD);
         Thread.currentThread().interrupt();
         CompletableFuture<List<Result>> results = batcher.submit(transfer(HEALTHY), true);
         expect(Thread.interrupted(), "the interrupt was lost");
@@ -93,7 +144,7 @@ public final class Unit {
     }
 
     private void blockingCallsNeedNoWorkerDuringAnOutage() throws InterruptedException {
-        pay("shard_unavailable");
+        pay(SHARD);
         for (int call = 0; call < Batcher.REQUESTS_MAX; call++) {
             batcher.submit(transfer(STRANDED), false);
         }
@@ -104,8 +155,121 @@ public final class Unit {
         Client.check(results.join());
     }
 
+    private void requestsHaveTheFailFastHeader() {
+        pay(SHARD);
+        expectEqual(failFast, Set.of("true"));
+    }
+
+    private void backoffForALostShardDoublesUpToTwoSeconds() {
+        pay(SHARD, SHARD, SHARD, SHARD, SHARD);
+        expectEqual(waitsMs, List.of(250L, 500L, 1_000L, 2_000L, 2_000L));
+    }
+
+    private void onlyTheFailingCallTriesOtherNodesUntilOneSucceeds() {
+        payBesideHealthyCalls(false, SHARD, DROP, SHARD, "unavailable");
+        expectVisits("abcab", "aaaab");
+    }
+
+    private void unreachablePreferredNodeIsReplacedDuringAnOutage() {
+        payBesideHealthyCalls(false, SHARD, SHARD, SHARD, DROP);
+        expectVisits("abcab", "aaabb");
+    }
+
+    private void timeoutNamesTheShardAfterUnreachableNodes() {
+        payBesideHealthyCalls(true, SHARD, DROP, DROP);
+        expectVisits("abc", "aaaa");
+    }
+
+    private void timeoutBeforeASecondNodeMovesThePreferredNode() {
+        payBesideHealthyCalls(true, SHARD);
+        expectVisits("a", "ab");
+    }
+
+    private void attemptCutShortByTheDeadlineKeepsThePreferredNode() {
+        payBesideHealthyCalls(true, SHARD, SHARD, SHARD, LATE);
+        expectVisits("abca", "aaaaa");
+    }
+
+    private void feedTriesOtherNodesLikeACall() {
+        errors.addAll(List.of(SHARD, SHARD));
+        onWait = () -> CompletableFuture.runAsync(this::payHealthy, Runnable::run);
+        try (Client client = new Client(transport)) {
+            client.feed("", Map.of("follow", false), change -> true);
+        }
+        payHealthy();
+        expectEqual(waitsMs, List.of(250L, 500L));
+        expectVisits("abc", "aac");
+    }
+
+    private void waitingCallsOccupyNoWorker() throws Exception {
+        Semaphore waiting = holdWaits(new CompletableFuture<>());
+        List<CompletableFuture<List<Result>>> stranded = new ArrayList<>();
+        while (stranded.size() <= Batcher.REQUESTS_MAX) {
+            stranded.add(batcher.submit(transfer(LOST), false));
+        }
+        expect(waiting.tryAcquire(stranded.size(), 1, TimeUnit.MINUTES), "some calls got no worker");
+        Client.check(batcher.submit(transfer(HEALTHY), false).get(1, TimeUnit.MINUTES));
+        expect(stranded.stream().noneMatch(CompletableFuture::isDone), "a call for the lost shard has ended");
+    }
+
+    private void callThatIsCancelledWhileItWaitsIsNotRetried() {
+        CompletableFuture<Void> timer = new CompletableFuture<>();
+        holdWaits(timer);
+        Call async = new Call(Runnable::run);
+        CompletableFuture<List<Result>> results = submitter.sendAlone(Records.Kind.TRANSFERS, transfer(LOST), async);
+        async.isCancelled = true;
+        timer.complete(null);
+        expect(results.isCompletedExceptionally(), "the call was not cancelled");
+        payHealthy();
+        expectVisits("a", "b");
+    }
+
+    private void interruptEndsAWait() {
+        onWait = () -> {
+            Thread.currentThread().interrupt();
+            return new CompletableFuture<>();
+        };
+        expect(submitter.sendAlone(Records.Kind.TRANSFERS, transfer(LOST), call).isCompletedExceptionally(), "the call was not cancelled");
+        expect(Thread.interrupted(), "the interrupt was lost");
+    }
+
+    private void scheduledRetryReportsTheCallsOwnException() {
+        errors.addAll(List.of(SHARD, "forbidden"));
+        Throwable error = batcher.submit(transfer(SCRIPTED), false).handle((results, thrown) -> thrown).join();
+        expect(error instanceof FenException.RequestRefused, "the error is " + error);
+    }
+
+    /** Makes each wait last until {@code timer} completes. The semaphore counts the waits. */
+    private Semaphore holdWaits(CompletableFuture<Void> timer) {
+        Semaphore waiting = new Semaphore(0);
+        onWait = () -> {
+            waiting.release();
+            return timer;
+        };
+        return waiting;
+    }
+
+    /** Makes a healthy call during each wait and one at the end. With {@code expires}, the last wait reaches the deadline. */
+    private void payBesideHealthyCalls(boolean expires, String... codes) {
+        errors.addAll(List.of(codes));
+        onWait = () -> {
+            payHealthy();
+            call.startedNs -= expires && errors.isEmpty() ? TIMEOUT.toNanos() : 0;
+            return CompletableFuture.completedFuture(null);
+        };
+        Throwable error = submitter.sendAlone(Records.Kind.TRANSFERS, transfer(SCRIPTED), call)
+                .handle((results, thrown) -> thrown == null ? null : Futures.unwrap(thrown)).join();
+        boolean namesShard = error instanceof FenException.Unreachable && error.getMessage().contains("shard 7");
+        expect(expires ? namesShard : error == null, "the error is " + error);
+        payHealthy();
+    }
+
     private void pay(String... codes) {
         errors.addAll(List.of(codes));
+        Client.check(batcher.submit(transfer(SCRIPTED), true).join());
+    }
+
+    private void payHealthy() {
         Client.check(batcher.submit(transfer(HEALTHY), true).join());
     }
 
@@ -114,17 +278,29 @@ public final class Unit {
         return transport.isMergingPaused();
     }
 
-    private void serve(HttpExchange exchange) throws IOException {
+    private void serve(String node, HttpExchange exchange) throws IOException {
         byte[] records = exchange.getRequestBody().readAllBytes();
+        byte id = records.length == 0 ? SCRIPTED : records[0];
         timeoutMs = exchange.getRequestHeaders().getFirst("Fen-Timeout-Ms");
-        if (records.length == 0) {
+        failFast.add(String.valueOf(exchange.getRequestHeaders().getFirst("Fen-Fail-Fast")));
+        if (exchange.getRequestURI().getPath().equals("/v1/records/statuses")) {
             respond(exchange, 200, "{\"transfers\": {\"0\": \"created\"}}");
-        } else if (records[0] == STRANDED) {
+            return;
+        }
+        (id == HEALTHY ? healthyVisited : visited).append(node);
+        String code = id == SCRIPTED ? errors.poll() : id == LOST ? SHARD : null;
+        if (id == STRANDED) {
             strandedRequests.release();
-        } else if (errors.isEmpty()) {
+        } else if (code == null) {
             respond(exchange, 200, "\0".repeat(records.length / Records.RECORD_BYTES * Records.RESULT_BYTES));
+        } else if (code.equals(DROP) || code.equals(LATE)) {
+            call.startedNs -= code.equals(LATE) ? TIMEOUT.toNanos() : 0;
+            exchange.close();
         } else {
-            respond(exchange, 503, "{\"error\": {\"field\": \"\", \"reason\": \"mock\", \"code\": \"" + errors.remove() + "\"}}");
+            String reason = code.equals(SHARD) ? "shard 7 is unavailable" : "mock";
+            exchange.getResponseHeaders().set("Fen-Retry-Ms", "50");
+            respond(exchange, code.equals("forbidden") ? 403 : 503,
+                    "{\"error\": {\"field\": \"\", \"reason\": \"" + reason + "\", \"code\": \"" + code + "\"}}");
         }
     }
 
@@ -138,6 +314,14 @@ public final class Unit {
     private static byte[] transfer(byte id) {
         Transfer transfer = Transfer.of(BigInteger.valueOf(id), BigInteger.ONE, BigInteger.TWO, BigInteger.ONE, 156, 1);
         return Records.pack(List.of(transfer), Transfer::validateAndPack);
+    }
+
+    private void expectVisits(String ofTheCall, String ofHealthyCalls) {
+        expectEqual(List.of(visited.toString(), healthyVisited.toString()), List.of(ofTheCall, ofHealthyCalls));
+    }
+
+    private static void expectEqual(Object actual, Object expected) {
+        expect(actual.equals(expected), "got " + actual + ", expected " + expected);
     }
 
     private static void expect(boolean condition, String failure) {

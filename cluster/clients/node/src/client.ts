@@ -1,11 +1,10 @@
-import { setTimeout as sleep } from "node:timers/promises";
 import { FenError, RequestError, Unreachable } from "./errors.js";
 import { checkNumber, exactJson } from "./exact.js";
 import { Operations } from "./operations.js";
 import { pack, read } from "./records.js";
 import type { Account, AccountInit, Kind, Results, Transfer, TransferInit } from "./records.js";
 import { Submitter } from "./submit.js";
-import { Call, RETRYABLE_STATUSES, Transport, parseJson } from "./transport.js";
+import { Call, NodePicker, RETRYABLE_STATUSES, Transport, parseJson, wait } from "./transport.js";
 import type { Security } from "./transport.js";
 import { TypedCalls } from "./typed.js";
 import type { CallOptions } from "./typed.js";
@@ -162,11 +161,15 @@ export class Client extends Operations {
   async *feed({ position = "", follow = true, signal, ...filter }: FeedOptions = {}): AsyncGenerator<Change> {
     let backoff = 50;
     let failingSince: number | undefined;
+    let picker = new NodePicker(this.transport);
     while (!signal?.aborted) {
+      if (picker.outage === undefined) {
+        picker = new NodePicker(this.transport);
+      }
       const path = `/v1/feed?${queryOf({ from: position, follow, ...filter })}`;
       try {
         let rest = "";
-        for await (const chunk of this.transport.stream(path, signal)) {
+        for await (const chunk of this.transport.stream(path, picker, signal)) {
           [backoff, failingSince] = [50, undefined];
           const lines = (rest + chunk).split("\n");
           rest = (lines.pop() ?? "").trimStart();
@@ -191,10 +194,10 @@ export class Client extends Operations {
         }
         failingSince ??= performance.now();
         if (performance.now() - failingSince > this.transport.retryMs(FEED_RECONNECT_MS)) {
-          throw new Unreachable(`the feed cannot connect: ${(error as Error).message}`);
+          throw new Unreachable(`the feed cannot connect: ${picker.outage ?? (error as Error).message}`);
         }
       }
-      await sleep(backoff);
+      await wait(Math.max(backoff, picker.delayMsMin), signal);
       backoff = Math.min(backoff * 2, 1000);
     }
   }

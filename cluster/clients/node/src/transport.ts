@@ -12,7 +12,7 @@ import type { ErrorCause } from "./models.js";
 const ATTEMPT_MS = 12_000;
 /** The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout. */
 const MERGED_MS = 2_000;
-/** The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time. */
+/** The node's share of an attempt's timeout. It may report an unavailable shard only then, which must arrive in time. */
 const NODE_TIMEOUT_SHARE = 0.95;
 /**
  * How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all its
@@ -32,6 +32,10 @@ const FIRST_CONTACT_MS = 5_000;
 const FIRST_CONTACT_ATTEMPTS = 3;
 const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 200;
+const OUTAGE_BACKOFF_FIRST_MS = 250;
+const OUTAGE_BACKOFF_MAX_MS = 2_000;
+/** A timer can fire this early, so a call with less time left has reached its deadline. */
+const TIMER_SLACK_MS = 2;
 const CONNECTIONS_PER_NODE_MAX = 256;
 /** The first byte of a TLS alert record, which a node that requires certificates sends to a plaintext client. */
 const TLS_ALERT = 0x15;
@@ -79,17 +83,85 @@ export class Call {
 }
 
 /**
+ * Chooses the node for each attempt of one request.
+ *
+ * A failure normally moves the client's preferred node. `shard_unavailable` does not: the node is alive, and the next one may not be. The
+ * node could be partitioned, though, so this request alone tries the others in turn.
+ */
+export class NodePicker {
+  /** The message of the last `shard_unavailable`, which names the shard. */
+  outage: string | undefined;
+  /** The minimum wait before the next attempt. */
+  delayMsMin = 0;
+  private address: string;
+  private outageBackoffMs = OUTAGE_BACKOFF_FIRST_MS;
+  /** The first node that reported the outage, until another one is tried. */
+  private onlyNodeTried: string | undefined;
+
+  constructor(private readonly transport: Transport) {
+    this.address = transport.preferred;
+  }
+
+  /** Returns the node's address. */
+  startAttempt(): string {
+    this.delayMsMin = 0;
+    if (this.address !== this.onlyNodeTried) {
+      this.onlyNodeTried = undefined;
+    }
+    return this.address;
+  }
+
+  /** Records a response with a retryable status. */
+  rejected(rejection: RequestError): void {
+    if (rejection.code === ErrorCode.shard_unavailable) {
+      if (this.outage === undefined) {
+        this.onlyNodeTried = this.address;
+      }
+      this.outage = `${this.address}: ${rejection.reason}`;
+      this.delayMsMin = this.outageBackoffMs;
+      this.outageBackoffMs = Math.min(this.outageBackoffMs * 2, OUTAGE_BACKOFF_MAX_MS);
+    }
+    if (rejection.status !== 429) {
+      this.failed({ isUnreachable: false });
+    }
+  }
+
+  /** Moves on to the next node. */
+  failed({ isUnreachable }: { isUnreachable: boolean }): void {
+    if (this.outage === undefined || isUnreachable) {
+      this.transport.failOver(this.address);
+    }
+    this.address = this.transport.next(this.address);
+  }
+
+  /** Prefers a node that reaches the shard which an earlier one did not. */
+  succeeded(): void {
+    if (this.outage !== undefined) {
+      this.transport.preferred = this.address;
+    }
+    [this.outage, this.onlyNodeTried] = [undefined, undefined];
+  }
+
+  /** Fails over if there was no time to try another node. Short calls would otherwise never leave a partitioned node. */
+  end(): void {
+    if (this.onlyNodeTried !== undefined) {
+      this.transport.failOver(this.onlyNodeTried);
+    }
+  }
+}
+
+/**
  * HTTP requests to a cluster: failover between nodes, leader hints, and retries until the timeout. Retries are safe because each event's
  * id is an idempotency key: an event that was already applied returns `exists`.
  */
 export class Transport {
+  preferred: string;
   private readonly addresses: string[];
   private readonly agent: http.Agent | https.Agent;
   private readonly usesTls: boolean;
   /** Each node's last `Fen-Accepts-Merged`, which is the number of shards. */
   private readonly acceptsMerged = new Map<string, unknown>();
   private readonly nextProbe = new Map<string, number>();
-  private preferred: string;
   private mergingPausedUntil = 0;
   private hasResponded = false;
   private lastError = "no request was sent";
@@ -113,18 +185,30 @@ export class Transport {
 
   /** Returns the response body, retrying until the timeout. */
   async send(request: Request, call = new Call()): Promise<Buffer> {
-    let [address, backoff] = [this.preferred, BACKOFF_FIRST_MS];
+    const picker = new NodePicker(this);
+    try {
+      return await this.retry(request, call, picker);
+    } finally {
+      picker.end();
+    }
+  }
+
+  private async retry(request: Request, call: Call, picker: NodePicker): Promise<Buffer> {
+    let backoff = BACKOFF_FIRST_MS;
     for (let attempts = 0; ; attempts += 1) {
       call.signal?.throwIfAborted();
       const timeout = Math.min(call.timeoutMs, attempts < FIRST_CONTACT_ATTEMPTS ? this.timeoutMs : this.retryMs(this.timeoutMs));
       const remaining = () => call.started + timeout - performance.now();
-      if (remaining() <= 0) {
-        throw new Unreachable(`no response within ${timeout / 1000} s; ${this.lastError}`);
+      if (remaining() < TIMER_SLACK_MS) {
+        throw new Unreachable(`no response within ${timeout / 1000} s; ${picker.outage ?? this.lastError}`);
       }
+      const address = picker.startAttempt();
       try {
         const response = await this.exchange(address, request, call, Math.min(remaining(), this.retryMs(ATTEMPT_MS)));
         if (!RETRYABLE_STATUSES.includes(response.status)) {
-          return checked(response);
+          const body = checked(response);
+          picker.succeeded();
+          return body;
         }
         call.wasRetried = true;
         const rejection = requestError(response);
@@ -133,17 +217,16 @@ export class Transport {
           this.pauseMerging(OUTAGE_MERGE_PAUSE_MS);
         }
         backoff = Math.max(backoff, Number(response.headers["fen-retry-ms"] ?? 0));
-        if (response.status !== 429) {
-          address = this.failOver(address);
-        }
+        picker.rejected(rejection);
       } catch (error) {
         throwIfPermanent(address, error);
         const { code, message } = error as NodeJS.ErrnoException;
         call.wasRetried ||= code !== "ECONNREFUSED";
         this.lastError = `${address}: ${message || code}`;
-        address = this.failOver(address);
+        // An attempt that the call's deadline or cancellation cuts short says nothing about the node.
+        picker.failed({ isUnreachable: remaining() >= TIMER_SLACK_MS && !call.signal?.aborted });
       }
-      await sleep(Math.max(0, Math.min(backoff, remaining())));
+      await wait(Math.max(0, Math.min(Math.max(backoff, picker.delayMsMin), remaining())), call.signal);
       backoff = Math.min(backoff * 2, BACKOFF_MAX_MS);
     }
   }
@@ -177,20 +260,23 @@ export class Transport {
   }
 
   /** Streams a response as text. Throws unless the stream ends properly. */
-  async *stream(path: string, signal?: AbortSignal): AsyncGenerator<string> {
-    const address = this.preferred;
+  async *stream(path: string, picker: NodePicker, signal?: AbortSignal): AsyncGenerator<string> {
+    const address = picker.startAttempt();
     try {
       const response = await this.open(address, { method: "GET", path }, new Call(signal), SILENCE_MS);
       this.hasResponded = true;
       if (response.statusCode !== 200) {
         checked({ status: response.statusCode ?? 0, headers: response.headers, body: await readAll(response) });
       }
+      picker.succeeded();
       yield* response.setEncoding("utf8");
     } catch (error) {
-      if (!(error instanceof RequestError && RETRYABLE_STATUSES.includes(error.status))) {
+      if (error instanceof RequestError && RETRYABLE_STATUSES.includes(error.status)) {
+        picker.rejected(error);
+      } else {
         throwIfPermanent(address, error);
+        picker.failed({ isUnreachable: !signal?.aborted });
       }
-      this.failOver(address);
       throw error;
     }
   }
@@ -200,16 +286,17 @@ export class Transport {
     return this.hasResponded ? usualMs : Math.min(this.timeoutMs, FIRST_CONTACT_MS);
   }
 
-  private next(address: string): string {
+  /** The next node in the list of addresses. */
+  next(address: string): string {
     return this.addresses[(this.addresses.indexOf(address) + 1) % this.addresses.length] ?? address;
   }
 
-  private failOver(address: string): string {
+  /** Prefers the next node if this one was preferred. */
+  failOver(address: string): void {
     this.acceptsMerged.delete(address);
     if (this.preferred === address) {
       this.preferred = this.next(address);
     }
-    return this.next(address);
   }
 
   /** Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here. */
@@ -271,6 +358,7 @@ export class Transport {
     return {
       "content-type": contentType,
       "fen-timeout-ms": Math.floor(ms * NODE_TIMEOUT_SHARE),
+      "fen-fail-fast": "true",
       "fen-numbers": "text",
       ...(isMerged && { "fen-merged": "true" }),
       ...(reason && { "fen-reason": reason }),
@@ -314,6 +402,11 @@ export class Transport {
       outgoing.end(request.body);
     });
   }
+}
+
+/** Returns early, without an error, if `signal` is aborted. */
+export async function wait(ms: number, signal?: AbortSignal): Promise<void> {
+  await sleep(ms, undefined, { signal }).catch(() => undefined);
 }
 
 /** Parses a response body. */

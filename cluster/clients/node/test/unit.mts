@@ -1,108 +1,220 @@
-/** Unit tests against a mock node, with a clock that only the test advances. */
+/** Unit tests against mock nodes, with a clock and waits that only the test advances. */
 import assert from "node:assert/strict";
-import { once } from "node:events";
+import { once, setMaxListeners } from "node:events";
 import { createServer } from "node:http";
 import type { IncomingMessage, ServerResponse } from "node:http";
+import { syncBuiltinESMExports } from "node:module";
 import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
+import timers from "node:timers/promises";
 import { Client } from "fen-client";
 
 const [RECORD_BYTES, RESULT_BYTES] = [128, 16];
-const ATTEMPT_MS = 12_000;
+const [ATTEMPT_MS, TIMEOUT_MS] = [12_000, 30_000];
+const CONNECTIONS_PER_NODE_MAX = 256;
+/** The mock nodes always accept a transfer with this id. */
+const HEALTHY = 2n;
+/** The mock nodes hold a transfer with this id, or reject it at once if the request has `Fen-Fail-Fast`. */
+const LOST = 3n;
+const SHARD = "shard_unavailable";
+/** The node closes the connection without a response. */
+const DROP = "drop";
+/** Like `DROP`, but at the call's deadline. */
+const LATE = "late";
 
 let nowMs = 0;
 performance.now = (): number => nowMs;
 
-/** Responds to transfers with 503 and the next code in `errors`, and accepts them once there is none. */
-class MockNode {
+const sleep = timers.setTimeout;
+/** Replaces each wait between attempts. */
+let onWait: (ms: number, signal?: AbortSignal) => Promise<unknown>;
+Object.assign(timers, { setTimeout: (ms: number, _value: unknown, options?: { signal?: AbortSignal }) => onWait(ms, options?.signal) });
+syncBuiltinESMExports();
+
+/** The nodes a, b and c. They respond to requests with 503 and the next code in `errors`, and accept them once there is none. */
+class MockCluster {
   errors: string[] = [];
   /** If set, a merged request fails after this function has run. */
   beforeMergedFailure: (() => Promise<void>) | undefined;
   mergedRequests = 0;
   timeoutMs = 0;
+  visited = "";
+  healthyVisited = "";
+  readonly failFast = new Set<unknown>();
+  readonly waitsMs: number[] = [];
 
-  async serve(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async serve(node: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     const records = await buffer(request);
-    if (request.method === "GET") {
+    const id = BigInt(records[0] ?? 0);
+    this.failFast.add(request.headers["fen-fail-fast"]);
+    // The client would repeat a request that is dropped on a reused connection.
+    response.shouldKeepAlive = id === LOST;
+    if (request.url === "/v1/records/statuses") {
       response.end('{"transfers": {"0": "created"}}');
+      return;
+    }
+    if (id === LOST && !("fen-fail-fast" in request.headers)) {
       return;
     }
     const isMerged = "fen-merged" in request.headers;
     this.mergedRequests += Number(isMerged);
     this.timeoutMs = Number(request.headers["fen-timeout-ms"]);
-    const code = isMerged ? await this.beforeMergedFailure?.().then(() => "unavailable") : this.errors.shift();
+    this[id === HEALTHY ? "healthyVisited" : "visited"] += node;
+    const code = id === HEALTHY ? undefined : id === LOST ? SHARD : await this.nextError(isMerged);
     if (code === undefined) {
       response.end(Buffer.alloc((records.length / RECORD_BYTES) * RESULT_BYTES));
+    } else if (code === DROP || code === LATE) {
+      nowMs += code === LATE ? TIMEOUT_MS : 0;
+      response.destroy();
     } else {
-      response.writeHead(503).end(JSON.stringify({ error: { field: "", reason: "mock", code } }));
+      const reason = code === SHARD ? "shard 7 is unavailable" : "mock";
+      response.writeHead(503, { "fen-retry-ms": 50 }).end(JSON.stringify({ error: { field: "", reason, code } }));
     }
+  }
+
+  private async nextError(isMerged: boolean): Promise<string | undefined> {
+    return isMerged ? this.beforeMergedFailure?.().then(() => "unavailable") : this.errors.shift();
   }
 }
 
-function testWithNode(name: string, run: (client: Client, node: MockNode) => Promise<void>): void {
-  void test(name, async () => {
-    const node = new MockNode();
-    const server = createServer((request, response) => void node.serve(request, response)).listen(0, "127.0.0.1");
-    await once(server, "listening");
-    const client = new Client(`127.0.0.1:${(server.address() as AddressInfo).port}`);
-    try {
-      await pay(client);
-      await run(client, node);
-    } finally {
+function testWithCluster(name: string, run: (client: Client, cluster: MockCluster) => Promise<void>): void {
+  void test(name, { timeout: 60_000 }, async (context) => {
+    const cluster = new MockCluster();
+    const servers = [..."abc"].map((node) => createServer((request, response) => void cluster.serve(node, request, response)));
+    await Promise.all(servers.map((server) => once(server.listen(0, "127.0.0.1"), "listening")));
+    const client = new Client(servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`));
+    context.after(() => {
       client.close();
-      server.close();
-    }
+      for (const server of servers) {
+        server.close();
+      }
+    });
+    onWait = async (ms) => cluster.waitsMs.push(ms);
+    await pay(client);
+    cluster.visited = "";
+    await run(client, cluster);
   });
 }
 
-async function pay(client: Client): Promise<void> {
-  (await client.createTransfers([{ id: 1n }])).check();
+async function pay(client: Client, id = 1n, signal?: AbortSignal): Promise<void> {
+  (await client.createTransfers([{ id }], { signal })).check();
 }
 
 /** Whether two calls of the same tick share a request. */
-async function merges(client: Client, node: MockNode): Promise<boolean> {
-  const before = node.mergedRequests;
+async function merges(client: Client, cluster: MockCluster): Promise<boolean> {
+  const before = cluster.mergedRequests;
   await Promise.all([pay(client), pay(client)]);
-  return node.mergedRequests > before;
+  return cluster.mergedRequests > before;
 }
 
-testWithNode("calls are not merged while a shard is reported as unavailable", async (client, node) => {
+testWithCluster("calls are not merged while a shard is reported as unavailable", async (client, cluster) => {
   for (let report = 0; report < 3; report += 1) {
-    node.errors = ["shard_unavailable"];
+    cluster.errors = [SHARD];
     await pay(client);
     nowMs += ATTEMPT_MS;
-    assert.equal(await merges(client, node), false);
+    assert.equal(await merges(client, cluster), false);
   }
   nowMs += 3_000;
-  assert.equal(await merges(client, node), true);
+  assert.equal(await merges(client, cluster), true);
 });
 
-testWithNode("other errors do not pause merging", async (client, node) => {
-  node.errors = ["overloaded", "unavailable"];
+testWithCluster("other errors do not pause merging", async (client, cluster) => {
+  cluster.errors = ["overloaded", "unavailable"];
   await pay(client);
-  assert.equal(await merges(client, node), true);
+  assert.equal(await merges(client, cluster), true);
 });
 
-testWithNode("a failed merged request pauses merging for five seconds", async (client, node) => {
-  node.beforeMergedFailure = () => Promise.resolve();
-  await merges(client, node);
+testWithCluster("a failed merged request pauses merging for five seconds", async (client, cluster) => {
+  cluster.beforeMergedFailure = () => Promise.resolve();
+  await merges(client, cluster);
   nowMs += 4_000;
-  assert.equal(await merges(client, node), false);
+  assert.equal(await merges(client, cluster), false);
   nowMs += 1_000;
-  assert.equal(await merges(client, node), true);
+  assert.equal(await merges(client, cluster), true);
 });
 
-testWithNode("a failed merged request does not shorten the pause", async (client, node) => {
-  node.errors = ["shard_unavailable"];
+testWithCluster("a failed merged request does not shorten the pause", async (client, cluster) => {
+  cluster.errors = [SHARD];
   // The merged request is in flight when the outage is reported to a later call, and fails afterwards.
-  node.beforeMergedFailure = () => pay(client);
-  assert.equal(await merges(client, node), true);
+  cluster.beforeMergedFailure = () => pay(client);
+  assert.equal(await merges(client, cluster), true);
   nowMs += ATTEMPT_MS;
-  assert.equal(await merges(client, node), false);
+  assert.equal(await merges(client, cluster), false);
 });
 
-testWithNode("the node times out before the attempt", async (client, node) => {
+testWithCluster("the node times out before the attempt", async (client, cluster) => {
   await pay(client);
-  assert.equal(node.timeoutMs, 11_400);
+  assert.equal(cluster.timeoutMs, 11_400);
+});
+
+testWithCluster("requests have the fail-fast header", async (_client, cluster) => {
+  assert.deepEqual([...cluster.failFast], ["true"]);
+});
+
+testWithCluster("the backoff for a lost shard doubles up to two seconds", async (client, cluster) => {
+  cluster.errors = Array(5).fill(SHARD);
+  await pay(client);
+  assert.deepEqual(cluster.waitsMs, [250, 500, 1_000, 2_000, 2_000]);
+});
+
+// A healthy call is made during each wait, and one at the end. With `expires`, the last wait reaches the deadline.
+for (const [name, errors, expires, visited, healthyVisited] of [
+  ["only the failing call tries other nodes until one succeeds", [SHARD, DROP, SHARD, "unavailable"], false, "abcab", "aaaab"],
+  ["an unreachable preferred node is replaced during an outage", [SHARD, SHARD, SHARD, DROP], false, "abcab", "aaabb"],
+  ["a timeout names the shard after unreachable nodes", [SHARD, DROP, DROP], true, "abc", "aaaa"],
+  ["a timeout before a second node moves the preferred node", [SHARD], true, "a", "ab"],
+  ["an attempt cut short by the deadline keeps the preferred node", [SHARD, SHARD, SHARD, LATE], true, "abca", "aaaaa"],
+] as const) {
+  testWithCluster(name, async (client, cluster) => {
+    cluster.errors = [...errors];
+    onWait = async () => {
+      await pay(client, HEALTHY);
+      nowMs += expires && cluster.errors.length === 0 ? TIMEOUT_MS : 0;
+    };
+    await (expires ? assert.rejects(pay(client), { name: "Unreachable", message: /shard 7/ }) : pay(client));
+    await pay(client, HEALTHY);
+    assert.deepEqual([cluster.visited, cluster.healthyVisited], [visited, healthyVisited]);
+  });
+}
+
+testWithCluster("the feed tries other nodes like a call", async (client, cluster) => {
+  cluster.errors = [SHARD, SHARD];
+  onWait = (ms) => pay(client, HEALTHY).then(() => cluster.waitsMs.push(ms));
+  assert.equal((await client.feed({ follow: false }).next()).done, true);
+  await pay(client, HEALTHY);
+  assert.deepEqual([cluster.waitsMs, cluster.healthyVisited], [[250, 500], "aac"]);
+});
+
+testWithCluster("cancellation ends a wait at once, and moves the preferred node like a timeout", async (client, cluster) => {
+  const controller = new AbortController();
+  cluster.errors = [SHARD];
+  onWait = (_ms, signal) => Promise.all([sleep(3_600_000, undefined, { signal, ref: false }), controller.abort()]);
+  await assert.rejects(client.lookupLoan(1n, { signal: controller.signal }), { name: "AbortError" });
+  await pay(client, HEALTHY);
+  assert.deepEqual([cluster.visited, cluster.healthyVisited], ["a", "b"]);
+});
+
+testWithCluster("waiting calls occupy no connection", async (client) => {
+  const [calls, controller] = [CONNECTIONS_PER_NODE_MAX + 1, new AbortController()];
+  setMaxListeners(0, controller.signal);
+  let [waiting, ended] = [0, 0];
+  const allWait = new Promise<void>((resolve) => {
+    onWait = (_ms, signal) => {
+      waiting += 1;
+      if (waiting === calls) {
+        resolve();
+      }
+      return sleep(3_600_000, undefined, { signal, ref: false });
+    };
+  });
+  const stranded = Array.from({ length: calls }, async () => {
+    await assert.rejects(pay(client, LOST, controller.signal), { name: "AbortError" });
+    ended += 1;
+  });
+  await allWait;
+  await pay(client, HEALTHY);
+  assert.equal(ended, 0);
+  controller.abort();
+  await Promise.all(stranded);
 });

@@ -1,46 +1,98 @@
-"""Unit tests against a mock node, with a clock that only the test advances."""
+"""Unit tests against mock nodes, with a clock and waits that only the test advances."""
 
 from __future__ import annotations
 
+import asyncio
 import json
 import threading
 import time
 import unittest
+from collections.abc import Callable, Coroutine
+from contextlib import ExitStack
 from http.server import BaseHTTPRequestHandler, HTTPServer
+from typing import Any
 from unittest import mock
 
-from fen_client import Client, Transfer
+from fen_client import AsyncClient, Client, Transfer, Unreachable
+from fen_client.aio import _REQUESTS_MAX
 from fen_client.records import RECORD_BYTES, RESULT_BYTES, pack_only
+from fen_client.steps import run
 from fen_client.submit import Submission
 from fen_client.transport import ATTEMPT_SECONDS, Call
 
+TIMEOUT_SECONDS = 3600
+HEALTHY = 2
+"""The mock nodes always accept a transfer with this id."""
+SHARD = "shard_unavailable"
+DROP = "drop"
+"""The node closes the connection without a response."""
+LATE = "late"
+"""Like `DROP`, but at the call's deadline."""
+
+
+class MockCluster:
+    """Three nodes. They respond to requests with 503 and the next code in `errors`, and accept them once there is none."""
+
+    def __init__(self, cleanup: ExitStack) -> None:
+        self.errors: list[str] = []
+        self.is_shard_lost = False
+        """If set, the response is `shard_unavailable` instead of acceptance."""
+        self.visited: list[int] = []
+        self.healthy_visited: list[int] = []
+        self.fail_fast: set[str | None] = set()
+        self.timeout_ms = 0
+        self.now = float(int(time.monotonic()))
+        nodes = [cleanup.enter_context(MockNode(self, number)) for number in range(3)]
+        for node in nodes:
+            threading.Thread(target=node.serve_forever, args=(0.01,), daemon=True).start()
+            cleanup.callback(node.shutdown)
+        self.addresses = [f"127.0.0.1:{node.server_port}" for node in nodes]
+
 
 class MockNode(HTTPServer):
-    """Responds to transfers with 503 and the next code in `errors`, and accepts them once there is none."""
+    request_queue_size = 2 * _REQUESTS_MAX
 
-    def __init__(self) -> None:
+    def __init__(self, cluster: MockCluster, number: int) -> None:
         super().__init__(("127.0.0.1", 0), Handler)
-        self.errors: list[str] = []
-        self.timeout_ms = 0
+        self.cluster, self.number = cluster, number
 
 
 class Handler(BaseHTTPRequestHandler):
     server: MockNode
 
     def do_GET(self) -> None:
-        self.respond(200, b'{"transfers": {"0": "created"}}')
+        if self.path == "/v1/records/statuses":
+            self.respond(200, b'{"transfers": {"0": "created"}}')
+        else:
+            self.respond_as_scripted(b"")
 
     def do_POST(self) -> None:
         records = self.rfile.read(int(self.headers["Content-Length"]))
-        self.server.timeout_ms = int(self.headers["Fen-Timeout-Ms"])
-        if self.server.errors:
-            self.respond(503, json.dumps({"error": {"field": "", "reason": "mock", "code": self.server.errors.pop(0)}}).encode())
+        self.server.cluster.timeout_ms = int(self.headers["Fen-Timeout-Ms"])
+        results = bytes(len(records) // RECORD_BYTES * RESULT_BYTES)
+        if records[0] == HEALTHY:
+            self.server.cluster.healthy_visited.append(self.server.number)
+            self.respond(200, results)
         else:
-            self.respond(200, bytes(len(records) // RECORD_BYTES * RESULT_BYTES))
+            self.respond_as_scripted(results)
+
+    def respond_as_scripted(self, success: bytes) -> None:
+        cluster = self.server.cluster
+        cluster.visited.append(self.server.number)
+        code = cluster.errors.pop(0) if cluster.errors else SHARD if cluster.is_shard_lost else None
+        if code is None:
+            self.respond(200, success)
+        elif code == LATE:
+            cluster.now += TIMEOUT_SECONDS
+        elif code != DROP:
+            reason = "shard 7 is unavailable" if code == SHARD else "mock"
+            self.respond(503, json.dumps({"error": {"field": "", "reason": reason, "code": code}}).encode())
 
     def respond(self, status: int, body: bytes) -> None:
+        self.server.cluster.fail_fast.add(self.headers["Fen-Fail-Fast"])
         self.send_response_only(status)
         self.send_header("Content-Length", str(len(body)))
+        self.send_header("Fen-Retry-Ms", "50")
         self.end_headers()
         self.wfile.write(body)
 
@@ -51,24 +103,38 @@ def submission() -> Submission:
 
 class OutageTest(unittest.TestCase):
     def setUp(self) -> None:
-        self.node = MockNode()
-        threading.Thread(target=self.node.serve_forever, args=(0.01,), daemon=True).start()
-        self.addCleanup(self.node.server_close)
-        self.addCleanup(self.node.shutdown)
-        self.now = float(int(time.monotonic()))
-        clock = mock.patch("time.monotonic", lambda: self.now)
-        clock.start()
-        self.addCleanup(clock.stop)
-        self.client = Client(f"127.0.0.1:{self.node.server_port}", timeout=3600)
-        self.addCleanup(self.client.close)
+        cleanup = ExitStack()
+        self.addCleanup(cleanup.close)
+        self.cluster = MockCluster(cleanup)
+        cleanup.enter_context(mock.patch("time.monotonic", lambda: self.cluster.now))
+        self.sleep = cleanup.enter_context(mock.patch("time.sleep"))
+        self.client = cleanup.enter_context(Client(self.cluster.addresses, timeout=TIMEOUT_SECONDS))
 
     def pay(self, *errors: str) -> None:
-        self.node.errors = list(errors)
+        self.cluster.errors = list(errors)
         self.client.create_transfers([Transfer(id=1)]).check()
 
+    def pay_beside_healthy_calls(self, *errors: str, expires: bool = False) -> None:
+        """Makes a healthy call during each wait and one at the end. With `expires`, the last wait reaches the deadline."""
+
+        def wait(_seconds: float) -> None:
+            self.client.create_transfers([Transfer(id=HEALTHY)]).check()
+            if expires and not self.cluster.errors:
+                self.cluster.now += TIMEOUT_SECONDS
+
+        self.sleep.side_effect = wait
+        if expires:
+            self.assertRaisesRegex(Unreachable, "shard 7", self.pay, *errors)
+        else:
+            self.pay(*errors)
+        self.client.create_transfers([Transfer(id=HEALTHY)]).check()
+
+    def waits(self) -> list[float]:
+        return [call.args[0] for call in self.sleep.call_args_list]
+
     def fail_merged_request(self) -> None:
-        self.node.errors = ["unavailable"]
-        self.client._submitter.send_merged([submission(), submission()])
+        self.cluster.errors = ["unavailable"]
+        run(self.client._submitter.send_merged([submission(), submission()]))
 
     def merges(self) -> bool:
         """The check that the batchers of `Client` and `AsyncClient` make for each call."""
@@ -76,10 +142,10 @@ class OutageTest(unittest.TestCase):
 
     def test_calls_are_not_merged_while_a_shard_is_reported_as_unavailable(self) -> None:
         for _ in range(3):
-            self.pay("shard_unavailable")
-            self.now += ATTEMPT_SECONDS
+            self.pay(SHARD)
+            self.cluster.now += ATTEMPT_SECONDS
             self.assertFalse(self.merges())
-        self.now += 3
+        self.cluster.now += 3
         self.assertTrue(self.merges())
 
     def test_other_errors_do_not_pause_merging(self) -> None:
@@ -88,20 +154,134 @@ class OutageTest(unittest.TestCase):
 
     def test_failed_merged_request_pauses_merging_for_five_seconds(self) -> None:
         self.fail_merged_request()
-        self.now += 4
+        self.cluster.now += 4
         self.assertFalse(self.merges())
-        self.now += 1
+        self.cluster.now += 1
         self.assertTrue(self.merges())
 
     def test_failed_merged_request_does_not_shorten_the_pause(self) -> None:
-        self.pay("shard_unavailable")
+        self.pay(SHARD)
         self.fail_merged_request()
-        self.now += ATTEMPT_SECONDS
+        self.cluster.now += ATTEMPT_SECONDS
         self.assertFalse(self.merges())
 
     def test_node_times_out_before_the_attempt(self) -> None:
         self.pay()
-        self.assertAlmostEqual(self.node.timeout_ms, 11_400, delta=1)
+        self.assertAlmostEqual(self.cluster.timeout_ms, 11_400, delta=1)
+
+    def test_requests_have_the_fail_fast_header(self) -> None:
+        self.pay(SHARD)
+        self.assertEqual(self.cluster.fail_fast, {"true"})
+
+    def test_backoff_for_a_lost_shard_doubles_up_to_two_seconds(self) -> None:
+        self.pay(*[SHARD] * 5)
+        self.assertEqual(self.waits(), [0.25, 0.5, 1, 2, 2])
+
+    def test_only_the_failing_call_tries_other_nodes_until_one_succeeds(self) -> None:
+        self.pay_beside_healthy_calls(SHARD, DROP, SHARD, "unavailable")
+        self.assertEqual(self.cluster.visited, [0, 1, 2, 0, 1])
+        self.assertEqual(self.cluster.healthy_visited, [0, 0, 0, 0, 1])
+
+    def test_unreachable_preferred_node_is_replaced_during_an_outage(self) -> None:
+        self.pay_beside_healthy_calls(SHARD, SHARD, SHARD, DROP)
+        self.assertEqual(self.cluster.healthy_visited, [0, 0, 0, 1, 1])
+
+    def test_timeout_names_the_shard_after_unreachable_nodes(self) -> None:
+        self.pay_beside_healthy_calls(SHARD, DROP, DROP, expires=True)
+        self.assertEqual(self.cluster.healthy_visited, [0, 0, 0, 0])
+
+    def test_timeout_before_a_second_node_moves_the_preferred_node(self) -> None:
+        self.pay_beside_healthy_calls(SHARD, expires=True)
+        self.assertEqual(self.cluster.healthy_visited, [0, 1])
+
+    def test_attempt_cut_short_by_the_deadline_keeps_the_preferred_node(self) -> None:
+        self.pay_beside_healthy_calls(SHARD, SHARD, SHARD, LATE, expires=True)
+        self.assertEqual(self.cluster.healthy_visited, [0, 0, 0, 0, 0])
+
+    def test_feed_tries_other_nodes_like_a_call(self) -> None:
+        self.cluster.errors = [SHARD, SHARD]
+        self.sleep.side_effect = lambda _: self.client.create_transfers([Transfer(id=HEALTHY)])
+        self.assertEqual(list(self.client.feed(follow=False)), [])
+        self.client.create_transfers([Transfer(id=HEALTHY)])
+        self.assertEqual(self.waits(), [0.25, 0.5])
+        self.assertEqual(self.cluster.healthy_visited, [0, 0, 2])
+
+
+class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):
+    """Each wait between attempts lasts until `resume` is set."""
+
+    async def asyncSetUp(self) -> None:
+        asyncio.get_running_loop().set_debug(False)
+        cleanup = ExitStack()
+        self.addCleanup(cleanup.close)
+        self.cluster = MockCluster(cleanup)
+        self.waiting, self.resume = asyncio.Semaphore(0), asyncio.Event()
+        cleanup.enter_context(mock.patch("asyncio.sleep", self.sleep))
+        cleanup.enter_context(mock.patch("time.sleep", side_effect=AssertionError("a worker thread sleeps")))
+        self.client = AsyncClient(self.cluster.addresses, timeout=TIMEOUT_SECONDS)
+        await self.pay(HEALTHY)
+        self.cluster.is_shard_lost = True
+
+    async def asyncTearDown(self) -> None:
+        self.resume.set()
+        await self.client.close()
+
+    async def sleep(self, _seconds: float) -> None:
+        self.waiting.release()
+        await self.resume.wait()
+
+    async def pay(self, id_: int = 1) -> None:
+        (await self.client.create_transfers([Transfer(id=id_)])).check()
+
+    async def strand(self, *calls: Coroutine[Any, Any, Any]) -> list[asyncio.Task[Any]]:
+        """Starts the calls, and returns when all wait to retry."""
+        tasks = [asyncio.create_task(call) for call in calls]
+        for _ in tasks:
+            await asyncio.wait_for(self.waiting.acquire(), 60)
+        return tasks
+
+    async def test_waiting_calls_occupy_no_thread(self) -> None:
+        async def read_statement() -> None:
+            await anext(self.client.statement(1))
+
+        async def read_pages() -> None:
+            await anext(self.client.iter_account_statement(1))
+
+        others: list[Callable[[], Coroutine[Any, Any, Any]]] = [
+            lambda: self.client.lookup_accounts([1]),
+            self.client.query_transfers,
+            lambda: self.client.execute("lookup_loans"),
+            lambda: self.client.lookup_loan(1),
+            read_statement,
+            read_pages,
+        ]
+        stranded = await self.strand(*[self.pay() for _ in range(_REQUESTS_MAX + 1)], *[start() for start in others])
+        await self.pay(HEALTHY)
+        self.assertFalse(any(task.done() for task in stranded))
+        for task in stranded:
+            task.cancel()
+        await asyncio.wait(stranded)
+
+    async def test_call_that_is_cancelled_while_it_waits_is_not_retried(self) -> None:
+        stranded = await self.strand(self.pay(), self.client.lookup_accounts([1]))
+        for task in stranded:
+            task.cancel()
+        await asyncio.wait(stranded)
+        self.resume.set()
+        await self.client._batcher.get().wait_until_idle()
+        self.assertEqual(self.cluster.visited, [0, 0])
+        await self.pay(HEALTHY)
+        self.assertEqual(self.cluster.healthy_visited, [0, 1])
+
+    async def test_waiting_call_outlives_close(self) -> None:
+        self.cluster.is_shard_lost = False
+        # `close` waits only for calls that were queued for merging.
+        self.client._client._transport.pause_merging(TIMEOUT_SECONDS)
+        self.cluster.errors = [SHARD]
+        (call,) = await self.strand(self.pay())
+        await self.client.close()
+        self.resume.set()
+        await call
 
 
 if __name__ == "__main__":

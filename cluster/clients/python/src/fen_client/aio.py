@@ -13,16 +13,17 @@ from typing import Any, TypeVar
 from . import typed
 from .async_operations import AsyncOperations
 from .batching import AsyncBatcher
-from .client import Client, _command
+from .client import Client, _balances, _command, _history, _lookup, _query
 from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
+from .steps import Steps, Wait, advance, next_item
 from .submit import Submission
-from .transport import Call, Token
+from .transport import Call, Request, Token
 
 T = TypeVar("T")
 
 _REQUESTS_MAX = 256
-"""The maximum number of requests in flight. Each occupies a worker thread."""
+"""The maximum number of requests in flight. Each occupies a worker thread; a call that waits to retry does not."""
 
 
 class AsyncClient(AsyncOperations):
@@ -42,6 +43,7 @@ class AsyncClient(AsyncOperations):
         self._client = Client(addresses, certificates=certificates, token=token, timeout=timeout)
         self._threads = PerProcess(lambda: ThreadPoolExecutor(max_workers=_REQUESTS_MAX, thread_name_prefix="fen-client"))
         self._batcher = PerProcess(lambda: AsyncBatcher(self._client._submitter, self._offload))
+        self._is_closed = False
 
     async def __aenter__(self) -> AsyncClient:
         return self
@@ -53,6 +55,7 @@ class AsyncClient(AsyncOperations):
         """Waits for queued transfers, then closes the connections."""
         await self._batcher.get().wait_until_idle()
         self._client.close()
+        self._is_closed = True
         self._threads.get().shutdown(wait=False)
 
     async def create_accounts(self, accounts: Sequence[Account]) -> Results:
@@ -67,40 +70,40 @@ class AsyncClient(AsyncOperations):
 
     async def lookup_accounts(self, ids: Sequence[int]) -> list[Account]:
         """See `Client.lookup_accounts`."""
-        return await self._offload(self._client.lookup_accounts, ids)
+        return await self._find(_lookup("lookup_accounts", ids), Account.of)
 
     async def lookup_transfers(self, ids: Sequence[int]) -> list[Transfer]:
         """See `Client.lookup_transfers`."""
-        return await self._offload(self._client.lookup_transfers, ids)
+        return await self._find(_lookup("lookup_transfers", ids), Transfer.of)
 
     async def get_account_transfers(self, account_id: int, **filter: Any) -> list[Transfer]:
         """See `Client.get_account_transfers`."""
-        return await self._offload(self._client.get_account_transfers, account_id, **filter)
+        return await self._find(_history("get_account_transfers", account_id, filter), Transfer.of)
 
     async def get_account_balances(self, account_id: int, **filter: Any) -> list[dict[str, int]]:
         """See `Client.get_account_balances`."""
-        return await self._offload(self._client.get_account_balances, account_id, **filter)
+        return await self._find(_history("get_account_balances", account_id, filter), _balances)
 
     async def query_accounts(self, **filter: Any) -> list[Account]:
         """See `Client.query_accounts`."""
-        return await self._offload(self._client.query_accounts, **filter)
+        return await self._find(_query("query_accounts", filter), Account.of)
 
     async def query_transfers(self, **filter: Any) -> list[Transfer]:
         """See `Client.query_transfers`."""
-        return await self._offload(self._client.query_transfers, **filter)
+        return await self._find(_query("query_transfers", filter), Transfer.of)
 
     async def execute(self, op: str, **fields: Any) -> Any:
         """See `Client.execute`."""
-        return await self._cancellable(partial(self._client._run, _command(op, fields)))
+        return await self._cancellable(partial(self._client._json, _command(op, fields)))
 
     async def statement(self, account_id: int, **options: Any) -> AsyncIterator[dict[str, Any]]:
         """See `Client.statement`."""
-        async for line in self._each(self._client.statement(account_id, **options)):
+        async for line in self._each(self._client._statement(account_id, options)):
             yield line
 
     async def feed(self, position: str = "", *, follow: bool = True, **filter: Any) -> AsyncIterator[dict[str, Any]]:
         """See `Client.feed`."""
-        async for change in self._each(self._client.feed(position, follow=follow, **filter)):
+        async for change in self._each(self._client._feed(position, follow, filter)):
             yield change
 
     async def _read(self, invocation: typed.Invocation, model: type[T]) -> T:
@@ -110,20 +113,33 @@ class AsyncClient(AsyncOperations):
         return await self._cancellable(lambda call: typed.write(self._client._transport, invocation, model, call))
 
     def _paged(self, invocation: typed.Invocation, model: type, items: str) -> AsyncIterator[Any]:
-        return self._each(self._client._paged(invocation, model, items))
+        return self._each(typed.paged(self._client._transport, invocation, model, items))
 
-    async def _cancellable(self, run: Callable[[Call], T]) -> T:
+    async def _find(self, request: Request, read: Callable[[dict[str, Any]], T]) -> list[T]:
+        return await self._cancellable(lambda call: self._client._find(request, read, call))
+
+    async def _cancellable(self, start: Callable[[Call], Steps[T]]) -> T:
         call = Call()
         try:
-            return await self._offload(run, call)
+            return await self._offload(start(call))
         except asyncio.CancelledError:
             call.is_cancelled = True
             raise
 
-    async def _offload(self, function: Callable[..., T], /, *arguments: Any, **keywords: Any) -> T:
-        return await asyncio.get_running_loop().run_in_executor(self._threads.get(), partial(function, *arguments, **keywords))
+    async def _offload(self, steps: Steps[T]) -> T:
+        """Runs each attempt in a worker thread, and waits between attempts in the event loop."""
+        while True:
+            # A call that outlives `close` continues in the loop's default executor.
+            threads = None if self._is_closed else self._threads.get()
+            step: Wait | T = await asyncio.get_running_loop().run_in_executor(threads, lambda: advance(steps))
+            if not isinstance(step, Wait):
+                return step
+            try:
+                await asyncio.sleep(step.seconds)
+            except asyncio.CancelledError:
+                steps.close()
+                raise
 
-    async def _each(self, items: Iterator[T]) -> AsyncIterator[T]:
-        end: Any = object()
-        while (item := await self._offload(lambda: next(items, end))) is not end:
+    async def _each(self, items: Iterator[Wait | T]) -> AsyncIterator[T]:
+        while (item := await self._offload(next_item(items))) is not None:
             yield item

@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
 
 from .records import BATCH_MAX, RECORD_BYTES, Results
+from .steps import Steps, run
 from .submit import Submission, Submitter
 
 QUEUE_DELAY_SECONDS = 0.05
@@ -54,21 +55,21 @@ class ThreadBatcher:
     def submit(self, submission: Submission) -> Results:
         """Returns the results of one call."""
         if not self._submitter.may_merge(submission):
-            return self._submitter.finish(submission)
+            return run(self._submitter.finish(submission))
         own = _Waiter()
         batch: list[tuple[Submission, _Waiter]] = []
         try:
             self._wait(submission, own, batch)
             if len(batch) == 1:
-                return self._submitter.finish(submission)
-            self._submitter.send_merged([queued for queued, _ in batch])
+                return run(self._submitter.finish(submission))
+            run(self._submitter.send_merged([queued for queued, _ in batch]))
         except BaseException:
             submission.call.is_cancelled = True
             raise
         finally:
             # Also after KeyboardInterrupt: the other callers then send their events alone.
             self._release(submission, own, batch)
-        return self._submitter.finish(submission)
+        return run(self._submitter.finish(submission))
 
     def _wait(self, submission: Submission, own: _Waiter, batch: list[tuple[Submission, _Waiter]]) -> None:
         """Returns when another thread has attempted this call, or with the calls that this thread must send in `batch`."""
@@ -103,9 +104,9 @@ class ThreadBatcher:
 
 
 class AsyncBatcher:
-    """For one event loop. `offload` runs a blocking function in a worker thread."""
+    """For one event loop. `offload` runs a call's attempts in worker threads."""
 
-    def __init__(self, submitter: Submitter, offload: Callable[..., Awaitable[Any]]) -> None:
+    def __init__(self, submitter: Submitter, offload: Callable[[Steps[Any]], Awaitable[Any]]) -> None:
         self._submitter = submitter
         self._offload = offload
         self._queue: deque[tuple[Submission, asyncio.Future[Results]]] = deque()
@@ -123,7 +124,7 @@ class AsyncBatcher:
                     self._dispatcher = self._spawn(self._drain())
                 results = await future
             else:
-                results = await self._offload(self._submitter.finish, submission)
+                results = await self._offload(self._submitter.finish(submission))
         except asyncio.CancelledError:
             submission.call.is_cancelled = True
             raise
@@ -152,7 +153,7 @@ class AsyncBatcher:
             await self._finish(*batch[0])
             return
         try:
-            await self._offload(self._submitter.send_merged, [submission for submission, _ in batch])
+            await self._offload(self._submitter.send_merged([submission for submission, _ in batch]))
         finally:
             for submission, future in batch:
                 if submission.results is None or submission.call.was_retried:
@@ -162,7 +163,7 @@ class AsyncBatcher:
 
     async def _finish(self, submission: Submission, future: asyncio.Future[Results]) -> None:
         try:
-            results = await self._offload(self._submitter.finish, submission)
+            results = await self._offload(self._submitter.finish(submission))
         except Exception as error:
             if not future.done():
                 future.set_exception(error)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import Any, TypeVar
@@ -16,8 +16,9 @@ from .errors import RequestError, Unreachable
 from .operations import Operations
 from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
+from .steps import Steps, Wait, iterate, run
 from .submit import Submission, Submitter
-from .transport import NETWORK_ERRORS, RETRYABLE_STATUSES, Call, Request, Token, Transport, parse_json
+from .transport import NETWORK_ERRORS, RETRYABLE_STATUSES, Call, NodePicker, Request, Token, Transport, parse_json
 
 T = TypeVar("T")
 
@@ -59,7 +60,7 @@ class Client(Operations):
 
     def create_accounts(self, accounts: Sequence[Account]) -> Results:
         """Creates accounts and returns one result for each."""
-        return self._submitter.finish(Submission("accounts", pack_only(Account, accounts), Call()))
+        return run(self._submitter.finish(Submission("accounts", pack_only(Account, accounts), Call())))
 
     def create_transfers(self, transfers: Sequence[Transfer]) -> Results:
         """Posts transfers and returns one result for each. `Results.check` raises if any was rejected."""
@@ -69,11 +70,11 @@ class Client(Operations):
 
     def lookup_accounts(self, ids: Sequence[int]) -> list[Account]:
         """Returns the accounts that exist."""
-        return [Account.of(found) for found in self._look_up("lookup_accounts", ids)]
+        return run(self._find(_lookup("lookup_accounts", ids), Account.of, Call()))
 
     def lookup_transfers(self, ids: Sequence[int]) -> list[Transfer]:
         """Returns the transfers that exist."""
-        return [Transfer.of(found) for found in self._look_up("lookup_transfers", ids)]
+        return run(self._find(_lookup("lookup_transfers", ids), Transfer.of, Call()))
 
     def get_account_transfers(self, account_id: int, **filter: Any) -> list[Transfer]:
         """Returns an account's transfers, oldest first unless `reversed=True`.
@@ -81,22 +82,19 @@ class Client(Operations):
         Other filters: `limit` (default 100), `debits`, `credits`, `code`, `timestamp_min`, `timestamp_max`, `user_data_128`,
         `user_data_64` and `user_data_32`.
         """
-        return [Transfer.of(found) for found in self._filtered("get_account_transfers", account_id, filter)]
+        return run(self._find(_history("get_account_transfers", account_id, filter), Transfer.of, Call()))
 
     def get_account_balances(self, account_id: int, **filter: Any) -> list[dict[str, int]]:
         """Returns the balances after each transfer of an account with `HISTORY`. Filters as in `get_account_transfers`."""
-        found = self._filtered("get_account_balances", account_id, filter)
-        return [{name: int(value) for name, value in line.items()} for line in found]
+        return run(self._find(_history("get_account_balances", account_id, filter), _balances, Call()))
 
     def query_accounts(self, **filter: Any) -> list[Account]:
         """Finds `limit` accounts by `ledger`, `code`, `user_data_128`, `_64`, `_32`, `timestamp_min` and `timestamp_max`."""
-        found = self.execute("query_accounts", filter={"limit": 100, **filter})["results"]
-        return [Account.of(account) for account in found]
+        return run(self._find(_query("query_accounts", filter), Account.of, Call()))
 
     def query_transfers(self, **filter: Any) -> list[Transfer]:
         """Finds transfers. Filters as in `query_accounts`."""
-        found = self.execute("query_transfers", filter={"limit": 100, **filter})["results"]
-        return [Transfer.of(transfer) for transfer in found]
+        return run(self._find(_query("query_transfers", filter), Transfer.of, Call()))
 
     # Untyped access. `Operations` has a typed method for each operation.
 
@@ -106,18 +104,11 @@ class Client(Operations):
         `fen exec --help` lists the commands. Amounts are in minor units. A rejected event is a status in `results`, not an
         exception.
         """
-        return self._run(_command(op, fields), Call())
+        return run(self._json(_command(op, fields), Call()))
 
     def statement(self, account_id: int, **options: Any) -> Iterator[dict[str, Any]]:
         """Iterates over an account's statement. Options: `from_` and `to` (dates), `by="value"`, `newest=True`."""
-        query = {name.rstrip("_"): _text(value) for name, value in options.items()}
-        while True:
-            path = f"/v1/accounts/{quote(str(account_id))}/statement?{urlencode(query)}"
-            page = self._run(Request("GET", path), Call())
-            yield from page["lines"]
-            if not page.get("next"):
-                return
-            query["after"] = page["next"]
+        yield from iterate(self._statement(account_id, options))
 
     def feed(self, position: str = "", *, follow: bool = True, **filter: Any) -> Iterator[dict[str, Any]]:
         """Iterates over the changes after `position`, and reconnects if the connection is lost.
@@ -125,11 +116,44 @@ class Client(Operations):
         Store the `position` of the last change that you processed: a feed that resumes there misses nothing, but may repeat a
         change. With `follow=False` the iterator ends after the latest change. Filters: `ledger`, `code`, `product`.
         """
-        backoff, failing_since = 0.05, None
+        yield from iterate(self._feed(position, follow, filter))
+
+    def _read(self, invocation: typed.Invocation, model: type[T]) -> T:
+        return run(typed.read(self._transport, invocation, model, Call()))
+
+    def _write(self, invocation: typed.Invocation, model: type[T]) -> typed.WriteResult[T]:
+        return run(typed.write(self._transport, invocation, model, Call()))
+
+    def _paged(self, invocation: typed.Invocation, model: type, items: str) -> Iterator[Any]:
+        return iterate(typed.paged(self._transport, invocation, model, items))
+
+    # These methods yield their waits, so that `AsyncClient` can use them too.
+
+    def _json(self, request: Request, call: Call) -> Steps[Any]:
+        return parse_json((yield from self._transport.send(request, call)))
+
+    def _find(self, request: Request, read: Callable[[dict[str, Any]], T], call: Call) -> Steps[list[T]]:
+        response = yield from self._json(request, call)
+        return [read(found) for found in response["results"] if found is not None]
+
+    def _statement(self, account_id: int, options: dict[str, Any]) -> Iterator[Wait | dict[str, Any]]:
+        query = {name.rstrip("_"): _text(value) for name, value in options.items()}
+        while True:
+            path = f"/v1/accounts/{quote(str(account_id))}/statement?{urlencode(query)}"
+            page = yield from self._json(Request("GET", path), Call())
+            yield from page["lines"]
+            if not page.get("next"):
+                return
+            query["after"] = page["next"]
+
+    def _feed(self, position: str, follow: bool, filter: dict[str, Any]) -> Iterator[Wait | dict[str, Any]]:
+        backoff, failing_since, picker = 0.05, None, NodePicker(self._transport)
         while True:
             query = {"from": position, "follow": _text(follow), **{name: _text(value) for name, value in filter.items()}}
+            if picker.outage is None:
+                picker = NodePicker(self._transport)
             try:
-                for line in self._transport.lines("/v1/feed?" + urlencode(query)):
+                for line in self._transport.lines("/v1/feed?" + urlencode(query), picker):
                     if line:
                         change = json.loads(line)
                         position = change["position"]
@@ -142,32 +166,27 @@ class Client(Operations):
                     raise
                 failing_since = failing_since or time.monotonic()
                 if time.monotonic() - failing_since > self._transport.retry_seconds(_FEED_RECONNECT_SECONDS):
-                    raise Unreachable(f"the feed cannot connect: {error}") from error
-            time.sleep(backoff)
+                    raise Unreachable(f"the feed cannot connect: {picker.outage or error}") from error
+            yield Wait(max(backoff, picker.delay_min))
             backoff = min(backoff * 2, 1.0)
 
-    def _read(self, invocation: typed.Invocation, model: type[T]) -> T:
-        return typed.read(self._transport, invocation, model, Call())
 
-    def _write(self, invocation: typed.Invocation, model: type[T]) -> typed.WriteResult[T]:
-        return typed.write(self._transport, invocation, model, Call())
+def _lookup(op: str, ids: Sequence[int]) -> Request:
+    if isinstance(ids, str | bytes):
+        raise TypeError("ids must be a sequence of integers")
+    return _command(op, {"ids": [str(id_) for id_ in ids]})
 
-    def _paged(self, invocation: typed.Invocation, model: type, items: str) -> Iterator[Any]:
-        return typed.paged(self._transport, invocation, model, items)
 
-    def _run(self, request: Request, call: Call) -> Any:
-        return parse_json(self._transport.send(request, call))
+def _history(op: str, account_id: int, filter: dict[str, Any]) -> Request:
+    return _query(op, {"account_id": str(account_id), "debits": True, "credits": True, **filter})
 
-    def _look_up(self, op: str, ids: Sequence[int]) -> list[dict[str, Any]]:
-        if isinstance(ids, str | bytes):
-            raise TypeError("ids must be a sequence of integers")
-        found = self.execute(op, ids=[str(id_) for id_ in ids])["results"]
-        return [one for one in found if one is not None]
 
-    def _filtered(self, op: str, account_id: int, filter: dict[str, Any]) -> list[dict[str, Any]]:
-        with_defaults = {"account_id": str(account_id), "limit": 100, "debits": True, "credits": True, **filter}
-        found: list[dict[str, Any]] = self.execute(op, filter=with_defaults)["results"]
-        return found
+def _query(op: str, filter: dict[str, Any]) -> Request:
+    return _command(op, {"filter": {"limit": 100, **filter}})
+
+
+def _balances(fields: dict[str, Any]) -> dict[str, int]:
+    return {name: int(value) for name, value in fields.items()}
 
 
 def _command(op: str, fields: dict[str, Any]) -> Request:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from . import chains
 from .errors import FenError, Incomplete, RequestError, Unreachable
 from .records import RECORD_BYTES, RESULT_BYTES, Account, Result, Results, Transfer, unpack_results
+from .steps import Steps
 from .transport import Call, Request, Transport, parse_json
 
 _MERGE_PAUSE_SECONDS = 5.0
@@ -42,12 +43,12 @@ class Submitter:
         is_on = not self._transport.is_merging_paused() and (self._transport.may_merge() or not self._status_names)
         return is_on and chains.is_mergeable(submission.records)
 
-    def send_merged(self, submissions: list[Submission]) -> None:
+    def send_merged(self, submissions: list[Submission]) -> Steps[None]:
         """Makes one attempt to send several calls as one request. Calls that get no results must be sent alone."""
         if len(submissions) < 2:
             return
         try:
-            self._names("transfers", Call(submissions[0].call.started))
+            yield from self._names("transfers", Call(submissions[0].call.started))
         except Exception:
             # Each call reports its own error when it is sent alone.
             return
@@ -72,31 +73,32 @@ class Submitter:
             submission.results = Results(results[start:end])
             start = end
 
-    def finish(self, submission: Submission) -> Results:
+    def finish(self, submission: Submission) -> Steps[Results]:
         """Returns a call's results, after sending it alone if no merged request has processed it."""
         kind, call = submission.kind, submission.call
         if submission.results is not None:
-            return self._correct_chains(kind, submission.records, submission.results, call)
+            return (yield from self._correct_chains(kind, submission.records, submission.results, call))
         parts = chains.split(kind, submission.records)
-        names, results = self._names(kind, call), Results()
+        names = yield from self._names(kind, call)
+        results = Results()
         for part in parts:
             try:
-                body = self._transport.send(Request("POST", f"/v1/records/{kind}", part, _PACKED), call)
+                body = yield from self._transport.send(Request("POST", f"/v1/records/{kind}", part, _PACKED), call)
             except RequestError as error:
                 if results:
                     raise Incomplete(results, error) from error
                 raise
-            results.extend(self._correct_chains(kind, part, _unpack(part, body, names), call))
+            results.extend((yield from self._correct_chains(kind, part, _unpack(part, body, names), call)))
             # Each request of a long list has the full timeout.
             call.started, call.was_retried = time.monotonic(), False
         return results
 
-    def _names(self, kind: str, call: Call) -> dict[int, str]:
+    def _names(self, kind: str, call: Call) -> Steps[dict[int, str]]:
         """The names of the statuses, fetched on first use."""
         if not self._status_names:
             was_retried = call.was_retried
             try:
-                kinds = parse_json(self._transport.send(Request("GET", "/v1/records/statuses"), call))
+                kinds = parse_json((yield from self._transport.send(Request("GET", "/v1/records/statuses"), call)))
             except RequestError as error:
                 if error.status != 404:
                     raise
@@ -105,7 +107,7 @@ class Submitter:
             self._status_names = {of: {int(number): name for number, name in names.items()} for of, names in kinds.items()}
         return self._status_names[kind]
 
-    def _correct_chains(self, kind: str, records: bytes, results: Results, call: Call) -> Results:
+    def _correct_chains(self, kind: str, records: bytes, results: Results, call: Call) -> Steps[Results]:
         """After a retry, reports `exists` for every event of a chain that an earlier attempt has applied."""
         tails = chains.repeated_tails(records, results) if call.was_retried else []
         if not tails:
@@ -113,7 +115,7 @@ class Submitter:
         sent = {index: records[index * RECORD_BYTES : (index + 1) * RECORD_BYTES] for tail in tails for index in tail}
         command = {"op": f"lookup_{kind}", "ids": [str(int.from_bytes(record[:16], "little")) for record in sent.values()]}
         try:
-            body = self._transport.send(
+            body = yield from self._transport.send(
                 Request("POST", "/v1/commands", json.dumps(command).encode()), Call(timeout=_LOOKUP_SECONDS)
             )
         except (RequestError, Unreachable):

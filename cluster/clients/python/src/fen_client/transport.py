@@ -23,13 +23,14 @@ from .codec import encode
 from .errors import FenError, RequestError, Unreachable
 from .models import ErrorCause, ErrorCode
 from .process import PerProcess
+from .steps import Steps, Wait
 
 ATTEMPT_SECONDS = 12.0
 """The timeout of one attempt. It exceeds a node's own default timeout."""
 MERGED_SECONDS = 2.0
 """The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout."""
 NODE_TIMEOUT_SHARE = 0.95
-"""The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time."""
+"""The node's share of an attempt's timeout. It may report an unavailable shard only then, which must arrive in time."""
 OUTAGE_MERGE_PAUSE_SECONDS = 15.0
 """How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all
 its calls. The next attempt repeats the report sooner than this, so merging resumes only after the outage."""
@@ -46,6 +47,10 @@ FIRST_CONTACT_ATTEMPTS = 3
 """That timeout applies only after this many attempts, because a process that starts on a busy machine can use it up alone."""
 BACKOFF_FIRST_SECONDS = 0.005
 BACKOFF_MAX_SECONDS = 0.2
+OUTAGE_BACKOFF_FIRST_SECONDS = 0.25
+OUTAGE_BACKOFF_MAX_SECONDS = 2.0
+TIMER_SLACK_SECONDS = 0.002
+"""An event loop's timer can fire this early, so a call with less time left has reached its deadline."""
 RETRYABLE_STATUSES = (429, 500, 502, 503, 504)
 """A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown."""
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
@@ -71,13 +76,67 @@ class Request(NamedTuple):
 class Call:
     """The state of one call across its attempts."""
 
-    started: float = field(default_factory=time.monotonic)
+    started: float = field(default_factory=lambda: time.monotonic())
     timeout: float = math.inf
     """Applies if it is shorter than the client's timeout."""
     is_cancelled: bool = False
     """No attempt starts once this is set."""
     was_retried: bool = False
     """Whether an earlier attempt, by the client or by the node, may have applied the request."""
+
+
+class NodePicker:
+    """Chooses the node for each attempt of one request.
+
+    A failure normally moves the client's preferred node. `shard_unavailable` does not: the node is alive, and the next one may
+    not be. The node could be partitioned, though, so this request alone tries the others in turn.
+    """
+
+    def __init__(self, transport: Transport) -> None:
+        self._transport = transport
+        self._address = transport.preferred
+        self._outage_backoff = OUTAGE_BACKOFF_FIRST_SECONDS
+        self._only_node_tried: str | None = None
+        """The first node that reported the outage, until another one is tried."""
+        self.outage: str | None = None
+        """The message of the last `shard_unavailable`, which names the shard."""
+        self.delay_min = 0.0
+        """The minimum wait before the next attempt, in seconds."""
+
+    def start_attempt(self) -> str:
+        """Returns the node's address."""
+        self.delay_min = 0.0
+        if self._address != self._only_node_tried:
+            self._only_node_tried = None
+        return self._address
+
+    def rejected(self, rejection: RequestError) -> None:
+        """Records a response with a retryable status."""
+        if rejection.code == ErrorCode.SHARD_UNAVAILABLE:
+            if self.outage is None:
+                self._only_node_tried = self._address
+            self.outage = f"{self._address}: {rejection.reason}"
+            self.delay_min = self._outage_backoff
+            self._outage_backoff = min(self._outage_backoff * 2, OUTAGE_BACKOFF_MAX_SECONDS)
+        if rejection.status != 429:
+            self.failed(is_unreachable=False)
+
+    def failed(self, *, is_unreachable: bool) -> None:
+        """Moves on to the next node."""
+        if self.outage is None or is_unreachable:
+            self._transport.fail_over(self._address)
+        self._address = self._transport.node_after(self._address)
+
+    def succeeded(self) -> None:
+        """Prefers a node that reaches the shard which an earlier one did not."""
+        if self.outage is not None:
+            self._transport.preferred = self._address
+        self.outage = self._only_node_tried = None
+
+    def end(self) -> None:
+        """Fails over if there was no time to try another node. Short calls would otherwise never leave a partitioned node."""
+        if self._only_node_tried is not None:
+            self._transport.fail_over(self._only_node_tried)
 
 
 class Transport:
@@ -97,7 +156,7 @@ class Transport:
         self._tls = None if certificates is None else _tls_context(Path(certificates))
         self._token = token
         self._timeout = timeout
-        self._preferred = self._addresses[0]
+        self.preferred = self._addresses[0]
         self._idle: PerProcess[dict[str, deque[http.client.HTTPConnection]]] = PerProcess(dict)
         self._accepts_merged: dict[str, str | None] = {}
         """Each node's last `Fen-Accepts-Merged`, which is the number of shards."""
@@ -113,16 +172,23 @@ class Transport:
             while connection := self._take_idle(address):
                 connection.close()
 
-    def send(self, request: Request, call: Call | None = None) -> bytes:
+    def send(self, request: Request, call: Call) -> Steps[bytes]:
         """Returns the response body, retrying until the timeout."""
-        call = call or Call()
-        address, backoff, attempts = self._preferred, BACKOFF_FIRST_SECONDS, 0
-        while True:
+        picker = NodePicker(self)
+        try:
+            return (yield from self._retry(request, call, picker))
+        finally:
+            picker.end()
+
+    def _retry(self, request: Request, call: Call, picker: NodePicker) -> Steps[bytes]:
+        backoff, attempts = BACKOFF_FIRST_SECONDS, 0
+        while not call.is_cancelled:
             attempts += 1
             timeout = min(call.timeout, self.retry_seconds(self._timeout) if attempts > FIRST_CONTACT_ATTEMPTS else self._timeout)
             deadline = call.started + timeout
-            if time.monotonic() >= deadline:
-                raise Unreachable(f"no response within {timeout:g} s; {self._last_error}")
+            if _has_passed(deadline):
+                raise Unreachable(f"no response within {timeout:g} s; {picker.outage or self._last_error}")
+            address = picker.start_attempt()
             try:
                 attempt_deadline = min(deadline, time.monotonic() + self.retry_seconds(ATTEMPT_SECONDS))
                 response, body = self._exchange(address, request, call, attempt_deadline)
@@ -131,25 +197,29 @@ class Transport:
                 self._last_error = f"{address}: {str(error) or type(error).__name__}"
                 if isinstance(error, TLS_CLOSED) and not self._has_responded:
                     self._last_error = f"{address} closed the connection: does it accept the certificate in client.pem?"
-                address = self._fail_over(address)
+                # An attempt that the call's deadline cuts short says nothing about the node.
+                picker.failed(is_unreachable=not _has_passed(deadline))
             else:
-                if response.status not in RETRYABLE_STATUSES:
-                    return _checked(response, body)
-                call.was_retried = True
+                if response.status == 200:
+                    picker.succeeded()
+                    return body
                 rejection = _request_error(response.status, body)
+                if response.status not in RETRYABLE_STATUSES:
+                    raise rejection
+                call.was_retried = True
                 self._last_error = f"{address}: {rejection.reason}"
                 if rejection.code == ErrorCode.SHARD_UNAVAILABLE:
                     self.pause_merging(OUTAGE_MERGE_PAUSE_SECONDS)
                 backoff = max(backoff, int(response.headers.get("Fen-Retry-Ms") or 0) / 1000)
-                if response.status != 429:
-                    address = self._fail_over(address)
-            time.sleep(max(0.0, min(backoff, deadline - time.monotonic())))
+                picker.rejected(rejection)
+            yield Wait(max(0.0, min(max(backoff, picker.delay_min), deadline - time.monotonic())))
             backoff = min(backoff * 2, BACKOFF_MAX_SECONDS)
+        raise FenError("the call was cancelled")
 
-    def make_contact(self, call: Call) -> None:
+    def make_contact(self, call: Call) -> Steps[None]:
         """Waits for a first response from any node, so that `FIRST_CONTACT_SECONDS` does not end a slow first operation."""
         if not self._has_responded:
-            self.send(Request("GET", "/v1/records/statuses"), call)
+            yield from self.send(Request("GET", "/v1/records/statuses"), call)
 
     def pause_merging(self, seconds: float) -> None:
         """Makes calls be sent separately for at least this long."""
@@ -162,20 +232,20 @@ class Transport:
 
     def may_merge(self) -> bool:
         """Whether the preferred node is certain not to turn a merged batch into an approval request."""
-        return self._may_merge_at(self._preferred)
+        return self._may_merge_at(self.preferred)
 
     def send_merged(self, request: Request, call: Call) -> bytes:
         """Makes one short attempt."""
-        address = self._preferred
+        address = self.preferred
         if not self._may_merge_at(address):
             raise FenError(f"{address} does not accept merged batches")
         seconds = ATTEMPT_SECONDS if self._accepts_merged.get(address) == "1" else MERGED_SECONDS
         deadline = time.monotonic() + min(seconds, self._timeout / 3)
         return _checked(*self._exchange(address, request._replace(is_merged=True), call, deadline))
 
-    def lines(self, path: str) -> Iterator[bytes]:
+    def lines(self, path: str, picker: NodePicker) -> Iterator[bytes]:
         """Streams the lines of a response; a heartbeat is an empty line. A truncated stream raises a network error."""
-        address, process = self._preferred, os.getpid()
+        address, process = picker.start_attempt(), os.getpid()
         connection = self._connection(address, CONNECT_SECONDS)
         try:
             connection.connect()
@@ -185,6 +255,7 @@ class Transport:
             self._has_responded = True
             if response.status != 200:
                 _checked(response, response.read())
+            picker.succeeded()
             rest = b""
             # Iterating over the response would report a truncated body as its end; `read1` raises.
             while chunk := response.read1(1 << 16):
@@ -198,11 +269,11 @@ class Transport:
                 raise http.client.IncompleteRead(rest)
         except NETWORK_ERRORS as error:
             _raise_if_permanent(address, error)
-            self._fail_over(address)
+            picker.failed(is_unreachable=True)
             raise
         except RequestError as error:
             if error.status in RETRYABLE_STATUSES:
-                self._fail_over(address)
+                picker.rejected(error)
             raise
         finally:
             connection.close()
@@ -211,38 +282,38 @@ class Transport:
         """How long to retry: `usual`, or less if no node has ever responded."""
         return usual if self._has_responded else min(self._timeout, FIRST_CONTACT_SECONDS)
 
+    def node_after(self, address: str) -> str:
+        """The next node in the list of addresses."""
+        index = self._addresses.index(address) if address in self._addresses else -1
+        return self._addresses[(index + 1) % len(self._addresses)]
+
+    def fail_over(self, address: str) -> None:
+        """Prefers the next node if this one was preferred."""
+        self._accepts_merged.pop(address, None)
+        if self.preferred == address:
+            self.preferred = self.node_after(address)
+
     def _may_merge_at(self, address: str) -> bool:
         # Without an identity there are no approval requests, so a node of any release will do.
         return (self._tls is None and self._token is None) or bool(self._accepts_merged.get(address))
 
-    def _next(self, address: str) -> str:
-        index = self._addresses.index(address) if address in self._addresses else -1
-        return self._addresses[(index + 1) % len(self._addresses)]
-
-    def _fail_over(self, address: str) -> str:
-        self._accepts_merged.pop(address, None)
-        following = self._next(address)
-        if self._preferred == address:
-            self._preferred = following
-        return following
-
     def _follow_hint(self, leader: str) -> None:
         """Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable."""
-        if leader == self._preferred or time.monotonic() < self._next_probe.get(leader, 0.0):
+        if leader == self.preferred or time.monotonic() < self._next_probe.get(leader, 0.0):
             return
         self._next_probe[leader] = time.monotonic() + HINT_SECONDS
 
         def probe() -> None:
             if self._responds(leader, time.monotonic() + PROBE_SECONDS):
-                self._preferred = leader
+                self.preferred = leader
 
         threading.Thread(target=probe, name="fen-client-probe", daemon=True).start()
 
     def _headers(self) -> dict[str, str]:
-        if self._token is None:
-            return {}
-        token = self._token() if callable(self._token) else self._token
-        return {"Authorization": f"Bearer {token}"}
+        headers = {"Fen-Fail-Fast": "true"}
+        if self._token is not None:
+            headers["Authorization"] = f"Bearer {self._token() if callable(self._token) else self._token}"
+        return headers
 
     def _connection(self, address: str, seconds: float) -> http.client.HTTPConnection:
         host, _, port = address.rpartition(":")
@@ -317,7 +388,7 @@ class Transport:
             return
         while not _is_readable(connection, min(PROBE_SECONDS, _remaining(deadline))):
             # If all nodes are slow, a retry would only add load.
-            if not self._responds(address, deadline) and self._responds(self._next(address), deadline):
+            if not self._responds(address, deadline) and self._responds(self.node_after(address), deadline):
                 raise TimeoutError("the node hangs")
 
     def _responds(self, address: str, deadline: float) -> bool:
@@ -345,6 +416,10 @@ def _is_readable(connection: http.client.HTTPConnection, seconds: float) -> bool
     with selectors.DefaultSelector() as selector:
         selector.register(connection.sock, selectors.EVENT_READ)
         return bool(selector.select(seconds))
+
+
+def _has_passed(deadline: float) -> bool:
+    return deadline - time.monotonic() < TIMER_SLACK_SECONDS
 
 
 def _remaining(deadline: float) -> float:

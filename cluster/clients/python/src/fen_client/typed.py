@@ -10,6 +10,7 @@ from urllib.parse import quote, urlencode
 
 from .codec import decode, encode
 from .errors import FenError, Refused, RequestError, Unreachable
+from .steps import Steps
 from .transport import Call, Request, Transport, parse_json
 
 T = TypeVar("T")
@@ -71,19 +72,20 @@ class Invocation:
     content: bytes | None = None
 
 
-def read(transport: Transport, invocation: Invocation, model: type[T], call: Call) -> T:
+def read(transport: Transport, invocation: Invocation, model: type[T], call: Call) -> Steps[T]:
     """Returns the result, or raises."""
     route, fields = invocation.route, _fields(invocation)
     description = fields.pop("description", None) if route.is_event else None
     request = _request(invocation, {"events": [fields]} if route.is_event else fields)
-    transport.make_contact(call)
+    yield from transport.make_contact(call)
     if description is not None:
         # First, so that a payment that waits for approval keeps its description.
         text = {"debit_account_id": fields.get("debit_account_id"), "text": description}
-        transport.send(_request(Invocation(Route("POST", f"/v1/transfers/{fields['id']}/description")), text), call)
+        describe = Invocation(Route("POST", f"/v1/transfers/{fields['id']}/description"))
+        yield from transport.send(_request(describe, text), call)
     call.was_retried = False
     try:
-        result: T = _result(route, transport.send(request, call), model)
+        result: T = _result(route, (yield from transport.send(request, call)), model)
     except (Refused, RequestError) as error:
         is_pending = isinstance(error, RequestError) and error.proposal_id is not None
         if call.was_retried and not route.is_idempotent and not is_pending:
@@ -92,10 +94,10 @@ def read(transport: Transport, invocation: Invocation, model: type[T], call: Cal
     return result
 
 
-def write(transport: Transport, invocation: Invocation, model: type[T], call: Call) -> WriteResult[T]:
+def write(transport: Transport, invocation: Invocation, model: type[T], call: Call) -> Steps[WriteResult[T]]:
     """Like `read`, but a request that waits for approval is a result."""
     try:
-        return Applied(read(transport, invocation, model, call))
+        return Applied((yield from read(transport, invocation, model, call)))
     except RequestError as error:
         if error.proposal_id is None:
             raise
@@ -103,9 +105,9 @@ def write(transport: Transport, invocation: Invocation, model: type[T], call: Ca
 
 
 def paged(transport: Transport, invocation: Invocation, model: type, items: str) -> Iterator[Any]:
-    """Iterates over the field `items` of every page."""
+    """Iterates over the field `items` of every page. Also yields each `Wait`."""
     while True:
-        page: Any = read(transport, invocation, model, Call())
+        page: Any = yield from read(transport, invocation, model, Call())
         if faults := getattr(page, "faults", None):
             raise FenError(f"part of the history cannot be read: {'; '.join(faults)}")
         yield from getattr(page, items)

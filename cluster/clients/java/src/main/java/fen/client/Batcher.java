@@ -22,7 +22,7 @@ final class Batcher {
     private static final long QUEUE_DELAY_MS = 50;
     /** How long merging stays off after a merged request has failed. */
     private static final long MERGE_PAUSE_NS = 5_000_000_000L;
-    /** The maximum number of requests in flight in the background. Each occupies a thread. */
+    /** The maximum number of requests in flight in the background. Each occupies a thread; a call that waits to retry does not. */
     static final int REQUESTS_MAX = 256;
 
     private record Queued(byte[] records, Call call, CompletableFuture<List<Result>> future, boolean isBlocking) {}
@@ -52,12 +52,13 @@ final class Batcher {
 
     /** {@code isBlocking} means that the caller only waits for the future and attaches no callbacks, so its thread may send the call. */
     CompletableFuture<List<Result>> submit(byte[] records, boolean isBlocking) {
-        Queued queued = new Queued(records, new Call(), new CompletableFuture<>(), isBlocking);
+        boolean isAlone = !Chains.isMergeable(records) || transport.isMergingPaused();
+        Queued queued = new Queued(records, new Call(isAlone && isBlocking ? null : workers), new CompletableFuture<>(), isBlocking);
         // Covers cancel and orTimeout.
         queued.future.whenComplete((results, error) -> queued.call.isCancelled = true);
-        if (!Chains.isMergeable(records) || transport.isMergingPaused()) {
+        if (isAlone) {
             if (isBlocking) {
-                // Calls that wait for an unavailable shard can occupy every worker.
+                // Requests that wait on a node for an unavailable shard can occupy every worker.
                 sendAlone(queued);
             } else {
                 workers.execute(() -> sendAlone(queued));
@@ -92,15 +93,17 @@ final class Batcher {
         finished.completeOnTimeout(null, QUEUE_DELAY_MS, TimeUnit.MILLISECONDS).thenRunAsync(this::dispatchNext, workers);
         if (batch.size() == 1) {
             sendAlone(batch.get(0));
-        } else {
-            merge(batch);
+            finished.complete(null);
+            return;
         }
-        finished.complete(null);
+        submitter.loadStatusNames(new Call(workers)).whenComplete((loaded, error) -> {
+            merge(batch, error == null ? transport.mergeTarget() : null);
+            finished.complete(null);
+        });
     }
 
-    /** Makes one attempt. Calls that get no results are sent alone, and then report their own errors. */
-    private void merge(List<Queued> batch) {
-        String address = mergeTarget();
+    /** Makes one attempt, unless {@code address} is null. Calls that get no results are sent alone, and then report their own errors. */
+    private void merge(List<Queued> batch, String address) {
         List<Queued> live = batch.stream().filter(queued -> !queued.future.isDone()).toList();
         List<Result> results = address == null || live.size() < 2 ? null : sendMerged(address, live);
         int start = 0;
@@ -120,16 +123,6 @@ final class Batcher {
                 // Completing a future runs the caller's callbacks, which must not delay other calls.
                 workers.execute(() -> queued.future.complete(own));
             }
-        }
-    }
-
-    /** The node that accepts a merged batch, or null. */
-    private String mergeTarget() {
-        try {
-            submitter.loadStatusNames(new Call());
-            return transport.mergeTarget();
-        } catch (RuntimeException error) {
-            return null;
         }
     }
 
@@ -154,9 +147,15 @@ final class Batcher {
         complete(queued, () -> submitter.sendAlone(Kind.TRANSFERS, queued.records, queued.call));
     }
 
-    private static void complete(Queued queued, Supplier<List<Result>> results) {
+    private static void complete(Queued queued, Supplier<CompletableFuture<List<Result>>> start) {
         try {
-            queued.future.complete(results.get());
+            start.get().whenComplete((results, error) -> {
+                if (error == null) {
+                    queued.future.complete(results);
+                } else {
+                    queued.future.completeExceptionally(Futures.unwrap(error));
+                }
+            });
         } catch (RuntimeException error) {
             queued.future.completeExceptionally(error);
         }

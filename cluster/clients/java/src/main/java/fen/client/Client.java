@@ -15,7 +15,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -41,7 +40,7 @@ public final class Client extends Operations implements AutoCloseable {
     private final Submitter submitter;
     private final Batcher batcher;
 
-    private Client(Transport transport) {
+    Client(Transport transport) {
         super(transport);
         this.submitter = new Submitter(transport);
         this.batcher = new Batcher(transport, submitter);
@@ -94,7 +93,7 @@ public final class Client extends Operations implements AutoCloseable {
 
     /** Creates accounts and returns one result for each. */
     public List<Result> createAccounts(List<Account> accounts) {
-        return submitter.sendAlone(Kind.ACCOUNTS, Records.pack(accounts, Account::validateAndPack), new Call());
+        return Futures.join(submitter.sendAlone(Kind.ACCOUNTS, Records.pack(accounts, Account::validateAndPack), new Call()));
     }
 
     /** Posts transfers and returns one result for each. {@link #check} throws if any was rejected. An interrupt cancels the call. */
@@ -107,7 +106,7 @@ public final class Client extends Operations implements AutoCloseable {
         try {
             return results.get();
         } catch (ExecutionException error) {
-            throw error.getCause() instanceof RuntimeException cause ? cause : new CompletionException(error.getCause());
+            throw Futures.unwrap(error.getCause());
         } catch (InterruptedException interrupted) {
             results.cancel(false);
             throw Transport.interrupted(interrupted);
@@ -209,10 +208,13 @@ public final class Client extends Operations implements AutoCloseable {
         query.putAll(options);
         query.put("from", position);
         long lastContactNs = System.nanoTime();
+        Transport.NodePicker picker = transport.newPicker();
         while (true) {
-            String address = transport.preferred();
+            if (picker.outage == null) {
+                picker = transport.newPicker();
+            }
             boolean hasBegun = false;
-            try (WatchedStream body = transport.stream(address, "/v1/feed?" + query(query))) {
+            try (WatchedStream body = transport.stream(picker, "/v1/feed?" + query(query))) {
                 hasBegun = true;
                 BufferedReader lines = new BufferedReader(new InputStreamReader(body, StandardCharsets.UTF_8));
                 for (String line = lines.readLine(); line != null; line = lines.readLine()) {
@@ -229,13 +231,13 @@ public final class Client extends Operations implements AutoCloseable {
                     return;
                 }
             } catch (IOException error) {
-                transport.failOver(address, error);
+                picker.failed(error, false);
                 if (!hasBegun && (System.nanoTime() - lastContactNs) / 1_000_000 > transport.retryMs(FEED_RECONNECT_MS)) {
-                    throw new FenException.Unreachable("the feed cannot connect: " + error);
+                    throw new FenException.Unreachable("the feed cannot connect: " + (picker.outage == null ? error : picker.outage));
                 }
             }
             lastContactNs = hasBegun ? System.nanoTime() : lastContactNs;
-            Transport.sleep(100);
+            transport.sleep(Math.max(100, picker.delayMsMin));
         }
     }
 

@@ -13,8 +13,12 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 
-/** Sends the packed events of one call, in one or more requests. */
+/**
+ * Sends the packed events of one call, in one or more requests. Attempts block the thread that runs them. A returned future is incomplete
+ * only while a retry is left to {@link Call#retryExecutor}.
+ */
 final class Submitter {
     /** The timeout of the lookup that confirms a retried chain. */
     private static final long LOOKUP_MS = 2_000;
@@ -26,40 +30,46 @@ final class Submitter {
         this.transport = transport;
     }
 
-    List<Result> sendAlone(Kind kind, byte[] records, Call call) {
+    CompletableFuture<List<Result>> sendAlone(Kind kind, byte[] records, Call call) {
         List<byte[]> parts = Chains.split(kind, records);
-        loadStatusNames(call);
         List<Result> results = new ArrayList<>(records.length / RECORD_BYTES);
+        CompletableFuture<Void> sent = loadStatusNames(call);
         for (byte[] part : parts) {
-            byte[] body;
-            try {
-                body = transport.send(Request.packed(kind, part, false), call);
-            } catch (FenException.RequestRefused rejection) {
-                throw results.isEmpty() ? rejection : new FenException.Incomplete(List.copyOf(results), rejection);
+            sent = sent.thenCompose(previous -> sendPart(kind, part, call, results));
+        }
+        return sent.thenApply(last -> results);
+    }
+
+    /** Appends to {@code results}. */
+    private CompletableFuture<Void> sendPart(Kind kind, byte[] part, Call call, List<Result> results) {
+        return transport.start(Request.packed(kind, part, false), call).exceptionally(error -> {
+            if (Futures.unwrap(error) instanceof FenException.RequestRefused rejection && !results.isEmpty()) {
+                throw new FenException.Incomplete(List.copyOf(results), rejection);
             }
-            results.addAll(correctChains(kind, part, unpack(kind, part, body), call));
+            throw Futures.unwrap(error);
+        }).thenCompose(body -> correctChains(kind, part, unpack(kind, part, body), call)).thenAccept(own -> {
+            results.addAll(own);
             // Each request of a long list has the full timeout.
             call.startedNs = System.nanoTime();
             call.wasRetried = false;
-        }
-        return results;
+        });
     }
 
     /** Fetches the names of the statuses on first use. */
-    void loadStatusNames(Call call) {
+    CompletableFuture<Void> loadStatusNames(Call call) {
         if (statusNames != null) {
-            return;
+            return CompletableFuture.completedFuture(null);
         }
         boolean wasRetried = call.wasRetried;
-        try {
-            statusNames = Json.object(transport.send(Request.STATUSES, call));
-        } catch (FenException.RequestRefused rejection) {
-            if (rejection.status == 404) {
+        return transport.start(Request.STATUSES, call).exceptionally(error -> {
+            if (Futures.unwrap(error) instanceof FenException.RequestRefused rejection && rejection.status == 404) {
                 throw new FenException("the cluster runs a release that this client does not support: upgrade it", rejection);
             }
-            throw rejection;
-        }
-        call.wasRetried = wasRetried;
+            throw Futures.unwrap(error);
+        }).thenAccept(body -> {
+            statusNames = Json.object(body);
+            call.wasRetried = wasRetried;
+        });
     }
 
     /** Reads the response to {@code records}. The status names must have been loaded. */
@@ -79,29 +89,35 @@ final class Submitter {
     }
 
     /** After a retry, reports {@code exists} for every event of a chain that an earlier attempt has applied. */
-    List<Result> correctChains(Kind kind, byte[] records, List<Result> results, Call call) {
+    CompletableFuture<List<Result>> correctChains(Kind kind, byte[] records, List<Result> results, Call call) {
         List<List<Integer>> tails = call.wasRetried ? Chains.repeatedTails(records, results) : List.of();
         if (tails.isEmpty()) {
-            return results;
+            return CompletableFuture.completedFuture(results);
         }
-        List<Result> corrected = new ArrayList<>(results);
-        try {
-            Map<Integer, Result> existing = lookUp(kind, records, tails.stream().flatMap(List::stream).toList());
-            tails.stream().filter(existing.keySet()::containsAll).flatMap(List::stream)
-                    .forEach(index -> corrected.set(index, existing.get(index)));
-        } catch (FenException.RequestRefused | FenException.Unreachable error) {
+        List<Integer> indexes = tails.stream().flatMap(List::stream).toList();
+        List<BigInteger> ids = indexes.stream().map(index -> Records.id(records, index)).toList();
+        Call lookup = new Call(call.retryExecutor);
+        lookup.timeoutMs = LOOKUP_MS;
+        return transport.start(Request.command(Map.of("op", "lookup_" + kind.path, "ids", ids)), lookup).handle((body, error) -> {
+            List<Result> corrected = new ArrayList<>(results);
+            if (error == null) {
+                Map<Integer, Result> existing = existing(kind, records, indexes, body);
+                tails.stream().filter(existing.keySet()::containsAll).flatMap(List::stream)
+                        .forEach(index -> corrected.set(index, existing.get(index)));
+                return corrected;
+            }
+            RuntimeException cause = Futures.unwrap(error);
+            if (!(cause instanceof FenException.RequestRefused || cause instanceof FenException.Unreachable)) {
+                throw cause;
+            }
             // A lookup needs read permission and every shard. Without it, the first event stands for its chain, which is atomic.
             tails.forEach(tail -> tail.forEach(index -> corrected.set(index, results.get(tail.get(0) - 1))));
-        }
-        return corrected;
+            return corrected;
+        });
     }
 
-    /** The result {@code exists} for each of these events that the ledger has as it was sent. */
-    private Map<Integer, Result> lookUp(Kind kind, byte[] records, List<Integer> indexes) {
-        List<BigInteger> ids = indexes.stream().map(index -> Records.id(records, index)).toList();
-        Call lookup = new Call();
-        lookup.timeoutMs = LOOKUP_MS;
-        byte[] body = transport.send(Request.command(Map.of("op", "lookup_" + kind.path, "ids", ids)), lookup);
+    /** Reads a lookup's response: the result {@code exists} for each of these events that the ledger has as it was sent. */
+    private static Map<Integer, Result> existing(Kind kind, byte[] records, List<Integer> indexes, byte[] body) {
         List<?> found = (List<?>) Json.object(body).get("results");
         Map<Integer, Result> existing = new HashMap<>();
         for (int position = 0; position < indexes.size(); position++) {

@@ -24,6 +24,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.function.LongFunction;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -38,7 +39,7 @@ final class Transport {
     private static final long ATTEMPT_MS = 12_000;
     /** The timeout of a merged request if one of several shards could be down. At most a third of the client's timeout. */
     private static final long MERGED_MS = 2_000;
-    /** The node's share of an attempt's timeout. It reports an unavailable shard only then, and the report must arrive in time. */
+    /** The node's share of an attempt's timeout. It may report an unavailable shard only then, which must arrive in time. */
     private static final long NODE_TIMEOUT_PERCENT = 95;
     /**
      * How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard with all its
@@ -58,6 +59,10 @@ final class Transport {
     private static final int FIRST_CONTACT_ATTEMPTS = 3;
     private static final long BACKOFF_FIRST_MS = 5;
     private static final long BACKOFF_MAX_MS = 200;
+    private static final long OUTAGE_BACKOFF_FIRST_MS = 250;
+    private static final long OUTAGE_BACKOFF_MAX_MS = 2_000;
+    /** The HTTP client's timer can fire this early. */
+    private static final long TIMER_SLACK_MS = 2;
     /** A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown. */
     private static final Set<Integer> RETRYABLE_STATUSES = Set.of(429, 500, 502, 503, 504);
 
@@ -82,6 +87,149 @@ final class Transport {
         }
     }
 
+    /**
+     * Chooses the node for each attempt of one request.
+     *
+     * <p>A failure normally moves the client's preferred node. {@code shard_unavailable} does not: the node is alive, and the next one may
+     * not be. The node could be partitioned, though, so this request alone tries the others in turn.
+     */
+    final class NodePicker {
+        /** The message of the last {@code shard_unavailable}, which names the shard, or null. */
+        String outage;
+        /** The minimum wait before the next attempt. */
+        long delayMsMin;
+        private String address = preferred;
+        private long outageBackoffMs = OUTAGE_BACKOFF_FIRST_MS;
+        /** The first node that reported the outage, until another one is tried. */
+        private String onlyNodeTried;
+
+        /** Returns the node's address. */
+        private String startAttempt() {
+            delayMsMin = 0;
+            if (!address.equals(onlyNodeTried)) {
+                onlyNodeTried = null;
+            }
+            return address;
+        }
+
+        /** Records a response with a retryable status. */
+        private void rejected(FenException.RequestRefused rejection) {
+            lastError = address + ": " + rejection.reason;
+            if (rejection.is(ErrorCode.SHARD_UNAVAILABLE)) {
+                if (outage == null) {
+                    onlyNodeTried = address;
+                }
+                outage = address + ": " + rejection.reason;
+                delayMsMin = outageBackoffMs;
+                outageBackoffMs = Math.min(outageBackoffMs * 2, OUTAGE_BACKOFF_MAX_MS);
+            }
+            if (rejection.status != 429) {
+                moveOn(false);
+            }
+        }
+
+        /** Records an I/O error. An attempt that the call's deadline or cancellation has cut short says nothing about the node. */
+        void failed(IOException error, boolean isCutShort) {
+            if (error.getCause() instanceof FenException.RequestRefused rejection) {
+                rejected(rejection);
+            } else {
+                noteError(address, error);
+                moveOn(!isCutShort);
+            }
+        }
+
+        private void moveOn(boolean isUnreachable) {
+            if (outage == null || isUnreachable) {
+                failOver(address);
+            }
+            address = next(address);
+        }
+
+        /** Prefers a node that reaches the shard which an earlier one did not. */
+        private void succeeded() {
+            if (outage != null) {
+                preferred = address;
+            }
+            outage = null;
+            onlyNodeTried = null;
+        }
+
+        /** Fails over if there was no time to try another node. Short calls would otherwise never leave a partitioned node. */
+        private void end() {
+            if (onlyNodeTried != null) {
+                failOver(onlyNodeTried);
+            }
+        }
+    }
+
+    /** The attempts of one request. One thread at a time runs them. */
+    private final class Attempts {
+        private final Request request;
+        private final Call call;
+        private final NodePicker picker = new NodePicker();
+        private final CompletableFuture<byte[]> result = new CompletableFuture<>();
+        private long backoffMs = BACKOFF_FIRST_MS;
+        private int count;
+
+        Attempts(Request request, Call call) {
+            this.request = request;
+            this.call = call;
+        }
+
+        /** Returns when the result is complete, or when a retry is scheduled. */
+        void run() {
+            try {
+                while (!call.isCancelled) {
+                    long timeout = Math.min(call.timeoutMs, count++ < FIRST_CONTACT_ATTEMPTS ? timeoutMs : retryMs(timeoutMs));
+                    byte[] body = attempt(timeout);
+                    if (body != null) {
+                        result.complete(body);
+                        return;
+                    }
+                    long delayMs = Math.max(0, Math.min(Math.max(backoffMs, picker.delayMsMin), timeout - call.elapsedMs()));
+                    backoffMs = Math.min(backoffMs * 2, BACKOFF_MAX_MS);
+                    if (call.retryExecutor != null) {
+                        timer.apply(delayMs).thenRunAsync(this::run, call.retryExecutor);
+                        return;
+                    }
+                    sleep(delayMs);
+                }
+                throw new FenException("the call was cancelled");
+            } catch (RuntimeException error) {
+                picker.end();
+                result.completeExceptionally(error);
+            }
+        }
+
+        /** Returns the response body, or null if the request must be retried. */
+        private byte[] attempt(long timeout) {
+            long remaining = timeout - call.elapsedMs();
+            if (remaining <= 0) {
+                String reason = picker.outage == null ? lastError : picker.outage;
+                throw new FenException.Unreachable("no response within " + timeout / 1000.0 + " s; " + reason);
+            }
+            try {
+                HttpResponse<byte[]> response = exchange(picker.startAttempt(), request, call, Math.min(remaining, retryMs(ATTEMPT_MS)));
+                if (!RETRYABLE_STATUSES.contains(response.statusCode())) {
+                    byte[] body = checked(response);
+                    picker.succeeded();
+                    return body;
+                }
+                call.wasRetried = true;
+                FenException.RequestRefused rejection = rejection(response.statusCode(), response.body());
+                if (rejection.is(ErrorCode.SHARD_UNAVAILABLE)) {
+                    pauseMerging(OUTAGE_MERGE_PAUSE_NS);
+                }
+                backoffMs = Math.max(backoffMs, response.headers().firstValueAsLong("Fen-Retry-Ms").orElse(0));
+                picker.rejected(rejection);
+            } catch (IOException error) {
+                call.wasRetried |= !(error instanceof ConnectException);
+                picker.failed(error, call.isCancelled || timeout - call.elapsedMs() < TIMER_SLACK_MS);
+            }
+            return null;
+        }
+    }
+
     private final HttpClient http;
     private final List<String> addresses;
     private final boolean usesTls;
@@ -91,17 +239,21 @@ final class Transport {
     private final Map<String, String> acceptsMerged = new ConcurrentHashMap<>();
     private final Map<String, Long> probedAtNs = new ConcurrentHashMap<>();
     private final LongSupplier pauseClockNs;
+    /** Returns a future that completes after a number of milliseconds. */
+    private final LongFunction<CompletableFuture<Void>> timer;
     private volatile long mergingPausedUntilNs;
     private volatile String preferred;
     private volatile boolean hasResponded;
     private volatile String lastError = "no request was sent";
 
     Transport(String addresses, Path certificates, Supplier<String> token, Duration timeout) {
-        this(addresses, certificates, token, timeout, System::nanoTime);
+        this(addresses, certificates, token, timeout, System::nanoTime,
+                ms -> new CompletableFuture<Void>().completeOnTimeout(null, ms, TimeUnit.MILLISECONDS));
     }
 
-    /** Tests replace the clock of the merge pause. */
-    Transport(String addresses, Path certificates, Supplier<String> token, Duration timeout, LongSupplier pauseClockNs) {
+    /** Tests replace the clock of the merge pause and the timer between attempts. */
+    Transport(String addresses, Path certificates, Supplier<String> token, Duration timeout, LongSupplier pauseClockNs,
+            LongFunction<CompletableFuture<Void>> timer) {
         this.addresses = Stream.of(addresses.split(",")).map(String::trim).filter(one -> !one.isEmpty()).toList();
         if (this.addresses.isEmpty()) {
             throw new IllegalArgumentException("at least one node address is required, as host:port");
@@ -117,40 +269,20 @@ final class Transport {
         this.timeoutMs = timeout.toMillis();
         this.preferred = this.addresses.get(0);
         this.pauseClockNs = pauseClockNs;
+        this.timer = timer;
         this.mergingPausedUntilNs = pauseClockNs.getAsLong();
     }
 
     /** Returns the response body, retrying until the timeout. */
     byte[] send(Request request, Call call) {
-        long backoff = BACKOFF_FIRST_MS;
-        String address = preferred;
-        for (int attempts = 0; !call.isCancelled; attempts++) {
-            long timeout = Math.min(call.timeoutMs, attempts < FIRST_CONTACT_ATTEMPTS ? timeoutMs : retryMs(timeoutMs));
-            long remaining = timeout - call.elapsedMs();
-            if (remaining <= 0) {
-                throw new FenException.Unreachable("no response within " + timeout / 1000.0 + " s; " + lastError);
-            }
-            try {
-                HttpResponse<byte[]> response = exchange(address, request, call, Math.min(remaining, retryMs(ATTEMPT_MS)));
-                if (!RETRYABLE_STATUSES.contains(response.statusCode())) {
-                    return checked(response);
-                }
-                call.wasRetried = true;
-                FenException.RequestRefused rejection = rejection(response.statusCode(), response.body());
-                lastError = address + ": " + rejection.reason;
-                if (ErrorCode.SHARD_UNAVAILABLE.wireName().equals(rejection.code)) {
-                    pauseMerging(OUTAGE_MERGE_PAUSE_NS);
-                }
-                backoff = Math.max(backoff, response.headers().firstValueAsLong("Fen-Retry-Ms").orElse(0));
-                address = response.statusCode() == 429 ? address : failOver(address);
-            } catch (IOException error) {
-                call.wasRetried |= !(error instanceof ConnectException);
-                address = failOver(address, error);
-            }
-            sleep(Math.max(0, Math.min(backoff, timeout - call.elapsedMs())));
-            backoff = Math.min(backoff * 2, BACKOFF_MAX_MS);
-        }
-        throw new FenException("the call was cancelled");
+        return Futures.join(start(request, call));
+    }
+
+    /** Like {@link #send}, but returns before the first wait if the call has a {@link Call#retryExecutor}. */
+    CompletableFuture<byte[]> start(Request request, Call call) {
+        Attempts attempts = new Attempts(request, call);
+        attempts.run();
+        return attempts.result;
     }
 
     /** Waits for a first response from any node, so that {@link #FIRST_CONTACT_MS} does not end a slow first operation. */
@@ -189,19 +321,21 @@ final class Transport {
         }
     }
 
-    /** Opens a streamed response, which the caller closes. A retryable status is an {@link IOException}. */
-    WatchedStream stream(String address, String path) throws IOException {
+    /** Opens a streamed response, which the caller closes. A retryable status is an {@link IOException} caused by the rejection. */
+    WatchedStream stream(NodePicker picker, String path) throws IOException {
+        String address = picker.startAttempt();
         try {
             HttpResponse<InputStream> response = http.send(build(address, Request.get(path), SILENCE_MS), BodyHandlers.ofInputStream());
             noteResponse(address, response);
             WatchedStream body = new WatchedStream(response.body(), SILENCE_MS);
             if (response.statusCode() == 200) {
+                picker.succeeded();
                 return body;
             }
             try (body) {
                 FenException rejection = rejection(response.statusCode(), body.readAllBytes());
                 if (RETRYABLE_STATUSES.contains(response.statusCode())) {
-                    throw new IOException(rejection.getMessage());
+                    throw new IOException(rejection.getMessage(), rejection);
                 }
                 throw rejection;
             }
@@ -210,8 +344,8 @@ final class Transport {
         }
     }
 
-    String preferred() {
-        return preferred;
+    NodePicker newPicker() {
+        return new NodePicker();
     }
 
     /** How long to retry: {@code usualMs}, or less if no node has ever responded. */
@@ -220,10 +354,10 @@ final class Transport {
     }
 
     /**
-     * Returns the node to try after an I/O error, or throws if the node's certificate is not trusted. Other TLS errors are retried: the
+     * Records an I/O error, or throws if the node's certificate is not trusted. Other TLS errors are retried: the
      * JDK reports a connection that closes during the handshake with the same exception as a rejected client certificate.
      */
-    String failOver(String address, IOException error) {
+    private void noteError(String address, IOException error) {
         for (Throwable cause = error; cause != null; cause = cause.getCause()) {
             if (cause instanceof CertificateException) {
                 throw new FenException(address + ": TLS failed, check the certificates: " + error.getMessage(), error);
@@ -234,14 +368,15 @@ final class Transport {
             reason += " (does the node require certificates?)";
         }
         lastError = address + ": " + (error instanceof SSLException ? "TLS: " : "") + reason;
-        return failOver(address);
     }
 
-    static void sleep(long ms) {
+    void sleep(long ms) {
         try {
-            Thread.sleep(ms);
+            timer.apply(ms).get();
         } catch (InterruptedException interrupted) {
             throw interrupted(interrupted);
+        } catch (ExecutionException error) {
+            throw Futures.unwrap(error.getCause());
         }
     }
 
@@ -311,12 +446,12 @@ final class Transport {
                 .orTimeout(ms, TimeUnit.MILLISECONDS).handle((nothing, error) -> error == null);
     }
 
-    private String failOver(String address) {
+    /** Prefers the next node if this one was preferred. */
+    private void failOver(String address) {
         acceptsMerged.remove(address);
         if (preferred.equals(address)) {
             preferred = next(address);
         }
-        return next(address);
     }
 
     private String next(String address) {
@@ -327,6 +462,7 @@ final class Transport {
         HttpRequest.Builder builder = HttpRequest.newBuilder(URI.create((usesTls ? "https://" : "http://") + address + request.path))
                 .method(request.method, request.body == null ? BodyPublishers.noBody() : BodyPublishers.ofByteArray(request.body))
                 .header("Content-Type", request.contentType).timeout(Duration.ofMillis(ms))
+                .header("Fen-Fail-Fast", "true")
                 .header("Fen-Timeout-Ms", Long.toString(ms * NODE_TIMEOUT_PERCENT / 100));
         if (request.isMerged) {
             builder.header("Fen-Merged", "true");

@@ -1,0 +1,86 @@
+package fen
+
+import (
+	"errors"
+	"net/http"
+	"time"
+)
+
+const (
+	outageBackoffFirst = 250 * time.Millisecond
+	outageBackoffMax   = 2 * time.Second
+)
+
+// nodePicker chooses the node for each attempt of one request.
+//
+// A failure normally moves the client's preferred node. shard_unavailable does not: the node is alive, and the next one may not be. The
+// node could be partitioned, though, so this request alone tries the others in turn.
+type nodePicker struct {
+	transport     *transport
+	address       string
+	outageBackoff time.Duration
+	// The first node that reported the outage, until another one is tried.
+	onlyNodeTried string
+	// The message of the last shard_unavailable, which names the shard.
+	outage string
+	// The minimum wait before the next attempt.
+	delayMin time.Duration
+}
+
+func (t *transport) newPicker() *nodePicker {
+	return &nodePicker{transport: t, address: t.preferredAddress(), outageBackoff: outageBackoffFirst}
+}
+
+// startAttempt returns the node's address.
+func (p *nodePicker) startAttempt() string {
+	p.delayMin = 0
+	if p.address != p.onlyNodeTried {
+		p.onlyNodeTried = ""
+	}
+	return p.address
+}
+
+// failed records a retryable error. An attempt that the call's deadline has cut short says nothing about the node.
+func (p *nodePicker) failed(err error, isCutShort bool) {
+	message := p.address + ": " + err.Error()
+	p.transport.setLastError(message)
+	var rejection *RequestError
+	hasResponse := errors.As(err, &rejection)
+	if hasResponse && rejection.Status == http.StatusTooManyRequests {
+		return
+	}
+	if hasResponse && rejection.Code == ErrorCodeShardUnavailable {
+		if p.outage == "" {
+			p.onlyNodeTried = p.address
+		}
+		p.outage, p.delayMin = message, p.outageBackoff
+		p.outageBackoff = minimum(p.outageBackoff*2, outageBackoffMax)
+	}
+	if isUnreachable := !hasResponse && !isCutShort; p.outage == "" || isUnreachable {
+		p.transport.failOver(p.address)
+	}
+	p.address = p.transport.next(p.address)
+}
+
+// succeeded prefers a node that reaches the shard which an earlier one did not.
+func (p *nodePicker) succeeded() {
+	if p.outage != "" {
+		p.transport.prefer(p.address)
+	}
+	p.outage, p.onlyNodeTried = "", ""
+}
+
+// end fails over if there was no time to try another node. Short calls would otherwise never leave a partitioned node.
+func (p *nodePicker) end() {
+	if p.onlyNodeTried != "" {
+		p.transport.failOver(p.onlyNodeTried)
+	}
+}
+
+// outageOr returns the message that names the unavailable shard, if there is one.
+func (p *nodePicker) outageOr(message string) string {
+	if p.outage != "" {
+		return p.outage
+	}
+	return message
+}
