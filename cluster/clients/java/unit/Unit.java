@@ -49,6 +49,7 @@ public final class Unit {
     private final Set<String> failFast = ConcurrentHashMap.newKeySet();
     private final List<Long> waitsMs = new CopyOnWriteArrayList<>();
     private final Call call = new Call();
+    private final String addresses;
     private final Transport transport;
     private final Submitter submitter;
     private final Batcher batcher;
@@ -66,7 +67,7 @@ public final class Unit {
             node.createContext("/", exchange -> serve(name, exchange));
             nodes.add(node);
         }
-        String addresses = String.join(",", nodes.stream().map(node -> "127.0.0.1:" + node.getAddress().getPort()).toList());
+        addresses = String.join(",", nodes.stream().map(node -> "127.0.0.1:" + node.getAddress().getPort()).toList());
         transport = new Transport(addresses, null, null, TIMEOUT, nowNs::get, ms -> {
             waitsMs.add(ms);
             return onWait.get();
@@ -96,7 +97,10 @@ public final class Unit {
                 Unit::waitingCallsOccupyNoWorker,
                 Unit::callThatIsCancelledWhileItWaitsIsNotRetried,
                 Unit::interruptEndsAWait,
-                Unit::scheduledRetryReportsTheCallsOwnException);
+                Unit::scheduledRetryReportsTheCallsOwnException,
+                Unit::errorInAScheduledRetryCompletesTheFuture,
+                Unit::errorInABlockingCallIsNotWrapped,
+                Unit::callInATimeoutCallbackCanRetry);
         for (Test test : tests) {
             Unit fixture = new Unit();
             fixture.nodes.forEach(HttpServer::start);
@@ -239,6 +243,45 @@ public final class Unit {
         expect(error instanceof FenException.RequestRefused, "the error is " + error);
     }
 
+    private void errorInAScheduledRetryCompletesTheFuture() throws Exception {
+        errors.add("unavailable");
+        try (Client client = clientWithTokens(2)) {
+            Throwable error = client.createTransfersAsync(transfers(SCRIPTED)).handle((none, thrown) -> thrown).get(20, TimeUnit.SECONDS);
+            expect(error.getCause() instanceof LinkageError, "the error is " + error);
+        }
+    }
+
+    private void errorInABlockingCallIsNotWrapped() {
+        try (Client client = clientWithTokens(1)) {
+            client.createAccounts(List.of(Account.of(BigInteger.ONE, 156, 1)));
+            expect(false, "the call succeeded");
+        } catch (LinkageError error) {
+            expectEqual(error.getMessage(), "no token");
+        }
+    }
+
+    /** The callback runs on the one thread that serves every timeout of a {@link CompletableFuture}. */
+    private void callInATimeoutCallbackCanRetry() throws Exception {
+        errors.add("unavailable");
+        try (Client client = Client.to(addresses).connect()) {
+            CompletableFuture<Void> slow = new CompletableFuture<>();
+            CompletableFuture<List<Result>> results = slow.handle((nothing, timeout) -> client.createTransfers(transfers(SCRIPTED)));
+            slow.orTimeout(1, TimeUnit.MILLISECONDS);
+            Client.check(results.get(20, TimeUnit.SECONDS));
+        }
+    }
+
+    /** A client whose token supplier throws an {@link Error} after this many requests. The first request fetches the status names. */
+    private Client clientWithTokens(int count) {
+        Semaphore tokens = new Semaphore(count);
+        return Client.to(addresses).token(() -> {
+            if (!tokens.tryAcquire()) {
+                throw new LinkageError("no token");
+            }
+            return "token";
+        }).connect();
+    }
+
     /** Makes each wait last until {@code timer} completes. The semaphore counts the waits. */
     private Semaphore holdWaits(CompletableFuture<Void> timer) {
         Semaphore waiting = new Semaphore(0);
@@ -311,9 +354,12 @@ public final class Unit {
         exchange.close();
     }
 
+    private static List<Transfer> transfers(byte id) {
+        return List.of(Transfer.of(BigInteger.valueOf(id), BigInteger.ONE, BigInteger.TWO, BigInteger.ONE, 156, 1));
+    }
+
     private static byte[] transfer(byte id) {
-        Transfer transfer = Transfer.of(BigInteger.valueOf(id), BigInteger.ONE, BigInteger.TWO, BigInteger.ONE, 156, 1);
-        return Records.pack(List.of(transfer), Transfer::validateAndPack);
+        return Records.pack(transfers(id), Transfer::validateAndPack);
     }
 
     private void expectVisits(String ofTheCall, String ofHealthyCalls) {

@@ -406,7 +406,8 @@ export class Transport {
 
 /** Returns early, without an error, if `signal` is aborted. */
 export async function wait(ms: number, signal?: AbortSignal): Promise<void> {
-  await sleep(ms, undefined, { signal }).catch(() => undefined);
+  // `sleep` rejects a null signal, which JavaScript callers can pass.
+  await sleep(ms, undefined, { signal: signal ?? undefined }).catch(() => undefined);
 }
 
 /** Parses a response body. */

@@ -195,6 +195,13 @@ testWithCluster("cancellation ends a wait at once, and moves the preferred node 
   assert.deepEqual([cluster.visited, cluster.healthyVisited], ["a", "b"]);
 });
 
+testWithCluster("a null signal from JavaScript does not skip the backoff", async (client, cluster) => {
+  cluster.errors = [SHARD];
+  onWait = (_ms, signal) => sleep(0, undefined, { signal }).then(() => cluster.waitsMs.push(0));
+  await client.feed({ follow: false, signal: null as never }).next();
+  assert.equal(cluster.waitsMs.length, 1);
+});
+
 testWithCluster("waiting calls occupy no connection", async (client) => {
   const [calls, controller] = [CONNECTIONS_PER_NODE_MAX + 1, new AbortController()];
   setMaxListeners(0, controller.signal);

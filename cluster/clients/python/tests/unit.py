@@ -41,6 +41,7 @@ class MockCluster:
         self.healthy_visited: list[int] = []
         self.fail_fast: set[str | None] = set()
         self.timeout_ms = 0
+        self.feed_opened, self.feed_closed = threading.Event(), threading.Event()
         self.now = float(int(time.monotonic()))
         nodes = [cleanup.enter_context(MockNode(self, number)) for number in range(3)]
         for node in nodes:
@@ -63,8 +64,24 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         if self.path == "/v1/records/statuses":
             self.respond(200, b'{"transfers": {"0": "created"}}')
+        elif "follow=true" in self.path:
+            self.send_heartbeats()
         else:
             self.respond_as_scripted(b"")
+
+    def send_heartbeats(self) -> None:
+        """Serves an idle feed until the client disconnects, for at most 20 s."""
+        self.send_response_only(200)
+        self.end_headers()
+        self.server.cluster.feed_opened.set()
+        for _ in range(2000):
+            try:
+                self.wfile.write(b"\n")
+            except OSError:
+                self.server.cluster.feed_closed.set()
+                return
+            if self.server.cluster.feed_closed.wait(0.01):
+                return
 
     def do_POST(self) -> None:
         records = self.rfile.read(int(self.headers["Content-Length"]))
@@ -206,6 +223,14 @@ class OutageTest(unittest.TestCase):
         self.assertEqual(self.waits(), [0.25, 0.5])
         self.assertEqual(self.cluster.healthy_visited, [0, 0, 2])
 
+    def test_lookups_use_an_overridden_execute(self) -> None:
+        with mock.patch.object(Client, "execute", return_value={"results": []}) as execute:
+            self.client.lookup_accounts([1])
+            self.client.get_account_balances(1)
+            self.client.query_transfers(code=7)
+        self.assertEqual(execute.call_count, 3)
+        execute.assert_called_with("query_transfers", filter={"limit": 100, "code": 7})
+
 
 class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):
     """Each wait between attempts lasts until `resume` is set."""
@@ -282,6 +307,21 @@ class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):
         await self.client.close()
         self.resume.set()
         await call
+
+    async def test_call_after_close_fails(self) -> None:
+        await self.client.close()
+        with self.assertRaises(RuntimeError):
+            await self.pay(HEALTHY)
+
+    async def test_cancelled_idle_feed_disconnects(self) -> None:
+        self.resume.set()
+        reader = asyncio.ensure_future(anext(self.client.feed()))
+        await asyncio.to_thread(self.cluster.feed_opened.wait, 10)
+        reader.cancel()
+        await asyncio.wait([reader])
+        # The traceback of the cancellation refers to the feed.
+        del reader
+        self.assertTrue(await asyncio.to_thread(self.cluster.feed_closed.wait, 10))
 
 
 if __name__ == "__main__":

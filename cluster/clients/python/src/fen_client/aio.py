@@ -13,12 +13,12 @@ from typing import Any, TypeVar
 from . import typed
 from .async_operations import AsyncOperations
 from .batching import AsyncBatcher
-from .client import Client, _balances, _command, _history, _lookup, _query
+from .client import Client, _balances, _command, _found, _history, _lookup, _Query, _query
 from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
 from .steps import Steps, Wait, advance, next_item
 from .submit import Submission
-from .transport import Call, Request, Token
+from .transport import Call, Token
 
 T = TypeVar("T")
 
@@ -115,8 +115,11 @@ class AsyncClient(AsyncOperations):
     def _paged(self, invocation: typed.Invocation, model: type, items: str) -> AsyncIterator[Any]:
         return self._each(typed.paged(self._client._transport, invocation, model, items))
 
-    async def _find(self, request: Request, read: Callable[[dict[str, Any]], T]) -> list[T]:
-        return await self._cancellable(lambda call: self._client._find(request, read, call))
+    async def _find(self, query: _Query, read: Callable[[dict[str, Any]], T]) -> list[T]:
+        def find(call: Call) -> Steps[list[T]]:
+            return _found((yield from self._client._json(_command(*query), call)), read)
+
+        return await self._cancellable(find)
 
     async def _cancellable(self, start: Callable[[Call], Steps[T]]) -> T:
         call = Call()
@@ -128,9 +131,8 @@ class AsyncClient(AsyncOperations):
 
     async def _offload(self, steps: Steps[T]) -> T:
         """Runs each attempt in a worker thread, and waits between attempts in the event loop."""
+        threads: ThreadPoolExecutor | None = self._threads.get()
         while True:
-            # A call that outlives `close` continues in the loop's default executor.
-            threads = None if self._is_closed else self._threads.get()
             step: Wait | T = await asyncio.get_running_loop().run_in_executor(threads, lambda: advance(steps))
             if not isinstance(step, Wait):
                 return step
@@ -139,6 +141,9 @@ class AsyncClient(AsyncOperations):
             except asyncio.CancelledError:
                 steps.close()
                 raise
+            if self._is_closed:
+                # A call that outlives `close` continues in the loop's default executor. A new call raises `RuntimeError`.
+                threads = None
 
     async def _each(self, items: Iterator[Wait | T]) -> AsyncIterator[T]:
         while (item := await self._offload(next_item(items))) is not None:

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from types import TracebackType
-from typing import Any, TypeVar
+from typing import Any, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
 from . import typed
@@ -21,6 +21,8 @@ from .submit import Submission, Submitter
 from .transport import NETWORK_ERRORS, RETRYABLE_STATUSES, Call, NodePicker, Request, Token, Transport, parse_json
 
 T = TypeVar("T")
+_Query: TypeAlias = tuple[str, dict[str, Any]]
+"""The name and the fields of a command that returns records."""
 
 _FEED_RECONNECT_SECONDS = 60.0
 
@@ -70,11 +72,11 @@ class Client(Operations):
 
     def lookup_accounts(self, ids: Sequence[int]) -> list[Account]:
         """Returns the accounts that exist."""
-        return run(self._find(_lookup("lookup_accounts", ids), Account.of, Call()))
+        return self._find(_lookup("lookup_accounts", ids), Account.of)
 
     def lookup_transfers(self, ids: Sequence[int]) -> list[Transfer]:
         """Returns the transfers that exist."""
-        return run(self._find(_lookup("lookup_transfers", ids), Transfer.of, Call()))
+        return self._find(_lookup("lookup_transfers", ids), Transfer.of)
 
     def get_account_transfers(self, account_id: int, **filter: Any) -> list[Transfer]:
         """Returns an account's transfers, oldest first unless `reversed=True`.
@@ -82,19 +84,19 @@ class Client(Operations):
         Other filters: `limit` (default 100), `debits`, `credits`, `code`, `timestamp_min`, `timestamp_max`, `user_data_128`,
         `user_data_64` and `user_data_32`.
         """
-        return run(self._find(_history("get_account_transfers", account_id, filter), Transfer.of, Call()))
+        return self._find(_history("get_account_transfers", account_id, filter), Transfer.of)
 
     def get_account_balances(self, account_id: int, **filter: Any) -> list[dict[str, int]]:
         """Returns the balances after each transfer of an account with `HISTORY`. Filters as in `get_account_transfers`."""
-        return run(self._find(_history("get_account_balances", account_id, filter), _balances, Call()))
+        return self._find(_history("get_account_balances", account_id, filter), _balances)
 
     def query_accounts(self, **filter: Any) -> list[Account]:
         """Finds `limit` accounts by `ledger`, `code`, `user_data_128`, `_64`, `_32`, `timestamp_min` and `timestamp_max`."""
-        return run(self._find(_query("query_accounts", filter), Account.of, Call()))
+        return self._find(_query("query_accounts", filter), Account.of)
 
     def query_transfers(self, **filter: Any) -> list[Transfer]:
         """Finds transfers. Filters as in `query_accounts`."""
-        return run(self._find(_query("query_transfers", filter), Transfer.of, Call()))
+        return self._find(_query("query_transfers", filter), Transfer.of)
 
     # Untyped access. `Operations` has a typed method for each operation.
 
@@ -127,14 +129,15 @@ class Client(Operations):
     def _paged(self, invocation: typed.Invocation, model: type, items: str) -> Iterator[Any]:
         return iterate(typed.paged(self._transport, invocation, model, items))
 
+    def _find(self, query: _Query, read: Callable[[dict[str, Any]], T]) -> list[T]:
+        # A subclass may override `execute`.
+        op, fields = query
+        return _found(self.execute(op, **fields), read)
+
     # These methods yield their waits, so that `AsyncClient` can use them too.
 
     def _json(self, request: Request, call: Call) -> Steps[Any]:
         return parse_json((yield from self._transport.send(request, call)))
-
-    def _find(self, request: Request, read: Callable[[dict[str, Any]], T], call: Call) -> Steps[list[T]]:
-        response = yield from self._json(request, call)
-        return [read(found) for found in response["results"] if found is not None]
 
     def _statement(self, account_id: int, options: dict[str, Any]) -> Iterator[Wait | dict[str, Any]]:
         query = {name.rstrip("_"): _text(value) for name, value in options.items()}
@@ -158,6 +161,9 @@ class Client(Operations):
                         change = json.loads(line)
                         position = change["position"]
                         yield change
+                    else:
+                        # Releases `AsyncClient`'s worker thread, which would otherwise outlive the cancellation of an idle feed.
+                        yield Wait(0)
                     backoff, failing_since = 0.05, None
                 if not follow:
                     return
@@ -171,18 +177,22 @@ class Client(Operations):
             backoff = min(backoff * 2, 1.0)
 
 
-def _lookup(op: str, ids: Sequence[int]) -> Request:
+def _lookup(op: str, ids: Sequence[int]) -> _Query:
     if isinstance(ids, str | bytes):
         raise TypeError("ids must be a sequence of integers")
-    return _command(op, {"ids": [str(id_) for id_ in ids]})
+    return op, {"ids": [str(id_) for id_ in ids]}
 
 
-def _history(op: str, account_id: int, filter: dict[str, Any]) -> Request:
+def _history(op: str, account_id: int, filter: dict[str, Any]) -> _Query:
     return _query(op, {"account_id": str(account_id), "debits": True, "credits": True, **filter})
 
 
-def _query(op: str, filter: dict[str, Any]) -> Request:
-    return _command(op, {"filter": {"limit": 100, **filter}})
+def _query(op: str, filter: dict[str, Any]) -> _Query:
+    return op, {"filter": {"limit": 100, **filter}}
+
+
+def _found(response: Any, read: Callable[[dict[str, Any]], T]) -> list[T]:
+    return [read(found) for found in response["results"] if found is not None]
 
 
 def _balances(fields: dict[str, Any]) -> dict[str, int]:

@@ -195,7 +195,7 @@ final class Transport {
                     sleep(delayMs);
                 }
                 throw new FenException("the call was cancelled");
-            } catch (RuntimeException error) {
+            } catch (RuntimeException | Error error) {
                 picker.end();
                 result.completeExceptionally(error);
             }
@@ -247,8 +247,7 @@ final class Transport {
     private volatile String lastError = "no request was sent";
 
     Transport(String addresses, Path certificates, Supplier<String> token, Duration timeout) {
-        this(addresses, certificates, token, timeout, System::nanoTime,
-                ms -> new CompletableFuture<Void>().completeOnTimeout(null, ms, TimeUnit.MILLISECONDS));
+        this(addresses, certificates, token, timeout, System::nanoTime, Futures::after);
     }
 
     /** Tests replace the clock of the merge pause and the timer between attempts. */
