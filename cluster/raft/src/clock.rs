@@ -12,7 +12,7 @@
 //!
 //! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
 //! election is later than with continuous ticks. The library makes that decision using its own timers. A
-//! leader that gets no response from a quorum periodically suspends its heartbeats. Omitting heartbeats leaves no
+//! leader that gets no response from a quorum for a second periodically suspends its heartbeats. Omitting heartbeats leaves no
 //! follower without contact for longer than a group without writes does.
 
 use crate::adapter::StateMachineAdapter;

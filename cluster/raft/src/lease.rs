@@ -7,6 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// The least time for which a leader without a quorum response keeps sending heartbeats. It cannot tell a partition from
+/// slow followers: a follower responds only after it has flushed its log, and the Raft library discards late responses.
+/// Slow flushes and saturated CPUs are far more common than a partition that still lets heartbeats through, and an election
+/// only adds to their load.
+const SLOW_QUORUM_TIMEOUT: Duration = Duration::from_secs(1);
+
 /// The time of this replica's last contact with its leader.
 #[derive(Clone)]
 pub(crate) struct LeaderContact {
@@ -75,10 +81,11 @@ impl LeaderContact {
     }
 }
 
-/// Returns whether a leader without a quorum response for this long should pause its heartbeats. It
-/// alternates between pausing and sending, so that replicas that can reach each other can elect a new leader.
+/// Returns whether a leader without a quorum response for this long should pause its heartbeats. After
+/// [`SLOW_QUORUM_TIMEOUT`] it alternates between pausing and sending, so that replicas that can reach each other can
+/// elect a new leader.
 pub(crate) fn should_pause_heartbeats(since_quorum_ack: Duration, lease: Duration, period: Duration) -> bool {
-    let overdue = since_quorum_ack.checked_sub(lease);
+    let overdue = since_quorum_ack.checked_sub(lease.max(SLOW_QUORUM_TIMEOUT));
     overdue.is_some_and(|overdue| (overdue.as_nanos() / period.as_nanos().max(1)).is_multiple_of(2))
 }
 
@@ -126,8 +133,8 @@ mod tests {
             )
         };
         assert_eq!(
-            [0, 129, 130, 414, 415, 699, 700].map(quiet),
-            [false, false, true, true, false, false, true]
+            [0, 130, 999, 1_000, 1_284, 1_285, 1_569, 1_570].map(quiet),
+            [false, false, false, true, true, false, false, true]
         );
     }
 }

@@ -7,7 +7,7 @@ use crate::adapter::StateMachineAdapter;
 use crate::any_result::AnyResult;
 use crate::clock::{self, HeartbeatTimer};
 use crate::codec::membership_limit_violation;
-use crate::context::GroupContext;
+use crate::context::{GroupContext, RaftTiming};
 use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
 use crate::lease::LeaderContact;
@@ -344,11 +344,19 @@ async fn snapshot_loop(
     }
 }
 
+/// Returns the library's heartbeat interval. The heartbeat clock sends the heartbeats, so this mainly sets how long the
+/// library waits for a response. A later one renews no lease and confirms no read.
+fn heartbeat_timeout_ms(timing: RaftTiming) -> u64 {
+    // The next heartbeat waits for this one, and must still be sent well within the election timeout.
+    let allowed_ms = timing.election_timeout_ms_min.saturating_mul(4) / 5;
+    timing.heartbeat_ms.saturating_mul(2).min(allowed_ms).max(timing.heartbeat_ms)
+}
+
 fn build_raft_config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
     let timing = context.timing;
     let config = Config {
         cluster_name: "fen".to_owned(),
-        heartbeat_interval: timing.heartbeat_ms,
+        heartbeat_interval: heartbeat_timeout_ms(timing),
         election_timeout_min: timing.election_timeout_ms_min,
         election_timeout_max: timing.election_timeout_ms_max,
         install_snapshot_timeout: 120_000,

@@ -10,7 +10,7 @@
 //! fen-sim --failures           a command that fails on every replica of its shard
 //! fen-sim --scripts            the golden scripts on three nodes whose leaders are killed
 //! fen-sim --growth             three nodes join three under load; prints the longest pause
-//! fen-sim --stall              a leader stalls; fails if other nodes send it a command twice
+//! fen-sim --stall              a leader or all disks stall; fails if a command is sent twice or an election follows
 //! fen-sim --outage             a shard has no quorum; fails if retries flood it or healthy shards are delayed
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```

@@ -1,5 +1,8 @@
 //! A shard's leader stalls for several seconds but stays the leader. Other nodes must wait for its response, because
 //! sending a command again would add to the load of a leader that is already behind.
+//!
+//! In a second scenario, all disks are slower than the election timeout now and then. No election must follow, because no
+//! other leader would be faster.
 
 use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
 use crate::rng::Rng;
@@ -21,6 +24,9 @@ const MEASUREMENT_TIME: Duration = Duration::from_secs(10);
 const BATCH_TRANSFERS: u64 = 2_000;
 /// The most bytes that a stall may add, which is half of one copy of the batch.
 const EXTRA_BYTES_MAX: u64 = BATCH_TRANSFERS * 64;
+/// The longest flush of the slow disks: over twice the election timeout.
+const SLOW_FLUSH_MS_MAX: u64 = 400;
+const SLOW_DISK_PAYMENTS: u32 = 200;
 
 fn leads(node: &Node, shard: u32) -> bool {
     let replica = node.context().shard_router.proposer(GroupId(shard));
@@ -80,9 +86,43 @@ async fn compare_with_and_without_stall(seed: u64, is_cross_shard: bool) -> Resu
     Ok(())
 }
 
-/// Runs the scenario and reports whether it passed.
+/// Returns the sum of the terms of a shard's replicas, which grows with every election.
+fn term_sum(cluster: &PaymentCluster) -> u64 {
+    let nodes = cluster.sim_cluster.hosts.iter().filter_map(|host| host.running_node.as_ref());
+    let replicas = nodes.filter_map(|(node, _)| node.context().shard_router.proposer(GroupId(STALLED_SHARD)));
+    replicas.map(|replica| replica.group().status().term).sum()
+}
+
+async fn pay_on_slow_disks(seed: u64) -> Result<(), String> {
+    let cluster = PaymentCluster::start(seed, (3, 1), DISABLED_BALANCER_CONFIG).await?;
+    tokio::time::sleep(MEASUREMENT_TIME).await;
+    let mut payer = SingleShardPaymentClient {
+        gateway: cluster.leader_gateway(STALLED_SHARD)?,
+        accounts_by_shard: cluster.accounts_by_shard.clone(),
+        payer_shard_index: 0,
+        rng: Rng::new(seed, "payer"),
+    };
+    for host in &cluster.sim_cluster.hosts {
+        host.job_latency.set_disk_delay_ms_max(SLOW_FLUSH_MS_MAX);
+    }
+    let (terms_before, started) = (term_sum(&cluster), Instant::now());
+    for _payment in 0..SLOW_DISK_PAYMENTS {
+        payer.submit_payment_batch(1, 0).await?;
+    }
+    let new_terms = term_sum(&cluster) - terms_before;
+    println!(
+        "slow disks: {SLOW_DISK_PAYMENTS} payments in {:?}; {new_terms} new terms on all replicas",
+        started.elapsed()
+    );
+    if new_terms > 0 { Err("slow disks caused an election".to_owned()) } else { Ok(()) }
+}
+
+/// Runs the scenarios and reports whether they passed.
 pub fn run(seed: u64) -> ExitCode {
-    let forwarded = run_scenario(compare_with_and_without_stall(seed, false));
-    let cross_shard = run_scenario(compare_with_and_without_stall(seed, true));
-    if forwarded == ExitCode::SUCCESS { cross_shard } else { forwarded }
+    let results = [
+        run_scenario(compare_with_and_without_stall(seed, false)),
+        run_scenario(compare_with_and_without_stall(seed, true)),
+        run_scenario(pay_on_slow_disks(seed)),
+    ];
+    results.into_iter().find(|result| *result != ExitCode::SUCCESS).unwrap_or(ExitCode::SUCCESS)
 }
