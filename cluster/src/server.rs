@@ -119,6 +119,7 @@ impl Node {
             cluster_directory_updates.clone(),
             environment.clock.clone(),
         );
+        router.fail_fast_limiter().set_election_timeout_ms_max(config.raft_timing.election_ms_max);
         let (disk, executor) = (&environment.disk, &environment.executor);
         router.remittance_texts.get_or_init(|| RemittanceTextStore::new(disk.clone(), executor.clone()));
         let snapshot_inbox = SnapshotInbox::new(disk.clone(), Path::new("incoming"), executor.clone())?;

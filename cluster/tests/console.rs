@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 
 /// The start of the message on a page whose shard is down.
 const SHARD_UNAVAILABLE_MESSAGE: &str = "The ledger is currently not responding";
@@ -239,4 +240,43 @@ async fn lending_pages_need_only_their_own_shard() {
     join_all(expected.iter().map(async |(path, text)| browser().wait_for_text(path, text).await)).await;
     let release = guarantee("release_guarantee", "");
     assert_eq!(execute_status(&cluster.client, &release).await, "created");
+}
+
+/// Checks the order of responses rather than their latency: new requests complete while earlier ones still wait.
+#[tokio::test(flavor = "multi_thread")]
+async fn pages_and_downloads_fail_at_once_if_many_wait_for_a_lost_shard() {
+    /// More than may wait for one shard.
+    const DOWNLOAD_COUNT: usize = 24;
+    /// On a stalled machine, the waiting downloads can time out before the others have been sent.
+    const ROUNDS_MAX: usize = 5;
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let [lost, healthy] = [1, 2].map(|shard| ids_homed_on_shard(&cluster, shard, 1_000).next().unwrap());
+    cluster.open_accounts(&[lost, healthy].map(AccountId::new)).await;
+    stop_shard(&cluster, 1).await;
+
+    let open = |path: String| {
+        let address = cluster.configs[2].client_address.to_string();
+        let mut browser = Browser { address, cookies: BTreeMap::new() };
+        async move { browser.open(&path).await }
+    };
+    let download = |account: u128| open(format!("/v1/accounts/{account}/documents/statement?format=csv"));
+    for _round in 0..ROUNDS_MAX {
+        let mut waiting: JoinSet<Page> = (0..DOWNLOAD_COUNT).map(|_| download(lost)).collect();
+        let first = waiting.join_next().await.unwrap().unwrap();
+        let later = download(lost).await;
+        for failed in [&first, &later] {
+            let headers = &failed.response_headers;
+            assert!(headers.contains("fen-error-code: shard_unavailable"), "{headers}");
+            assert!(headers.contains("fen-shard: 1"), "{headers}");
+        }
+        let page = open(format!("/console/accounts/{lost}/security")).await.body_text;
+        assert!(page.contains(SHARD_UNAVAILABLE_MESSAGE), "{page}");
+        let statement = download(healthy).await;
+        assert_eq!(statement.http_status, 200, "{}", statement.body_text);
+        while waiting.try_join_next().is_some() {}
+        if !waiting.is_empty() {
+            return;
+        }
+    }
+    panic!("requests for the lost shard did not fail before the earlier ones timed out");
 }

@@ -10,15 +10,20 @@ use fen_json::report::{Report, ReportParameters, ReportSubject};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+use std::net::SocketAddr;
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::task::JoinSet;
 
 const LOST_SHARD: u32 = 1;
 const HEALTHY_SHARD: u32 = 2;
 /// The timeout of a request that must succeed, and of one that cannot.
 const EXPECTED_SUCCESS_TIMEOUT: Duration = Duration::from_secs(20);
 const EXPECTED_FAILURE_TIMEOUT: Duration = Duration::from_secs(3);
+/// The number of fail-fast requests that may wait for a lost shard on one node, and the timeout of those that do.
+const WAITING_REQUESTS_MAX: u32 = 16;
+const WAITING_TIMEOUT: Duration = Duration::from_mins(1);
 
 /// Returns the short ids, from `first`, whose home slot is on a shard.
 pub(crate) fn ids_homed_on_shard(
@@ -57,10 +62,19 @@ pub(crate) async fn send(
     command: &Value,
     timeout: Duration,
 ) -> Result<Value, u32> {
-    let (address, body) = (cluster.configs[node].client_address, command.to_string());
+    send_to(cluster.configs[node].client_address, command, timeout, false).await
+}
+
+async fn send_to(
+    address: SocketAddr,
+    command: &Value,
+    timeout: Duration,
+    fails_fast: bool,
+) -> Result<Value, u32> {
+    let body = command.to_string();
     let request = format!(
         "POST /v1/commands HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\nfen-timeout-ms: {}\r\n\
-         content-length: {}\r\n\r\n{body}",
+         fen-fail-fast: {fails_fast}\r\ncontent-length: {}\r\n\r\n{body}",
         timeout.as_millis(),
         body.len()
     );
@@ -77,6 +91,18 @@ pub(crate) async fn send(
     }
     assert!(head.contains("fen-error-code: shard_unavailable"), "{command}: {response}");
     Err(head.lines().find_map(|line| line.strip_prefix("fen-shard: ")).unwrap().parse().unwrap())
+}
+
+/// Sends one command more than may wait for the lost shard, and returns the waiting ones once the node has rejected one.
+async fn exhaust_waiting_limit(
+    address: SocketAddr,
+    command: impl Fn(u32) -> Value,
+) -> JoinSet<Result<Value, u32>> {
+    let send = |command: Value| async move { send_to(address, &command, WAITING_TIMEOUT, true).await };
+    let mut waiting: JoinSet<_> = (0..=WAITING_REQUESTS_MAX).map(command).map(send).collect();
+    let first = tokio::time::timeout(WAITING_TIMEOUT / 2, waiting.join_next()).await;
+    assert_eq!(first.expect("no request failed fast").unwrap().unwrap(), Err(LOST_SHARD));
+    waiting
 }
 
 /// The operations that end a loan or a deposit, or need it to have ended. They run last, so that the others take effect.
@@ -184,7 +210,7 @@ impl Customer {
 
     /// Runs the reports and operations that concern only this customer. Returns the outcome of each. The nodes
     /// take turns, so that each also has to find the objects without its cache.
-    async fn run_local_requests(&self, cluster: &TestCluster) -> Vec<String> {
+    async fn run_local_requests(&self, cluster: &TestCluster, fails_fast: bool) -> Vec<String> {
         let mut outcomes = Vec::new();
         let mut operations = WriteOperation::ALL.to_vec();
         operations.retain(|operation| !is_bank_wide(*operation));
@@ -194,7 +220,8 @@ impl Customer {
             self.reports().into_iter().filter(|(_, is_global)| !is_global).map(|(request, _)| request),
         );
         for (index, request) in requests.iter().enumerate() {
-            let result = send(cluster, index % 3, request, EXPECTED_SUCCESS_TIMEOUT).await;
+            let address = cluster.configs[index % 3].client_address;
+            let result = send_to(address, request, EXPECTED_SUCCESS_TIMEOUT, fails_fast).await;
             let result = result.unwrap_or_else(|shard| panic!("{request} needs shard {shard}"));
             outcomes.push(format!("{}: {} (found: {})", request["op"], result["status"], !result.is_null()));
         }
@@ -208,7 +235,20 @@ fn is_bank_wide(operation: WriteOperation) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_requests_that_need_a_lost_shard_fail() {
+    check_isolation(false).await;
+}
+
+/// An error that comes at once must be handled like a shard that does not respond.
+#[tokio::test(flavor = "multi_thread")]
+async fn only_requests_that_need_a_lost_shard_fail_fast() {
+    check_isolation(true).await;
+}
+
+async fn check_isolation(fails_fast: bool) {
     let cluster = TestCluster::bootstrap(3, None).await;
+    let send = async |node: usize, command: &Value, timeout| {
+        send_to(cluster.configs[node].client_address, command, timeout, fails_fast).await
+    };
     let deposit_product =
         r#"{"op":"put_deposit_product","id":2,"ledger":156,"annual_rate":"1","posting":{"every":"year"}}"#;
     let first_day = r#"{"op":"day_end","through":"2026-03-01"}"#;
@@ -218,7 +258,7 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     let control = Customer::create(&cluster, HEALTHY_SHARD, 100).await;
     let unaffected = Customer::create(&cluster, HEALTHY_SHARD, 200).await;
     let affected = Customer::create(&cluster, LOST_SHARD, 300).await;
-    let expected = control.run_local_requests(&cluster).await;
+    let expected = control.run_local_requests(&cluster, fails_fast).await;
     let created = expected.iter().filter(|outcome| outcome.contains("created")).count();
     assert!(created * 2 > WriteOperation::ALL.len(), "most examples must take effect: {expected:#?}");
     let accounts = [0x1fc, 0x2fc].map(|number: u128| (u128::from(u64::MAX) << 64 | number).to_string());
@@ -235,9 +275,12 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     }
 
     stop_shard(&cluster, LOST_SHARD).await;
-    assert_eq!(unaffected.run_local_requests(&cluster).await, expected);
-    let products =
-        send(&cluster, 0, &json!({"op": "lookup_deposit_products"}), EXPECTED_SUCCESS_TIMEOUT).await;
+    let lookup = |_| json!({"op": "lookup_accounts", "ids": [affected.account(1).to_string()]});
+    let saturated_nodes = cluster.configs.iter().filter(|_| fails_fast);
+    let _waiting =
+        join_all(saturated_nodes.map(|config| exhaust_waiting_limit(config.client_address, lookup))).await;
+    assert_eq!(unaffected.run_local_requests(&cluster, fails_fast).await, expected);
+    let products = send(0, &json!({"op": "lookup_deposit_products"}), EXPECTED_SUCCESS_TIMEOUT).await;
     assert_eq!(products.unwrap()["product_id"], "2");
 
     // The id of a transfer between two control accounts determines its shard, which alone can tell that it is missing.
@@ -254,10 +297,7 @@ async fn only_requests_that_need_a_lost_shard_fail() {
         let mut line = Customer { loan_id, ..unaffected }.example(WriteOperation::OpenLine);
         line["id"] = json!(loan_id.to_string());
         let timeout = if outcome.is_ok() { EXPECTED_SUCCESS_TIMEOUT } else { EXPECTED_FAILURE_TIMEOUT };
-        assert_eq!(
-            send(&cluster, 1, &line, timeout).await.map(|mut result| result["status"].take()),
-            outcome
-        );
+        assert_eq!(send(1, &line, timeout).await.map(|mut result| result["status"].take()), outcome);
     }
 
     let mut failing: Vec<Value> =
@@ -266,8 +306,7 @@ async fn only_requests_that_need_a_lost_shard_fail() {
     failing.extend(
         unaffected.reports().into_iter().filter(|(_, is_global)| *is_global).map(|(request, _)| request),
     );
-    let outcomes =
-        join_all(failing.iter().map(|request| send(&cluster, 2, request, EXPECTED_FAILURE_TIMEOUT))).await;
+    let outcomes = join_all(failing.iter().map(|request| send(2, request, EXPECTED_FAILURE_TIMEOUT))).await;
     for (request, outcome) in failing.iter().zip(outcomes) {
         assert_eq!(outcome, Err(LOST_SHARD), "{request}");
     }
@@ -314,4 +353,31 @@ async fn post_or_void_for_a_payee_on_a_lost_shard_names_that_shard() {
     let outcomes =
         join_all([0, 1, 2].map(|node| send(&cluster, node, &commands[node], EXPECTED_FAILURE_TIMEOUT))).await;
     assert_eq!(outcomes, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let [payer, payee] = [HEALTHY_SHARD, LOST_SHARD]
+        .map(|shard| (ids_homed_on_shard(&cluster, shard, 100).next().unwrap() << 64 | 1).to_string());
+    let accounts = [&payer, &payee].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
+    let opening = json!({"op": "create_accounts", "events": accounts}).to_string();
+    assert_eq!(execute_status(&cluster.client, &opening).await, "created");
+    stop_shard(&cluster, LOST_SHARD).await;
+    let payment = |number: u32| {
+        json!({"op": "create_transfers", "events": [{"id": (number + 1).to_string(), "debit_account_id": payer,
+            "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1}]})
+    };
+    let address = cluster.configs[2].client_address;
+    let mut waiting = exhaust_waiting_limit(address, payment).await;
+    assert_eq!(send_to(address, &payment(100), WAITING_TIMEOUT, true).await, Err(LOST_SHARD));
+    assert!(waiting.try_join_next().is_none(), "the earlier payments still wait");
+
+    let lookup = json!({"op": "lookup_accounts", "ids": [payer]});
+    let reserved =
+        async || send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["debits_pending"].take();
+    assert_eq!(reserved().await, (WAITING_REQUESTS_MAX + 1).to_string());
+    // Without the header, a payment is reserved and waits as usual.
+    assert_eq!(send(&cluster, 2, &payment(101), EXPECTED_FAILURE_TIMEOUT).await, Err(LOST_SHARD));
+    assert_eq!(reserved().await, (WAITING_REQUESTS_MAX + 2).to_string());
 }

@@ -118,6 +118,11 @@ pub const UNAVAILABLE_SHARD_METADATA_KEY: &str = "fen-shard";
 /// `grpc-timeout`, the caller keeps waiting and so receives the node's error.
 pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 
+/// The request metadata key with which a caller prefers an error to waiting for a lost shard. With `true`, a node rejects
+/// the request at once if the shard has had no leader for longer than a failover takes and many requests already wait for
+/// it. The caller must wait before it retries. Earlier releases ignore the key.
+pub const FAIL_FAST_METADATA_KEY: &str = "fen-fail-fast";
+
 /// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch into an
 /// approval request: it rejects the batch, and the client sends each call separately.
 pub const MERGED_BATCH_METADATA_KEY: &str = "fen-merged";

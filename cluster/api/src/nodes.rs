@@ -67,12 +67,22 @@ impl NodePool {
         self.addresses.get(self.preferred_node_index).cloned()
     }
 
-    pub(crate) fn preferred_channel(&mut self) -> (usize, Channel) {
-        (self.preferred_node_index, self.channels[self.preferred_node_index].clone())
+    pub(crate) fn preferred_channel(&self) -> (usize, Channel) {
+        self.channel(self.preferred_node_index)
+    }
+
+    /// Returns a node's index, modulo the number of nodes, and its connection.
+    pub(crate) fn channel(&self, index: usize) -> (usize, Channel) {
+        let index = index % self.channels.len();
+        (index, self.channels[index].clone())
+    }
+
+    pub(crate) fn prefer(&mut self, index: usize) {
+        self.preferred_node_index = index;
     }
 
     pub(crate) fn next_node_channel(&self, index: usize) -> Channel {
-        self.channels[(index + 1) % self.channels.len()].clone()
+        self.channel(index + 1).1
     }
 
     /// Returns whether a node is known to be responsive. The only node of a pool is always assumed to be responsive.

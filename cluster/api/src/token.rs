@@ -189,6 +189,7 @@ impl Service<Request<Body>> for AuthChannel {
         if self.has_bulk_priority {
             request.headers_mut().insert(crate::PRIORITY_METADATA_KEY, HeaderValue::from_static("bulk"));
         }
+        request.headers_mut().insert(crate::FAIL_FAST_METADATA_KEY, HeaderValue::from_static("true"));
         if let Some(timeout_ms) =
             self.server_side_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())
         {

@@ -28,8 +28,8 @@ use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::node_reports::EventKind;
 use fen_api::{
-    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, ErrorCause, MERGED_BATCH_METADATA_KEY,
-    RETRIED_METADATA_KEY,
+    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, ErrorCause, FAIL_FAST_METADATA_KEY,
+    MERGED_BATCH_METADATA_KEY, RETRIED_METADATA_KEY,
 };
 use fen_net::CertificateId;
 use std::net::IpAddr;
@@ -196,7 +196,8 @@ pub(crate) async fn authorise_and_forward_call(
         Ok(caller) => {
             let caller = caller
                 .with_logged_identity(known_grants_version(&directory))
-                .with_reason(parse_reason_header(headers));
+                .with_reason(parse_reason_header(headers))
+                .with_fail_fast(headers.get(FAIL_FAST_METADATA_KEY).is_some_and(|value| value == "true"));
             Arc::new(caller.with_merged_batch(headers.contains_key(MERGED_BATCH_METADATA_KEY)))
         }
         Err(error) => {

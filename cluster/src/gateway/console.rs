@@ -107,8 +107,8 @@ impl NodeConsoleHost {
         Ok((ClientPeer { remote_ip, credential }, headers))
     }
 
-    /// Creates a client of the services that acts as the given user.
-    fn build_user_client(&self, peer: ClientPeer, headers: HeaderMap) -> Client {
+    /// Creates a connection to the services that acts as the given user.
+    fn build_user_channel(&self, peer: ClientPeer, headers: HeaderMap) -> Channel {
         let services = self.api_router.clone();
         let connect = tower::service_fn(move |_address: Uri| {
             let (client, server) = tokio::io::duplex(IN_MEMORY_PIPE_BYTES);
@@ -118,8 +118,7 @@ impl NodeConsoleHost {
         let endpoint = Endpoint::from_static("http://console")
             .initial_stream_window_size(HTTP2_WINDOW_BYTES)
             .initial_connection_window_size(HTTP2_WINDOW_BYTES);
-        let channel: Channel = endpoint.connect_with_connector_lazy(connect);
-        Client::from_channel(channel, ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, None))
+        endpoint.connect_with_connector_lazy(connect)
     }
 
     async fn build_cluster_report(&self) -> ClusterReport {
@@ -208,14 +207,19 @@ impl Host for NodeConsoleHost {
             }
         };
         let principal = caller.principal.as_ref().map(Principal::to_string).unwrap_or_default();
-        let client = self.build_user_client(peer, headers);
-        let ledger = Arc::new(ClusterConnection::from_client(Handle::current(), client.clone()));
+        let channel = self.build_user_channel(peer, headers);
+        let options = ClientOptions::new(REQUEST_TIMEOUT, REQUEST_TIMEOUT, None);
+        // A page blocks a thread, so it does not retry after `shard_unavailable`. The router has already waited for an
+        // election. Background jobs use the other client, which retries.
+        let page_client = Client::from_channel(channel.clone(), options.clone())
+            .with_unavailable_shard_timeout(Duration::ZERO);
+        let ledger = Arc::new(ClusterConnection::from_client(Handle::current(), page_client));
         Ok(User {
             principal,
             permissions,
             customer_file: Some(ledger.clone()),
             ledger_connection: ledger,
-            cluster_client: Some(client),
+            cluster_client: Some(Client::from_channel(channel, options)),
         })
     }
 

@@ -14,6 +14,7 @@ use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::router::backoff::RetryBackoff;
+use crate::node::router::fail_fast::without_fail_fast;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation};
@@ -180,7 +181,8 @@ impl Gateway {
 
     async fn read_shard_feed_page(&self, shard: u32, request: &wire::FeedRequest) -> ShardFeedPage {
         let (query, call) = (ShardQuery::Feed(request.clone()), CallContext::with_timeout(None, false));
-        peer_request::decode_message(self.read_shard(GroupId(shard), &query, &call).await?)
+        // An early error would end the feed before it has delivered the changes of the healthy shards.
+        peer_request::decode_message(without_fail_fast(self.read_shard(GroupId(shard), &query, &call)).await?)
     }
 
     /// Streams one shard's changes, page by page.

@@ -7,7 +7,7 @@
 //! allow returns 403, and an unauthenticated one 401. `Busy` is 503 with `Retry-After`, and a full disk is 507.
 //! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
 //! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
-//! `Fen-Priority: bulk` lets cross-shard transfers wait for others.
+//! `Fen-Priority: bulk` lets cross-shard transfers wait for others, and `Fen-Fail-Fast: true` limits waiting for a lost shard.
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod access;

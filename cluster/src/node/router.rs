@@ -6,6 +6,7 @@ mod closed_payees;
 mod directory;
 mod directory_leader;
 mod directory_requests;
+pub(crate) mod fail_fast;
 pub(crate) mod gather;
 mod id_backfill;
 mod id_claims;
@@ -90,6 +91,7 @@ pub struct RouterState {
     /// This node's two-site state: the fence, replication errors and the standbys' progress.
     site_failover_state: Arc<SiteFailoverState>,
     recent_shard_outages: gather::RecentShardOutages,
+    fail_fast_limiter: fail_fast::FailFastLimiter,
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
@@ -125,6 +127,7 @@ impl ShardRouter {
             failed_commands: FailureRegistry::default(),
             site_failover_state: Arc::default(),
             recent_shard_outages: gather::RecentShardOutages::default(),
+            fail_fast_limiter: fail_fast::FailFastLimiter::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
         }))
@@ -254,9 +257,12 @@ impl ShardRouter {
         request: &'a PeerRequest,
         deadline: Instant,
     ) -> BoxFuture<'a, Result<RoutedResponse, ServeError>> {
-        self.request_with_retry(leader, group, request, deadline)
+        let response = self
+            .request_with_retry(leader, group, request, deadline)
             .instrument(traces::leader_request_span(group))
-            .boxed()
+            .boxed();
+        // The caller is checked again when the future runs, which may be in another caller's scope.
+        if Caller::current_fails_fast() { self.run_or_fail_fast(group, response).boxed() } else { response }
     }
 
     async fn request_with_retry(

@@ -57,6 +57,8 @@ pub(crate) struct Caller {
     pub(crate) reason_for_approver: String,
     /// Whether the request is a batch that the client merged from independent calls.
     pub(crate) is_merged_batch: bool,
+    /// Whether the client prefers an error to waiting for a lost shard. See `node/router/fail_fast.rs`.
+    fails_fast: bool,
     /// Whether a command of this request was sent to its shard more than once.
     was_retried: AtomicBool,
     /// The part of a daily limit that was allotted to the caller's command.
@@ -128,6 +130,7 @@ impl Caller {
             certificate: None,
             reason_for_approver,
             is_merged_batch,
+            fails_fast: false,
             was_retried,
             daily_allowance,
             logged_identity,
@@ -159,6 +162,16 @@ impl Caller {
     /// Sets whether the request is a merged batch.
     pub(crate) fn with_merged_batch(self, is_merged_batch: bool) -> Self {
         Self { is_merged_batch, ..self }
+    }
+
+    /// Sets whether the client prefers an error to waiting for a lost shard.
+    pub(crate) fn with_fail_fast(self, fails_fast: bool) -> Self {
+        Self { fails_fast, ..self }
+    }
+
+    /// Returns whether the client of the current request prefers an error to waiting for a lost shard.
+    pub(crate) fn current_fails_fast() -> bool {
+        CALLER.try_with(|caller| caller.fails_fast).unwrap_or(false)
     }
 
     /// Records that the current request's command is sent again after an attempt that may have applied it.

@@ -25,6 +25,10 @@ pub(super) const SLOW_CALL_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
 const SLOW_CALL_TIMEOUT: Duration = Duration::from_mins(3);
 const RETRY_BACKOFF_INITIAL: Duration = Duration::from_millis(5);
 const RETRY_BACKOFF_MAX: Duration = Duration::from_millis(200);
+/// The delays after a shard was reported as unavailable. The node may have [failed fast](crate::FAIL_FAST_METADATA_KEY), so the
+/// call waits here, where it holds no stream of the connection.
+const OUTAGE_BACKOFF_INITIAL: Duration = Duration::from_millis(250);
+const OUTAGE_BACKOFF_MAX: Duration = Duration::from_secs(2);
 /// How long calls are not merged after a shard was reported as unavailable. A merged request would wait for that shard
 /// with all its calls. The next report comes sooner than this, so merging resumes only after the outage.
 const MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD: Duration = Duration::from_secs(15);
@@ -32,6 +36,34 @@ const MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD: Duration = Duration::from_secs(15);
 /// A type-erased reply, which lets the retry loop be compiled once for all reply types.
 type AnyReply = Box<dyn Any + Send>;
 type AttemptFuture<'a> = BoxFuture<'a, Result<Response<AnyReply>, Status>>;
+
+/// When and where one call makes its next attempt.
+struct RetrySchedule {
+    backoff: Duration,
+    outage_backoff: Duration,
+    /// The next node of a call whose shard is unavailable. Such a call tries all nodes in turn, without moving other calls
+    /// to nodes that may be down.
+    own_next_node: Option<usize>,
+}
+
+impl Default for RetrySchedule {
+    fn default() -> Self {
+        Self { backoff: RETRY_BACKOFF_INITIAL, outage_backoff: OUTAGE_BACKOFF_INITIAL, own_next_node: None }
+    }
+}
+
+impl RetrySchedule {
+    fn record_unavailable_shard(&mut self) {
+        self.backoff = self.outage_backoff;
+        self.outage_backoff = (self.outage_backoff * 2).min(OUTAGE_BACKOFF_MAX);
+    }
+
+    /// Returns the delay before the next attempt. Long delays shrink towards the deadline, so that a call uses all its time.
+    fn next_delay(&mut self, remaining: Duration) -> Duration {
+        let next = (self.backoff * 2).min(RETRY_BACKOFF_MAX);
+        std::mem::replace(&mut self.backoff, next).min((remaining / 2).max(OUTAGE_BACKOFF_INITIAL))
+    }
+}
 
 impl Client {
     /// Like [`Client::call_with_retry`], with longer timeouts for slow calls, where a retry would only double the
@@ -100,99 +132,123 @@ impl Client {
     ) -> Result<AnyReply, ClientError> {
         let started = Instant::now();
         let deadline = started + timeout;
-        let (mut backoff, mut probe_timeout) = (RETRY_BACKOFF_INITIAL, PROBE_TIMEOUT);
+        let (mut schedule, mut probe_timeout) = (RetrySchedule::default(), PROBE_TIMEOUT);
         let mut unavailable_shard = None;
         loop {
-            let (index, mut connection) = self.preferred_node();
+            let (index, mut connection) = self.node_or_preferred(schedule.own_next_node);
             let remaining = deadline.saturating_duration_since(Instant::now());
             connection.server_side_timeout = server_side_timeout(remaining);
-            let attempt_future = async {
-                // Probe a node that has not responded yet before sending it the request: if the request had to be
-                // repeated, the response could differ.
-                if !self.with_node_pool(|nodes| nodes.is_responsive(index))
-                    && !responds_to_probe(connection.clone(), probe_timeout).await
-                {
-                    return None;
-                }
-                self.with_node_pool(|nodes| nodes.mark_responsive(index));
-                let other = AuthChannel {
-                    channel: self.with_node_pool(|nodes| nodes.next_node_channel(index)),
-                    ..connection.clone()
-                };
-                let has_other = self.with_node_pool(|nodes| nodes.addresses().len() > 1);
-                tokio::select! {
-                    result = tokio::time::timeout(attempt_timeout.min(remaining), call(connection.clone())) => result.ok(),
-                    () = wait_until_node_hangs(connection.clone(), other), if has_other => None,
-                }
-            };
+            let timeouts = (probe_timeout, attempt_timeout.min(remaining));
             let result = tokio::select! {
                 biased;
-                result = attempt_future => result,
+                result = self.run_attempt(index, &connection, timeouts, &mut *call) => result,
                 () = self.shared.first_contact_timeout.wait_for_timeout(&connection, started) => None,
             };
             self.shared.first_contact_timeout.record_if_node_responded(result.as_ref());
+            let is_first_node = schedule.own_next_node.is_none();
             let (code, cause, last_error) = match result {
                 Some(Ok(response)) => {
+                    if !is_first_node {
+                        // The preferred node may be partitioned from the shard.
+                        self.with_node_pool(|nodes| nodes.prefer(index));
+                    }
                     self.record_response(index, response.metadata());
                     self.notify_stale_response_callback(response.metadata());
                     return Ok(response.into_inner());
                 }
+                Some(Err(status)) if !is_retryable(status.code()) => {
+                    return Err(non_retryable_error(&status));
+                }
                 Some(Err(status)) => {
-                    if status.code() == Code::FailedPrecondition {
-                        return Err(ClientError::NoRoom(status.message().to_owned())
-                            .record_error_code(ErrorCode::DiskFull, error_cause_from_status(&status)));
-                    }
-                    if !is_retryable(status.code()) {
-                        return Err(ClientError::from_non_retryable_status(&status));
-                    }
-                    let hint = self.apply_leader_and_retry_hints(status.metadata());
-                    if status.code() == Code::ResourceExhausted {
-                        // The node's delay is a minimum. Retries at that fixed rate would keep it overloaded.
-                        backoff = backoff.max(hint.unwrap_or_default());
-                    } else {
-                        // Only a transport error has a source; any other status came from the node.
-                        if std::error::Error::source(&status).is_some() {
-                            self.with_node_pool(|nodes| nodes.mark_unreachable(index));
-                        }
-                        self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
-                    }
+                    self.record_retryable_status(index, &status, &mut schedule);
                     let error = (
                         error_code_from_status(&status),
                         error_cause_from_status(&status),
                         format_status_with_causes(&status),
                     );
-                    unavailable_shard = error.0.shard().map(|_| error.clone());
-                    if unavailable_shard.is_some() {
-                        self.shared.batcher.pause_merging(MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD);
+                    // An unreachable node says nothing about a shard that another node reported as unavailable.
+                    if !is_transport_error(&status) {
+                        unavailable_shard = error.0.shard().map(|_| error.clone());
                     }
-                    error
+                    unavailable_shard.clone().unwrap_or(error)
                 }
                 None => {
-                    self.with_node_pool(|nodes| nodes.mark_unreachable(index));
-                    self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
+                    // The deadline usually cuts short the last attempt for an unavailable shard, on a healthy node.
+                    if unavailable_shard.is_none() || Instant::now() < deadline {
+                        self.with_node_pool(|nodes| nodes.mark_unreachable(index));
+                        self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
+                    }
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
-                    // The deadline usually cuts the last attempt short. If an earlier attempt found a shard
-                    // unavailable, report that error instead of the timeout.
                     unavailable_shard
                         .clone()
                         .unwrap_or_else(|| (ErrorCode::Unavailable, None, "timed out".to_owned()))
                 }
             };
+            schedule.own_next_node = unavailable_shard.as_ref().map(|_| index + 1);
+            let delay = schedule.next_delay(deadline.saturating_duration_since(Instant::now()));
             let is_shard_timed_out = unavailable_shard.is_some()
                 && self.shared.unavailable_shard_timeout.is_some_and(|limit| started.elapsed() >= limit);
-            if Instant::now() + backoff >= deadline
+            if Instant::now() + delay >= deadline
                 || is_shard_timed_out
                 || self.shared.first_contact_timeout.is_timed_out(started)
             {
+                if is_first_node && unavailable_shard.is_some() {
+                    // Otherwise calls that make only one attempt would never leave a partitioned node.
+                    self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
+                }
                 let last_error = self.diagnose_certificate_error().await.unwrap_or(last_error);
                 let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
                 return Err(ClientError::Unreachable { endpoints, seconds, last: last_error }
                     .record_error_code(code, cause));
             }
-            tokio::time::sleep(backoff).await;
-            backoff = (backoff * 2).min(RETRY_BACKOFF_MAX);
+            tokio::time::sleep(delay).await;
+        }
+    }
+
+    /// Makes one attempt. Returns `None` if it times out or the node hangs.
+    async fn run_attempt<'call>(
+        &self,
+        index: usize,
+        connection: &AuthChannel,
+        (probe_timeout, attempt_timeout): (Duration, Duration),
+        call: &mut (dyn FnMut(AuthChannel) -> AttemptFuture<'call> + Send),
+    ) -> Option<Result<Response<AnyReply>, Status>> {
+        // Probe a node that has not responded yet before sending it the request: if the request had to be repeated, the
+        // response could differ.
+        if !self.with_node_pool(|nodes| nodes.is_responsive(index))
+            && !responds_to_probe(connection.clone(), probe_timeout).await
+        {
+            return None;
+        }
+        self.with_node_pool(|nodes| nodes.mark_responsive(index));
+        let other = AuthChannel {
+            channel: self.with_node_pool(|nodes| nodes.next_node_channel(index)),
+            ..connection.clone()
+        };
+        let has_other = self.with_node_pool(|nodes| nodes.addresses().len() > 1);
+        tokio::select! {
+            result = tokio::time::timeout(attempt_timeout, call(connection.clone())) => result.ok(),
+            () = wait_until_node_hangs(connection.clone(), other), if has_other => None,
+        }
+    }
+
+    /// Updates the client's state and the call's schedule after a node has returned an error.
+    fn record_retryable_status(&self, index: usize, status: &Status, schedule: &mut RetrySchedule) {
+        let hint = self.apply_leader_and_retry_hints(status.metadata());
+        if error_code_from_status(status).shard().is_some() {
+            // The node is healthy, so other calls keep using it.
+            self.shared.batcher.pause_merging(MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD);
+            schedule.record_unavailable_shard();
+        } else if status.code() == Code::ResourceExhausted {
+            // The node's delay is a minimum. Retries at that fixed rate would keep it overloaded.
+            schedule.backoff = schedule.backoff.max(hint.unwrap_or_default());
+        } else {
+            if is_transport_error(status) {
+                self.with_node_pool(|nodes| nodes.mark_unreachable(index));
+            }
+            self.with_node_pool(|nodes| nodes.mark_failed_and_prefer_next(index));
         }
     }
 
@@ -213,7 +269,15 @@ impl Client {
     }
 
     pub(super) fn preferred_node(&self) -> (usize, AuthChannel) {
-        let (index, channel) = self.with_node_pool(NodePool::preferred_channel);
+        self.node_or_preferred(None)
+    }
+
+    /// Returns the node with this index, modulo the number of nodes, or else the preferred one.
+    fn node_or_preferred(&self, index: Option<usize>) -> (usize, AuthChannel) {
+        let (index, channel) = self.with_node_pool(|nodes| match index {
+            Some(index) => nodes.channel(index),
+            None => nodes.preferred_channel(),
+        });
         (
             index,
             AuthChannel {
@@ -262,6 +326,21 @@ fn server_side_timeout(remaining: Duration) -> Option<Duration> {
     (remaining >= Duration::from_secs(1)).then(|| remaining.mul_f64(0.95))
 }
 
+/// Returns whether a status comes from the connection and not from the node. Only such a status has a source.
+fn is_transport_error(status: &Status) -> bool {
+    std::error::Error::source(status).is_some()
+}
+
+/// Converts a status that a retry cannot change to the call's error.
+fn non_retryable_error(status: &Status) -> ClientError {
+    if status.code() == Code::FailedPrecondition {
+        ClientError::NoRoom(status.message().to_owned())
+            .record_error_code(ErrorCode::DiskFull, error_cause_from_status(status))
+    } else {
+        ClientError::from_non_retryable_status(status)
+    }
+}
+
 /// Returns whether a retry, on another node or later on the same one, may give a different result.
 pub(crate) fn is_retryable(code: Code) -> bool {
     match code {
@@ -297,17 +376,62 @@ mod tests {
         client
     }
 
+    fn shard_unavailable() -> Status {
+        let mut status = Status::unavailable("shard 2 is unavailable");
+        status.metadata_mut().insert(crate::ERROR_CODE_METADATA_KEY, "shard_unavailable".parse().unwrap());
+        status.metadata_mut().insert(crate::UNAVAILABLE_SHARD_METADATA_KEY, 2.into());
+        status
+    }
+
+    /// Returns a client of three nodes that sends no probe.
+    fn client_of_responsive_nodes() -> Client {
+        let client =
+            Client::new(&[1, 2, 3].map(|port| format!("127.0.0.1:{port}")), ClientOptions::default());
+        let client = client.unwrap();
+        client.with_node_pool(|nodes| (0..3).for_each(|index| nodes.mark_responsive(index)));
+        client
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn call_for_an_unavailable_shard_backs_off_and_moves_no_other_call() {
+        let (client, started, mut times) = (client_of_responsive_nodes(), Instant::now(), Vec::new());
+        let attempt = |_connection| {
+            assert_eq!(client.preferred_node().0, 0);
+            times.push(started.elapsed().as_millis());
+            std::future::ready(if times.len() <= 5 {
+                Err(shard_unavailable())
+            } else {
+                Ok(Response::new(()))
+            })
+        };
+        client.call_with_retry(attempt).await.unwrap();
+        assert_eq!(times, [0, 250, 750, 1_750, 3_750, 5_750]);
+        assert_eq!(client.preferred_node().0, 2, "the node of the sixth attempt");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn call_with_one_attempt_leaves_a_node_that_cannot_reach_its_shard() {
+        let client = client_of_responsive_nodes().with_unavailable_shard_timeout(Duration::ZERO);
+        let attempt = |_connection| std::future::ready(Err::<Response<()>, _>(shard_unavailable()));
+        client.call_with_retry(attempt).await.unwrap_err();
+        assert_eq!(client.preferred_node().0, 1);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn unreachable_nodes_do_not_hide_the_unavailable_shard() {
+        let (client, mut first) = (client_of_responsive_node(), Some(shard_unavailable()));
+        let refused =
+            || Status::from_error(Box::new(std::io::Error::from(std::io::ErrorKind::ConnectionRefused)));
+        let attempt =
+            |_connection| std::future::ready(Err::<Response<()>, _>(first.take().unwrap_or_else(refused)));
+        let error = client.call_with_retry(attempt).await.unwrap_err().to_string();
+        assert!(error.contains("shard 2 is unavailable"), "{error}");
+    }
+
     #[tokio::test(start_paused = true)]
     async fn calls_are_not_merged_while_a_shard_is_reported_as_unavailable() {
         let client = client_of_responsive_node().with_unavailable_shard_timeout(Duration::ZERO);
-        let attempt = |_connection| {
-            let mut status = Status::unavailable("shard 2 is unavailable");
-            status
-                .metadata_mut()
-                .insert(crate::ERROR_CODE_METADATA_KEY, "shard_unavailable".parse().unwrap());
-            status.metadata_mut().insert(crate::UNAVAILABLE_SHARD_METADATA_KEY, 2.into());
-            std::future::ready(Err::<Response<()>, _>(status))
-        };
+        let attempt = |_connection| std::future::ready(Err::<Response<()>, _>(shard_unavailable()));
         client.call_with_retry(attempt).await.unwrap_err();
         // A node reports the outage again when the next attempt has timed out.
         tokio::time::sleep(client.shared.options.attempt).await;

@@ -1,4 +1,4 @@
-//! Names the shard that makes a batch of cross-shard transfers time out.
+//! Names the shard that makes a batch of cross-shard transfers time out, and lets the batch fail fast.
 //!
 //! The gateway waits only for the payers' shard, which in turn waits for the payees' shards. Shortly before the deadline
 //! it therefore probes them all, so that the error does not blame a healthy payers' shard.
@@ -6,6 +6,9 @@
 //! A post or void does not name its payee's shard, so the gateway reads it from the clearing account of the reservation.
 //! A split may have moved the payee since then, always to a shard with a higher number. Those shards are probed if the
 //! original one is available.
+//!
+//! A batch fails fast (`node/router/fail_fast.rs`) only if all its events are new transfers to the lost shard. Any other batch is
+//! submitted and waits, so that its other events take effect.
 
 use super::POST_OR_VOID;
 use crate::error::ServeError;
@@ -13,6 +16,7 @@ use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
+use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps;
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -22,12 +26,49 @@ use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
+use zerocopy::FromBytes;
 
 /// The longest time before the deadline at which the shards are probed.
 const PROBE_LEAD_TIME_MAX: Duration = Duration::from_secs(1);
+/// How long a batch waits before it looks for an outage of its payees' shard. Bulk transfers normally take less.
+const OUTAGE_SEARCH_DELAY: Duration = Duration::from_secs(2);
 
-/// Submits a batch to its payers' shard, and waits until all its transfers are decided.
+/// Submits a batch to its payers' shard, and waits until all its transfers are decided. A batch that fails fast during a
+/// known outage is not submitted, so it reserves no funds.
 pub(super) async fn submit_to_source(
+    router: &ShardRouter,
+    source: GroupId,
+    batch: Bytes,
+    priority: Priority,
+    deadline: Instant,
+) -> Result<Bytes, ServeError> {
+    tokio::select! {
+        biased;
+        rejection = wait_for_rejection(router, &batch), if Caller::current_fails_fast() => Err(rejection),
+        result = submit_and_name_unavailable_shard(router, source, batch.clone(), priority, deadline) => result,
+    }
+}
+
+/// Returns once a batch must stop waiting for its payees' shard.
+async fn wait_for_rejection(router: &ShardRouter, batch: &[u8]) -> ServeError {
+    if !router.fail_fast_limiter().has_any_outage() {
+        tokio::time::sleep(OUTAGE_SEARCH_DELAY).await;
+    }
+    match only_target(batch) {
+        Some(target) => router.wait_for_fail_fast_rejection(target).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Returns the payees' shard, if all events are new transfers to the same one.
+fn only_target(batch: &[u8]) -> Option<GroupId> {
+    let target_of = |record| Some(steps::unmark_cross_shard(&Transfer::read_from_bytes(record).ok()?)?.1);
+    let mut targets = batch.chunks_exact(size_of::<Transfer>()).map(target_of);
+    let first = targets.next()??;
+    targets.all(|target| target == Some(first)).then_some(GroupId(first))
+}
+
+async fn submit_and_name_unavailable_shard(
     router: &ShardRouter,
     source: GroupId,
     batch: Bytes,

@@ -141,6 +141,9 @@ fn header_parameters() -> Value {
     value!({
         "TimeoutMs": {"name": "Fen-Timeout-Ms", "in": "header", "schema": u64::schema(),
             "description": "The request timeout; defaults to 10 s, at most one minute"},
+        "FailFast": {"name": "Fen-Fail-Fast", "in": "header", "schema": {"type": "string", "enum": ["true"]},
+            "description": "`true`: fail at once with `shard_unavailable` if the request's shard is down and many \
+                requests already wait for it. Wait at least 250 ms before a retry"},
         "Read": {"name": "Fen-Read", "in": "header", "schema": {"type": "string", "enum": ["member", "snapshot"]},
             "description": "`member`: any replica of the shard may serve the read from its own, possibly \
                  stale, state; the response carries Fen-Age-Ms. By default the leader serves the \
@@ -194,6 +197,7 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
     }
     let headers = [
         ("TimeoutMs", true),
+        ("FailFast", true),
         ("Read", !is_post || path == "/v1/commands"),
         ("Reason", is_write),
         ("Priority", is_post && ["/v1/transfers", "/v1/commands"].contains(&path)),

@@ -70,6 +70,7 @@ impl TransferMerger {
     ) -> Result<RoutedResponse, ServeError> {
         let mut in_flight = None;
         if let Some((transfers, identity)) = mergeable_transfers(router, &command)
+            && !router.fail_fast_limiter().has_outage(group)
             && let queue = self.queue(router, (group, identity))
             && queue.has_capacity_for(transfers.len())
         {

@@ -4,6 +4,7 @@
 //! not wait for it. It is still queried, and its first response clears the mark.
 
 use super::ShardRouter;
+use super::fail_fast::without_fail_fast;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::peer_request::PeerRequest;
@@ -160,7 +161,7 @@ impl ShardRouter {
         };
         tokio::select! {
             biased;
-            result = read => {
+            result = without_fail_fast(read) => {
                 if result.is_ok() {
                     self.recent_shard_outages.record_response(group);
                 }

@@ -1,0 +1,216 @@
+//! Limits how many requests wait for a lost shard, among those whose clients have asked to
+//! [fail fast](fen_api::FAIL_FAST_METADATA_KEY).
+//!
+//! A waiting request holds a connection, a stream or a thread that its client also needs for healthy shards. Slow
+//! requests therefore probe their shard, and share these probes. An *outage* starts when the probes have failed for longer
+//! than a failover takes. A few requests then continue to wait and to probe, and all others are rejected.
+//!
+//! **Invariants.** A leader election rejects no request. An outage ends with the shard's first response, or when no probe
+//! has confirmed it for [`OUTAGE_LIFETIME`]. A rejected request has an unknown outcome, like one that timed out.
+
+use super::{PEER_TIMEOUT, ShardRouter};
+use crate::error::ServeError;
+use crate::shard::caller::Caller;
+use fen_raft::GroupId;
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::time::Duration;
+use tokio::sync::Semaphore;
+use tokio::time::{Instant, sleep};
+
+/// The number of requests that may wait for one shard during its outage. It is far below the 256 connections of a client
+/// and the 512 blocking threads of a node, because the loss of two nodes can stop several shards.
+const WAITING_REQUESTS_MAX: usize = 16;
+/// The time after which a request is slow, and the interval between the probes of a shard that does not respond.
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
+/// How long a shard is not probed after any response, so that probes do not add to an overload.
+const PROBE_INTERVAL_AFTER_RESPONSE: Duration = Duration::from_secs(1);
+/// How long failed probes are remembered.
+const OUTAGE_LIFETIME: Duration = Duration::from_secs(3);
+/// The length of a failover in election timeouts: the old leader's lease, a split vote and a successful one.
+const ELECTION_TIMEOUTS_PER_FAILOVER: u32 = 3;
+/// The least time allowed for a failover, because a busy node takes longer than its election timeouts suggest.
+const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+
+tokio::task_local! {
+    /// Set while a task's requests wait for their shards regardless of the caller's preference.
+    static EXEMPT: ();
+}
+
+/// Runs work whose requests never fail fast.
+pub(crate) async fn without_fail_fast<T>(work: impl Future<Output = T>) -> T {
+    EXEMPT.scope((), work).await
+}
+
+/// A node's knowledge of outages, and its limit on the requests that wait for them. See the module documentation.
+#[derive(Default)]
+pub(crate) struct FailFastLimiter {
+    election_timeout_max: OnceLock<Duration>,
+    /// The shards that have had a slow request.
+    probes_by_shard: Mutex<BTreeMap<GroupId, ShardProbes>>,
+}
+
+struct ShardProbes {
+    next_probe_at: Instant,
+    last_response_at: Option<Instant>,
+    /// The start times of the first and the last probe that have failed since the last response.
+    failures: Option<(Instant, Instant)>,
+    waiting_permits: Arc<Semaphore>,
+}
+
+impl ShardProbes {
+    fn new() -> Self {
+        Self {
+            next_probe_at: Instant::now(),
+            last_response_at: None,
+            failures: None,
+            waiting_permits: Arc::new(Semaphore::new(WAITING_REQUESTS_MAX)),
+        }
+    }
+
+    fn recent_failures(&self) -> Option<(Instant, Instant)> {
+        self.failures.filter(|(_, last)| last.elapsed() < OUTAGE_LIFETIME)
+    }
+}
+
+impl FailFastLimiter {
+    /// Sets the longest election timeout, when the node starts.
+    pub(crate) fn set_election_timeout_ms_max(&self, timeout_ms: u64) {
+        self.election_timeout_max.get_or_init(|| Duration::from_millis(timeout_ms));
+    }
+
+    pub(crate) fn has_outage(&self, group: GroupId) -> bool {
+        self.outage_permits(group).is_some()
+    }
+
+    pub(crate) fn has_any_outage(&self) -> bool {
+        self.lock_probes().values().any(|probes| self.shows_outage(probes))
+    }
+
+    /// Runs a request, unless its shard has an outage and too many others are waiting. `probe` returns whether the shard has a
+    /// reachable leader.
+    async fn run_request<T, F: Future<Output = bool>>(
+        &self,
+        group: GroupId,
+        request: impl Future<Output = Result<T, ServeError>>,
+        probe: impl Fn() -> F,
+    ) -> Result<T, ServeError> {
+        let response = tokio::select! {
+            biased;
+            rejection = self.wait_for_rejection(group, probe) => Err(rejection),
+            result = request => result,
+        }?;
+        self.record_response(group);
+        Ok(response)
+    }
+
+    /// Returns once a request must stop waiting for a shard.
+    async fn wait_for_rejection<F: Future<Output = bool>>(
+        &self,
+        group: GroupId,
+        probe: impl Fn() -> F,
+    ) -> ServeError {
+        let mut permit = None;
+        loop {
+            if permit.is_none()
+                && let Some(permits) = self.outage_permits(group)
+            {
+                let Ok(acquired) = permits.try_acquire_owned() else {
+                    let reason = "it has no leader, and too many requests are waiting for it";
+                    return ServeError::no_quorum(reason).attribute_to_shard(group);
+                };
+                permit = Some(acquired);
+            } else {
+                sleep(PROBE_INTERVAL).await;
+            }
+            let Some(started_at) = self.start_probe_if_due(group) else { continue };
+            // Boxed because few requests get here.
+            if Box::pin(probe()).await {
+                self.record_response(group);
+            } else {
+                self.record_failed_probe(group, started_at);
+            }
+        }
+    }
+
+    /// Returns the permits to wait for a shard, if it has an outage.
+    fn outage_permits(&self, group: GroupId) -> Option<Arc<Semaphore>> {
+        let all = self.lock_probes();
+        all.get(&group)
+            .filter(|probes| self.shows_outage(probes))
+            .map(|probes| probes.waiting_permits.clone())
+    }
+
+    fn shows_outage(&self, probes: &ShardProbes) -> bool {
+        probes.recent_failures().is_some_and(|(first, last)| {
+            let election_timeout = self.election_timeout_max.get().copied().unwrap_or_default();
+            last - first
+                >= election_timeout.saturating_mul(ELECTION_TIMEOUTS_PER_FAILOVER).max(FAILOVER_TIMEOUT_MIN)
+        })
+    }
+
+    fn start_probe_if_due(&self, group: GroupId) -> Option<Instant> {
+        let mut all = self.lock_probes();
+        let (probes, now) = (all.entry(group).or_insert_with(ShardProbes::new), Instant::now());
+        if now < probes.next_probe_at {
+            return None;
+        }
+        probes.next_probe_at = now + PROBE_INTERVAL;
+        Some(now)
+    }
+
+    fn record_response(&self, group: GroupId) {
+        if let Some(probes) = self.lock_probes().get_mut(&group) {
+            let now = Instant::now();
+            (probes.last_response_at, probes.failures) = (Some(now), None);
+            probes.next_probe_at = now + PROBE_INTERVAL_AFTER_RESPONSE;
+        }
+    }
+
+    /// A probe counts from its start, because it can wait for a lost leader while the other replicas elect a new one.
+    fn record_failed_probe(&self, group: GroupId, started_at: Instant) {
+        if let Some(probes) = self.lock_probes().get_mut(&group)
+            && probes.last_response_at < Some(started_at)
+        {
+            let (first, last) = probes.recent_failures().unwrap_or((started_at, started_at));
+            probes.failures = Some((first.min(started_at), last.max(started_at)));
+        }
+    }
+
+    fn lock_probes(&self) -> MutexGuard<'_, BTreeMap<GroupId, ShardProbes>> {
+        self.probes_by_shard.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl ShardRouter {
+    pub(crate) fn fail_fast_limiter(&self) -> &FailFastLimiter {
+        &self.fail_fast_limiter
+    }
+
+    /// Runs a request to a shard, under the limit if its caller fails fast. The requests that this node makes to serve it are
+    /// exempt, as they are on any other leader. Their early errors would only be retried here.
+    pub(super) async fn run_or_fail_fast<T>(
+        &self,
+        group: GroupId,
+        request: impl Future<Output = Result<T, ServeError>>,
+    ) -> Result<T, ServeError> {
+        if !Caller::current_fails_fast() || EXEMPT.try_get().is_ok() {
+            return request.await;
+        }
+        self.fail_fast_limiter
+            .run_request(group, without_fail_fast(request), || self.has_reachable_leader(group))
+            .await
+    }
+
+    /// Returns once a request that depends on a shard indirectly must stop waiting for it.
+    pub(crate) async fn wait_for_fail_fast_rejection(&self, group: GroupId) -> ServeError {
+        self.fail_fast_limiter.wait_for_rejection(group, || self.has_reachable_leader(group)).await
+    }
+
+    async fn has_reachable_leader(&self, group: GroupId) -> bool {
+        self.probe_shard(group, Instant::now() + PEER_TIMEOUT).await.is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests;

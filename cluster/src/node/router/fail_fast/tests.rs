@@ -1,0 +1,104 @@
+use super::*;
+use futures_util::future::join_all;
+use std::cell::Cell;
+use tokio::time::{sleep_until, timeout};
+
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+const REQUEST_COUNT: usize = 100;
+
+/// A shard whose replicas do not respond until it has a leader.
+struct Shard {
+    group: GroupId,
+    has_leader_at: Instant,
+    query_time: Duration,
+    probe_count: Cell<u32>,
+}
+
+impl Shard {
+    fn new(group: u32, time_without_leader: Duration, query_time: Duration) -> Self {
+        let has_leader_at = Instant::now() + time_without_leader;
+        Self { group: GroupId(group), has_leader_at, query_time, probe_count: Cell::new(0) }
+    }
+
+    async fn probe(&self) -> bool {
+        self.probe_count.set(self.probe_count.get() + 1);
+        if Instant::now() >= self.has_leader_at {
+            return true;
+        }
+        sleep(PEER_TIMEOUT).await;
+        false
+    }
+
+    /// Returns the result of a request and its latency.
+    async fn request(&self, limiter: &FailFastLimiter) -> (Result<(), ServeError>, Duration) {
+        let started = Instant::now();
+        let response =
+            timeout(REQUEST_TIMEOUT, sleep_until(self.has_leader_at.max(started) + self.query_time));
+        let request = async { response.await.map_err(|_elapsed| ServeError::timed_out()) };
+        (limiter.run_request(self.group, request, || self.probe()).await, started.elapsed())
+    }
+
+    async fn count_successes(&self, limiter: &FailFastLimiter) -> usize {
+        let results = join_all((0..REQUEST_COUNT).map(|_| self.request(limiter))).await;
+        results.iter().filter(|(result, _)| result.is_ok()).count()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn few_requests_wait_for_a_lost_shard_and_the_others_fail_at_once() {
+    let limiter = FailFastLimiter::default();
+    let lost = Shard::new(1, REQUEST_TIMEOUT / 2, Duration::ZERO);
+    let during_outage = async {
+        sleep(REQUEST_TIMEOUT * 2 / 5).await;
+        let (result, latency) = lost.request(&limiter).await;
+        assert_eq!(result.unwrap_err().code().shard(), Some(1));
+        assert_eq!(latency, Duration::ZERO);
+        let healthy = Shard::new(2, Duration::ZERO, PROBE_INTERVAL * 2);
+        assert_eq!(healthy.count_successes(&limiter).await, REQUEST_COUNT);
+    };
+    let (successes, ()) = tokio::join!(lost.count_successes(&limiter), during_outage);
+    assert_eq!(successes, WAITING_REQUESTS_MAX);
+}
+
+#[tokio::test(start_paused = true)]
+async fn elections_and_slow_queries_fail_no_request() {
+    for election_timeout_ms in [300, 1_500] {
+        let limiter = FailFastLimiter::default();
+        limiter.set_election_timeout_ms_max(election_timeout_ms);
+        let election_timeout = Duration::from_millis(election_timeout_ms);
+        let shard = Shard::new(1, election_timeout * ELECTION_TIMEOUTS_PER_FAILOVER, REQUEST_TIMEOUT / 2);
+        assert_eq!(shard.count_successes(&limiter).await, REQUEST_COUNT);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_requests_share_their_probes() {
+    for (time_without_leader, probes_max) in [(Duration::ZERO, 5), (REQUEST_TIMEOUT / 2, 25)] {
+        let shard = Shard::new(1, time_without_leader, REQUEST_TIMEOUT * 2 / 5);
+        shard.count_successes(&FailFastLimiter::default()).await;
+        assert!((1..=probes_max).contains(&shard.probe_count.get()), "{}", shard.probe_count.get());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn outage_ends_with_the_first_response() {
+    let limiter = FailFastLimiter::default();
+    let quick = Shard::new(1, REQUEST_TIMEOUT / 2, Duration::ZERO);
+    let slow = Shard::new(1, REQUEST_TIMEOUT / 2, REQUEST_TIMEOUT / 4);
+    let after_recovery = async {
+        assert_eq!(quick.request(&limiter).await.0, Ok(()));
+        assert_eq!(slow.count_successes(&limiter).await, REQUEST_COUNT);
+    };
+    let ((result, _), ()) = tokio::join!(slow.request(&limiter), after_recovery);
+    assert_eq!(result, Ok(()));
+}
+
+#[tokio::test(start_paused = true)]
+async fn outage_expires_unless_probes_confirm_it() {
+    let limiter = FailFastLimiter::default();
+    let shard = Shard::new(1, REQUEST_TIMEOUT * 2, Duration::ZERO);
+    assert_eq!(shard.count_successes(&limiter).await, 0);
+    assert!(limiter.has_outage(shard.group) && limiter.has_any_outage());
+    sleep(OUTAGE_LIFETIME).await;
+    assert!(!limiter.has_outage(shard.group) && !limiter.has_any_outage());
+}
