@@ -58,7 +58,7 @@ struct SimOptions {
     /// Three nodes join a cluster of three under load; fails if payments pause for a second.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures"])]
     growth: bool,
-    /// A shard's leader stalls; fails if other nodes send it a command twice.
+    /// A leader or all disks stall; fails if a command is sent twice or an election follows.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth"])]
     stall: bool,
     /// A shard has no quorum; fails if retries flood it or healthy shards are delayed.

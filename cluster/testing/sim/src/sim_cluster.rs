@@ -84,7 +84,8 @@ pub struct NodeLatency {
     rng: Mutex<Rng>,
     job_delay_ms_max: AtomicU64,
     disk_delay_ms_max: AtomicU64,
-    state_machines_stalled_until: Mutex<Option<tokio::time::Instant>>,
+    /// A stalled kind of worker, and the end of its stall.
+    stall: Mutex<Option<(&'static str, tokio::time::Instant)>>,
 }
 
 impl NodeLatency {
@@ -95,8 +96,17 @@ impl NodeLatency {
 
     /// Stops the node's state machines for this long. Raft and the disk keep working.
     pub fn stall_state_machines(&self, duration: Duration) {
+        self.stall_worker("machine", duration);
+    }
+
+    /// Stops the node's log writes for this long.
+    pub fn stall_log_writer(&self, duration: Duration) {
+        self.stall_worker("log-writer", duration);
+    }
+
+    fn stall_worker(&self, worker: &'static str, duration: Duration) {
         let until = tokio::time::Instant::now() + duration;
-        *self.state_machines_stalled_until.lock().unwrap_or_else(PoisonError::into_inner) = Some(until);
+        *self.stall.lock().unwrap_or_else(PoisonError::into_inner) = Some((worker, until));
     }
 
     /// Sets the maximum delay of disk jobs.
@@ -110,9 +120,9 @@ const DISK_WORKERS: [&str; 2] = ["log-writer", "aside"];
 
 impl LatencyModel for NodeLatency {
     fn job_delay(&self, worker: &str) -> Duration {
-        let stalled_until = *self.state_machines_stalled_until.lock().unwrap_or_else(PoisonError::into_inner);
+        let stall = *self.stall.lock().unwrap_or_else(PoisonError::into_inner);
         let now = tokio::time::Instant::now();
-        if let Some(until) = stalled_until.filter(|until| worker == "machine" && *until > now) {
+        if let Some((_, until)) = stall.filter(|(stalled, until)| *stalled == worker && *until > now) {
             return until - now;
         }
         let disk_delay_max =
@@ -273,7 +283,7 @@ impl SimCluster {
                 rng: Mutex::new(Rng::new(seed ^ node_id, "pace")),
                 job_delay_ms_max: AtomicU64::new(0),
                 disk_delay_ms_max: AtomicU64::new(0),
-                state_machines_stalled_until: Mutex::default(),
+                stall: Mutex::default(),
             }),
             running_node: None,
             abandon_reason: None,

@@ -1,7 +1,7 @@
 //! A shard's leader stalls for several seconds but stays the leader. Other nodes must wait for its response, because
 //! sending a command again would add to the load of a leader that is already behind.
 //!
-//! In a second scenario, all disks are slower than the election timeout now and then. No election must follow, because no
+//! In a second scenario, all disks stall for longer than the election timeout. No election must follow, because no
 //! other leader would be faster.
 
 use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
@@ -24,9 +24,8 @@ const MEASUREMENT_TIME: Duration = Duration::from_secs(10);
 const BATCH_TRANSFERS: u64 = 2_000;
 /// The most bytes that a stall may add, which is half of one copy of the batch.
 const EXTRA_BYTES_MAX: u64 = BATCH_TRANSFERS * 64;
-/// The longest flush of the slow disks: over twice the election timeout.
-const SLOW_FLUSH_MS_MAX: u64 = 400;
-const SLOW_DISK_PAYMENTS: u32 = 200;
+/// Longer than a failover takes.
+const DISK_STALL: Duration = Duration::from_millis(800);
 
 fn leads(node: &Node, shard: u32) -> bool {
     let replica = node.context().shard_router.proposer(GroupId(shard));
@@ -102,18 +101,19 @@ async fn pay_on_slow_disks(seed: u64) -> Result<(), String> {
         payer_shard_index: 0,
         rng: Rng::new(seed, "payer"),
     };
+    payer.submit_payment_batch(1, 0).await?;
     for host in &cluster.sim_cluster.hosts {
-        host.job_latency.set_disk_delay_ms_max(SLOW_FLUSH_MS_MAX);
+        host.job_latency.stall_log_writer(DISK_STALL);
     }
     let (terms_before, started) = (term_sum(&cluster), Instant::now());
-    for _payment in 0..SLOW_DISK_PAYMENTS {
-        payer.submit_payment_batch(1, 0).await?;
-    }
+    payer.submit_payment_batch(1, 0).await?;
+    let latency = started.elapsed();
+    tokio::time::sleep(MEASUREMENT_TIME).await;
     let new_terms = term_sum(&cluster) - terms_before;
-    println!(
-        "slow disks: {SLOW_DISK_PAYMENTS} payments in {:?}; {new_terms} new terms on all replicas",
-        started.elapsed()
-    );
+    println!("stalled disks: a payment took {latency:?}; {new_terms} new terms on all replicas");
+    if latency < DISK_STALL {
+        return Err("the payment did not wait for the disks".to_owned());
+    }
     if new_terms > 0 { Err("slow disks caused an election".to_owned()) } else { Ok(()) }
 }
 
