@@ -293,6 +293,7 @@ impl ShardRouter {
             let error = match pending.await {
                 Ok(Ok(bytes)) => {
                     traces::record_leader(target.0);
+                    self.recent_shard_outages.record_response(group);
                     return Ok(RoutedResponse { bytes, leader: target });
                 }
                 Ok(Err(error)) => error,

@@ -1,7 +1,7 @@
 //! Queries of several shards that can finish without one of them.
 //!
 //! A shard that fails to respond is remembered for a few seconds, so that most requests during an outage do
-//! not wait for it. It is still queried, and its first response clears the mark.
+//! not wait for it. It is still queried, and its first response to any request clears the mark.
 
 use super::ShardRouter;
 use super::fail_fast::without_fail_fast;

@@ -1,15 +1,19 @@
 //! A shard loses its quorum while a batch waits for it. Other nodes must not flood its remaining replica with copies of
 //! the batch, because that node also hosts healthy shards. The batch must complete soon after the quorum is back.
-//! Payments within a healthy shard must not be delayed by many others that wait for the lost one.
+//! Payments within a healthy shard must not be delayed by many others that wait for the lost one. Once the shard has
+//! responded again, reads that can do without it must no longer omit it.
 
-use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
+use crate::payments::{PaymentCluster, SingleShardPaymentClient, pay, run_scenario};
 use crate::rng::Rng;
 use crate::sim_cluster::{DISABLED_BALANCER_CONFIG, SimCluster};
+use fen_api::wire;
+use fen_api::wire::cluster_server::Cluster;
 use fen_raft::GroupId;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
+use tonic::Request;
 
 /// With this many nodes the cluster directory has five voters, and survives the loss of any two.
 const NODE_COUNT: u64 = 6;
@@ -26,6 +30,8 @@ const BATCH_COPIES_MAX: u64 = 100;
 /// More than the forwarded requests that a node starts at a time.
 const WAITING_PAYMENTS: u64 = 1_500;
 const HEALTHY_PAYMENT_LATENCY_MAX: Duration = Duration::from_millis(100);
+/// Longer than a read waits for a shard that is down, and shorter than it waits for a healthy one.
+const SLOW_READ_TIME: Duration = Duration::from_millis(100);
 
 /// Two nodes whose loss stops a shard but not the cluster directory, and a shard that has no replica on them.
 struct OutagePlan {
@@ -132,12 +138,46 @@ async fn pay_beside_waiting_payments(seed: u64) -> Result<(), String> {
     paid.map_err(|_| "payments that wait for the lost shard delayed one within the healthy shard")?
 }
 
+/// Reads the requester of a payment on the lost shard, during the outage and right after it.
+async fn read_after_recovery(seed: u64) -> Result<(), String> {
+    let mut cluster =
+        PaymentCluster::start(seed, (NODE_COUNT, SHARD_COUNT), DISABLED_BALANCER_CONFIG).await?;
+    sleep(SETTLING_TIME).await;
+    let plan = plan_outage(&cluster).ok_or("no two shards are on different nodes")?;
+    let gateway = cluster.leader_gateway(plan.healthy_shard)?;
+    let accounts = cluster.accounts_by_shard[plan.lost_shard as usize - 1].clone();
+    let read_requester = async || {
+        let request = Request::new(wire::AccessRequest { json: r#"{"asked_by":["1"]}"#.to_owned() });
+        let response = Cluster::access(&gateway, request).await;
+        response.map(|reply| reply.into_inner().json).map_err(|status| status.to_string())
+    };
+    pay(&gateway, 1, &accounts).await?;
+    let complete = read_requester().await?;
+    let stopped_hosts = plan.stop_nodes(&mut cluster.sim_cluster).await;
+    sleep(SETTLING_TIME).await;
+    if read_requester().await? == complete {
+        return Err("the read did not omit the lost shard".to_owned());
+    }
+    for index in &stopped_hosts {
+        cluster.sim_cluster.start(*index).await;
+    }
+    pay(&gateway, 2, &accounts).await?;
+    for host in &cluster.sim_cluster.hosts {
+        host.job_latency.stall_state_machines(SLOW_READ_TIME);
+    }
+    if read_requester().await? != complete {
+        return Err("a read omitted a shard that had recovered".to_owned());
+    }
+    Ok(())
+}
+
 /// Runs the scenarios and reports whether they passed.
 pub fn run(seed: u64) -> ExitCode {
     let results = [
         run_scenario(measure_outage(seed, false)),
         run_scenario(measure_outage(seed, true)),
         run_scenario(pay_beside_waiting_payments(seed)),
+        run_scenario(read_after_recovery(seed)),
     ];
     results.into_iter().find(|result| *result != ExitCode::SUCCESS).unwrap_or(ExitCode::SUCCESS)
 }

@@ -75,6 +75,32 @@ impl PaymentCluster {
     }
 }
 
+/// Posts one payment with this id.
+pub(crate) async fn pay(gateway: &Gateway, id: u128, accounts: &[AccountId]) -> Result<(), String> {
+    submit_payments(gateway, &[payment(id, accounts[0], accounts[1])]).await
+}
+
+fn payment(id: u128, payer: AccountId, payee: AccountId) -> Transfer {
+    Transfer {
+        id: TransferId::new(id),
+        debit_account_id: payer,
+        credit_account_id: payee,
+        amount: Amount::new(1),
+        ledger: CNY_LEDGER,
+        code: Code::new(1),
+        ..Transfer::default()
+    }
+}
+
+async fn submit_payments(gateway: &Gateway, transfers: &[Transfer]) -> Result<(), String> {
+    let statuses =
+        submit(gateway, wire::PackedRecordKind::Transfers, records::pack_transfers(transfers)).await?;
+    let paid =
+        [CreateTransferStatus::Created, CreateTransferStatus::Exists].map(CreateTransferStatus::number);
+    let rejected = statuses.iter().find(|status| !paid.contains(status));
+    rejected.map_or(Ok(()), |status| Err(format!("a payment has status {status}")))
+}
+
 /// Submits records until the cluster responds, and returns their statuses.
 async fn submit(gateway: &Gateway, kind: wire::PackedRecordKind, records: Bytes) -> Result<Vec<u16>, String> {
     let (message, started) = (wire::PackedBatch { kind: kind.into(), records }, Instant::now());
@@ -113,23 +139,11 @@ impl SingleShardPaymentClient {
         for _payment in 0..count {
             let offset =
                 if self.rng.chance(cross_shard_ppm) { 1 + self.rng.random_index(shards - 1) } else { 0 };
-            transfers.push(Transfer {
-                id: TransferId::new((1 + own as u128) << 64 | u128::from(self.rng.next_u64())),
-                debit_account_id: self.accounts_by_shard[own][0],
-                credit_account_id: self.accounts_by_shard[(own + offset) % shards][1],
-                amount: Amount::new(1),
-                ledger: CNY_LEDGER,
-                code: Code::new(1),
-                ..Transfer::default()
-            });
+            let id = (1 + own as u128) << 64 | u128::from(self.rng.next_u64());
+            let payee = self.accounts_by_shard[(own + offset) % shards][1];
+            transfers.push(payment(id, self.accounts_by_shard[own][0], payee));
         }
-        let statuses =
-            submit(&self.gateway, wire::PackedRecordKind::Transfers, records::pack_transfers(&transfers))
-                .await?;
-        let paid =
-            [CreateTransferStatus::Created, CreateTransferStatus::Exists].map(CreateTransferStatus::number);
-        let rejected = statuses.iter().find(|status| !paid.contains(status));
-        rejected.map_or(Ok(()), |status| Err(format!("a payment has status {status}")))
+        submit_payments(&self.gateway, &transfers).await
     }
 }
 
