@@ -1,7 +1,7 @@
 //! A shard loses its quorum while a batch waits for it. Other nodes must not flood its remaining replica with copies of
 //! the batch, because that node also hosts healthy shards. The batch must complete soon after the quorum is back.
 //! Payments within a healthy shard must not be delayed by many others that wait for the lost one. Once the shard has
-//! responded again, reads that can do without it must no longer omit it.
+//! responded again, reads that can do without it must include it.
 
 use crate::payments::{PaymentCluster, SingleShardPaymentClient, pay, run_scenario};
 use crate::rng::Rng;
