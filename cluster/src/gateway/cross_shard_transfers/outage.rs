@@ -26,7 +26,6 @@ use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
-use zerocopy::FromBytes;
 
 /// The longest time before the deadline at which the shards are probed.
 const PROBE_LEAD_TIME_MAX: Duration = Duration::from_secs(1);
@@ -62,8 +61,8 @@ async fn wait_for_rejection(router: &ShardRouter, batch: &[u8]) -> ServeError {
 
 /// Returns the payees' shard, if all events are new transfers to the same one.
 fn only_target(batch: &[u8]) -> Option<GroupId> {
-    let target_of = |record| Some(steps::unmark_cross_shard(&Transfer::read_from_bytes(record).ok()?)?.1);
-    let mut targets = batch.chunks_exact(size_of::<Transfer>()).map(target_of);
+    let events = steps::iter_unaligned_records::<Transfer>(batch)?;
+    let mut targets = events.map(|event| Some(steps::unmark_cross_shard(&event)?.1));
     let first = targets.next()??;
     targets.all(|target| target == Some(first)).then_some(GroupId(first))
 }
