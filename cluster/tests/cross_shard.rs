@@ -2,6 +2,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+use crate::failure_isolation::{send, stop_shard};
 use crate::test_cluster;
 
 use fen_api::wire::FeedRequest;
@@ -526,6 +527,83 @@ async fn assert_agreements_apply_across_shards(test_cluster: &TestCluster, anna:
         assert_eq!(*after, before + gain);
     }
     wait_for_clearing(client).await;
+}
+
+/// Returns the customers of one shard.
+fn customers_on(shard: u32) -> Vec<AccountId> {
+    (1..=CUSTOMERS).map(customer).filter(|account| shard_of(*account) == shard).collect()
+}
+
+/// Lets an account pay at most 100 a day, and only to accounts with the code of the test's customers.
+async fn restrict_to_payee_code(client: &Client, payer: AccountId) {
+    let rule = format!(r#"{{"op":"set_rule","account_id":"{payer}","payee_codes":[1],"day_max":100}}"#);
+    assert_eq!(test_cluster::execute_status(client, &rule).await, "created");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn batch_keeps_its_order_when_a_rule_needs_payee_codes() {
+    let (local, remote) = (customers_on(0), customers_on(1));
+    let (payer, neighbour) = (local[0], local[1]);
+    let accounts = [payer, neighbour, remote[0], remote[1]];
+    let batch = [
+        Transfer { flags: TransferFlags::PENDING, ..pay(100, payer, remote[0], 10) },
+        Transfer {
+            pending_id: TransferId::new(100),
+            flags: TransferFlags::POST_PENDING_TRANSFER,
+            ..pay(101, payer, remote[0], 10)
+        },
+        // The daily limit leaves room for only the first of these two payments.
+        pay(102, payer, remote[1], 60),
+        pay(103, payer, neighbour, 60),
+        Transfer { flags: TransferFlags::LINKED, ..pay(104, payer, neighbour, 5) },
+        pay(105, neighbour, BANK, 5),
+    ];
+    let mut outcomes = Vec::new();
+    for shards in [1, SHARDS] {
+        let cluster = TestCluster::bootstrap(shards, None).await;
+        cluster.open_accounts(&[&[BANK][..], &accounts].concat()).await;
+        assert_eq!(post(&cluster.client, pay(1, BANK, payer, 1_000)).await, Status::Created);
+        restrict_to_payee_code(&cluster.client, payer).await;
+        let results = post_all(&cluster.client, &batch).await;
+        let statuses: Vec<Status> = results.iter().map(|result| result.status).collect();
+        let mut balances = Vec::new();
+        for account in accounts {
+            balances.push(cluster.balance(account).await);
+        }
+        assert_eq!(balances, [925, 0, 10, 60], "{shards} shards: {statuses:?}");
+        outcomes.push(statuses);
+    }
+    assert_eq!(outcomes[0], outcomes[1], "one book and several shards give the same statuses");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unavailable_payee_code_blocks_only_dependent_events() {
+    let cluster = funded_cluster().await;
+    let local = customers_on(2);
+    let (payer, neighbour, other_payer) = (local[0], local[1], local[2]);
+    restrict_to_payee_code(&cluster.client, payer).await;
+    let lost_group = 1;
+    stop_shard(&cluster, lost_group).await;
+    let event = |id: u64, debit: AccountId, credit: AccountId, amount: u64| {
+        serde_json::json!({
+            "id": id, "debit_account_id": debit.to_string(), "credit_account_id": credit.to_string(),
+            "amount": amount, "ledger": CNY.get(), "code": 1,
+        })
+    };
+    let events = [
+        event(100, payer, customers_on(0)[0], 60),
+        event(101, payer, neighbour, 60),
+        event(102, neighbour, BANK, 7),
+        event(103, other_payer, BANK, 5),
+    ];
+    let batch = serde_json::json!({"op": "create_transfers", "events": events});
+    let other_payer_has_paid = async {
+        while cluster.balance(other_payer).await != 995 {
+            assert!(send(&cluster, 2, &batch, Duration::from_secs(3)).await.is_err());
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(2), other_payer_has_paid).await.expect("the other payer pays");
+    assert_eq!((cluster.balance(payer).await, cluster.balance(neighbour).await), (1_000, 1_000));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,27 +2,24 @@
 //! by itself; for a reserved transfer, the reservation on the source is merged with the leg on the target.
 
 mod outage;
+mod payee_codes;
 
 use super::transfer_search::{TransferMatchesByShard, search_transfers};
 use crate::error::{ServeError, malformed_response};
 use crate::node::router::ShardRouter;
-use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
+use crate::peer_request::{PeerRequest, Priority, ShardQuery};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::submit::status_on_retry;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
-use fen_book::home::{Home, home};
-use fen_book::{
-    AccountId, Behaviour, Code, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId,
-};
+use fen_book::{Behaviour, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 use outage::submit_to_source;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
-use zerocopy::IntoBytes;
 
 const POST_OR_VOID: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
@@ -109,26 +106,10 @@ pub(super) async fn submit_cross_shard(
         return Ok(response_bytes);
     }
     let mut events = steps::copy_unaligned_records::<Transfer>(&batch).ok_or_else(malformed_response)?;
-    let needing_code = results
-        .iter()
-        .enumerate()
-        .filter(|(_, (_, finality))| *finality == EventDisposition::NeedsPayeeAccountCode);
-    let needing_code: Vec<usize> = needing_code.map(|(index, _)| index).collect();
-    if !needing_code.is_empty() {
-        let payees: Vec<AccountId> =
-            needing_code.iter().map(|index| events[*index].credit_account_id).collect();
-        for (index, code) in needing_code.iter().zip(fetch_account_codes(router, &payees, deadline).await?) {
-            events[*index] = steps::with_payee_code(&events[*index], code);
-        }
-        let resubmitted: Vec<Transfer> = needing_code.iter().map(|index| events[*index]).collect();
-        let resubmitted = Bytes::copy_from_slice(resubmitted.as_bytes());
-        let response_bytes = submit_to_source(router, source, resubmitted, priority, deadline).await?;
-        for (index, result) in needing_code
-            .into_iter()
-            .zip(steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?)
-        {
-            results[index] = result;
-        }
+    if results.iter().any(|(_, finality)| *finality == EventDisposition::NeedsPayeeAccountCode) {
+        let batch = (&mut events[..], &mut results[..]);
+        // Boxed so that the future of an ordinary batch stays small.
+        Box::pin(payee_codes::submit_deferred_events(router, source, batch, priority, deadline)).await?;
     }
     let duplicates = results
         .iter()
@@ -149,39 +130,6 @@ pub(super) async fn submit_cross_shard(
         records::pack_result(&mut packed, result);
     }
     Ok(packed.freeze())
-}
-
-/// Fetches each account's code from the shard that serves it. A missing account yields zero, which is never a
-/// valid code.
-async fn fetch_account_codes(
-    router: &ShardRouter,
-    accounts: &[AccountId],
-    deadline: Instant,
-) -> Result<Vec<Code>, ServeError> {
-    let mut codes = vec![Code::ZERO; accounts.len()];
-    let mut indices: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
-    let directory = router.directory();
-    for (index, account) in accounts.iter().enumerate() {
-        if let Home::Slot(slot) = home(*account)
-            && let Some(group) = directory.shard_of_slot(slot)
-        {
-            indices.entry(group).or_default().push(index);
-        }
-    }
-    for (group, indices) in indices {
-        let ids = indices
-            .iter()
-            .map(|index| records::u128_to_wire(accounts[*index].get()).unwrap_or_default())
-            .collect();
-        let request = PeerRequest::Read(ShardQuery::Accounts(wire::Ids { ids }));
-        let part: wire::Accounts =
-            peer_request::decode_message(router.request_from_leader(group, &request, deadline).await?.bytes)?;
-        for (index, entry) in indices.into_iter().zip(part.found) {
-            let found = entry.account.and_then(|account| u16::try_from(account.code).ok());
-            codes[index] = found.map_or(Code::ZERO, Code::new);
-        }
-    }
-    Ok(codes)
 }
 
 /// Returns the results of transfers that were decided earlier, based on the legs on the target shard.

@@ -63,7 +63,7 @@ impl ShardLedger {
         let mut records: Vec<Transfer> = Vec::with_capacity(events.len());
         let mut payees = BTreeMap::new();
         let mut clearing = ClearingAccounts::default();
-        let mut has_outgoing = false;
+        let (mut has_outgoing, mut needs_code) = (false, false);
         for index in 0..events.len() {
             let (step, record) = self.plan_source_step(events, index, &created_in_batch, trust)?;
             if let (
@@ -82,8 +82,12 @@ impl ShardLedger {
                     payees.insert(hold.id, RemotePayee { account, code });
                 }
             }
+            needs_code |= matches!(step, SourceShardAction::NeedsPayeeAccountCode);
             steps.push(step);
             records.extend(record);
+        }
+        if needs_code && self.storage.book().behaviour().keeps_batch_order_for_payee_codes() {
+            return Ok(self.deferred_batch_response(&steps));
         }
         let due: BTreeSet<TransferId> = match trust {
             CrossShardFlags::Trusted => events
@@ -108,6 +112,21 @@ impl ShardLedger {
         }
         let outcomes = self.post_with_receivable_payments(proposal, &records, due)?;
         self.record_outgoing_results(events, &steps, records.iter().zip(outcomes))
+    }
+
+    /// Builds the results of a batch that needs payees' account codes. None of its events is executed, because a later
+    /// one must not overtake one that waits for its code.
+    #[cold]
+    fn deferred_batch_response(&self, actions: &[SourceShardAction]) -> Bytes {
+        let mut response = BytesMut::with_capacity(actions.len() * records::RESULT_BYTES);
+        let timestamp = self.storage.book().clock();
+        for action in actions {
+            let needs_code = matches!(action, SourceShardAction::NeedsPayeeAccountCode);
+            let status = if needs_code { Status::PayeeNotAllowed } else { Status::LinkedEventFailed };
+            let result = PackedResult { timestamp, status: status.number() };
+            steps::put_result(&mut response, result, EventDisposition::NeedsPayeeAccountCode);
+        }
+        response.freeze()
     }
 
     /// Removes the marks from the posts to closed payees, and returns the ids of those posts.

@@ -170,7 +170,9 @@ pub enum EventDisposition {
     RetryAfterDecision = 4,
     /// Not executed: the transfer that it ends is in the same batch and is no longer in flight.
     RetryNow = 5,
-    /// Not executed: the payer's spending rule needs the payee's account code, which the transfer does not carry.
+    /// Not executed: a payer's spending rule needs a payee's account code, which the transfer does not carry. That
+    /// transfer has the status `payee_not_allowed`. Since behaviour version 6, all other events of its batch have this
+    /// disposition too, with the status `linked_event_failed`.
     NeedsPayeeAccountCode = 6,
 }
 

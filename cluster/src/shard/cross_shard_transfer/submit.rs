@@ -84,7 +84,8 @@ impl AwaitedOutcomes {
     }
 }
 
-/// Executes a batch of `out` events on the source shard. Every result is final or [`EventDisposition::AlreadyDecided`].
+/// Executes a batch of `out` events on the source shard. Every result is final, [`EventDisposition::AlreadyDecided`]
+/// or [`EventDisposition::NeedsPayeeAccountCode`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
     body: Bytes,
