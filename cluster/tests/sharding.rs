@@ -8,6 +8,7 @@ mod lending;
 mod random;
 mod receivables;
 mod reservations;
+mod reversals;
 mod scripts;
 mod takings;
 mod trial_balance;

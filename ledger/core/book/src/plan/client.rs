@@ -57,6 +57,13 @@ impl PlanningView<'_> {
         if self.is_partial_reversal(request, payment, (events, index)) {
             return request.reject_with(Status::TakesBackAPart);
         }
+        // The source shard relies on this comparison, even if the payee's account has no restrictions.
+        if request.has_flags(TransferFlags::FROM_OTHER_SHARD)
+            && self.book.behaviour().verifies_cross_shard_reversals()
+            && let Err(status) = self.classify_spending(request)
+        {
+            return request.reject_with(status);
+        }
         Ok(plan)
     }
 
@@ -79,7 +86,7 @@ impl PlanningView<'_> {
         if !moves || (payer.is_none() && !is_closed) {
             return None;
         }
-        match self.classify_spending(request) {
+        match self.classify_restricted_spending(request) {
             Err(status) => Some(status),
             Ok(SpendingKind::CountedPayment | SpendingKind::Reversal(_)) if is_closed => {
                 Some(Status::CustomerIsClosed)

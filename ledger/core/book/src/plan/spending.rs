@@ -1,9 +1,16 @@
 //! Classifies a transfer for spending rules and limits, and computes its effect on the amounts spent.
+//!
+//! A transfer with a reversal's id is exempt only if it mirrors the payment; otherwise it is an ordinary payment.
+//! Across shards, each shard compares it with its own record of the payment.
+//!
+//! **Limits.** If a cross-shard payment was reserved first and posted later, the payee's shard does not know the id
+//! of the post and the payer's shard does not know the payee. Neither can confirm that a reversal debits that payee,
+//! so the debited account is checked as for an ordinary payment.
 
 use super::{BalanceEffect, PlanningView, TransferPlan, TransferRequest};
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::book::Book;
-use crate::clearing::{Step, is_clearing, step_id};
+use crate::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
 use crate::customer::CustomerState;
 use crate::loan::codes::{DAY_END_CODE, EVENT_CODE};
 use crate::loan::register::customer_id_of;
@@ -45,6 +52,37 @@ struct CompletedPayment {
     timestamps: PaymentTimestamps,
 }
 
+impl CompletedPayment {
+    /// Classifies this shard's side of a cross-shard transfer that has the id of the payment's reversal.
+    ///
+    /// # Errors
+    /// Returns an error if an incoming transfer does not mirror the payment and its source shard may have treated it
+    /// as a reversal.
+    fn classify_cross_shard_reversal(&self, side: &Transfer) -> Result<SpendingKind, Status> {
+        let (paid, reversal) = (to_submitted_transfer(&self.record), to_submitted_transfer(side));
+        let is_incoming = side.flags.contains(TransferFlags::FROM_OTHER_SHARD);
+        // The records of a reservation have a clearing account in place of the other shard's account.
+        let (knows_payer, knows_payee) =
+            (!is_clearing(paid.debit_account_id), !is_clearing(paid.credit_account_id));
+        let credits_payer = paid.debit_account_id == reversal.credit_account_id;
+        let debits_payee = paid.credit_account_id == reversal.debit_account_id;
+        let has_same_accounts = if is_incoming {
+            credits_payer && (debits_payee || !knows_payee)
+        } else {
+            debits_payee && (credits_payer || !knows_payer)
+        };
+        // The payee's shard has an equally complete record, so it has found the same difference.
+        let is_ordinary_on_source = debits_payee && knows_payer;
+        if has_same_accounts && self.amount == reversal.amount {
+            Ok(SpendingKind::Reversal(self.timestamps))
+        } else if is_incoming && !is_ordinary_on_source {
+            Err(Status::PayeeNotAllowed)
+        } else {
+            Ok(SpendingKind::CountedPayment)
+        }
+    }
+}
+
 /// Returns whether a record is one of the ledger's own postings or pays an amount owed, such as a loan repayment or
 /// a due claim. Such a record never counted as spending.
 fn is_bank_posting(record: &Transfer) -> bool {
@@ -59,11 +97,38 @@ fn is_loan_code(code: u16) -> bool {
 }
 
 impl PlanningView<'_> {
-    /// Classifies a transfer whose payer or payee is subject to an agreement.
+    /// Classifies a transfer. An outgoing reversal of a payment that this shard has no record of counts as a
+    /// reversal, and the other shard compares its amount and payee.
     ///
     /// # Errors
     /// Returns an error if the transfer reverses a cross-shard payment that does not match or was never made.
     pub(crate) fn classify_spending(&self, request: TransferRequest<'_>) -> Result<SpendingKind, Status> {
+        self.classify_spending_or(request, SpendingKind::Reversal(PaymentTimestamps::default()))
+    }
+
+    /// Classifies a transfer for blocks, limits, rules and holds. Only a local record of the payment exempts a
+    /// reversal from them.
+    ///
+    /// # Errors
+    /// Same as [`Self::classify_spending`].
+    pub(super) fn classify_restricted_spending(
+        &self,
+        request: TransferRequest<'_>,
+    ) -> Result<SpendingKind, Status> {
+        if self.book.behaviour().verifies_cross_shard_reversals() {
+            self.classify_spending_or(request, SpendingKind::CountedPayment)
+        } else {
+            self.classify_spending(request)
+        }
+    }
+
+    /// Classifies a transfer. `unverified` is the result for an outgoing reversal of a payment that this shard has
+    /// no record of.
+    fn classify_spending_or(
+        &self,
+        request: TransferRequest<'_>,
+        unverified: SpendingKind,
+    ) -> Result<SpendingKind, Status> {
         let transfer = request.transfer;
         if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
             return Ok(SpendingKind::Exempt(Timestamp::ZERO));
@@ -90,19 +155,24 @@ impl PlanningView<'_> {
         let leg = step_id(payment, Step::Leg);
         let [first, second] = if to_clearing { [leg, payment] } else { [payment, leg] };
         let completed_payment = self.completed_payment(first).or_else(|| self.completed_payment(second));
+        let compares_both_accounts = self.book.behaviour().verifies_cross_shard_reversals()
+            && transfer.flags.intersects(TransferFlags::CROSS_SHARD);
         let Some(completed_payment) = completed_payment else {
-            // Only the payer's shard knows about a payment that was reserved first and posted later, so it
-            // has the final decision.
+            // Only the payer's shard knows about a payment that was reserved first and posted later.
             return if to_clearing {
-                Ok(SpendingKind::Reversal(PaymentTimestamps::default()))
-            } else if from_clearing {
+                Ok(unverified)
+            } else if from_clearing && !compares_both_accounts {
                 Err(Status::PayeeNotAllowed)
             } else {
+                // `plan_transfer_in_command` rejects a client's reversal of an unknown payment.
                 Ok(SpendingKind::CountedPayment)
             };
         };
         if is_reversal(&completed_payment.record) || is_loan_code(completed_payment.record.code.get()) {
             return Ok(SpendingKind::CountedPayment);
+        }
+        if compares_both_accounts {
+            return completed_payment.classify_cross_shard_reversal(transfer);
         }
         let is_same = completed_payment.amount == transfer.amount
             && (to_clearing || completed_payment.record.debit_account_id == transfer.credit_account_id)
