@@ -461,6 +461,11 @@ impl Shard {
         self.book.quarantine_day_end_task(task);
     }
 
+    /// See [`Book::split_bank_account_restrictions`].
+    pub fn split_bank_account_restrictions(&mut self) {
+        self.book.split_bank_account_restrictions();
+    }
+
     /// See [`Book::split_loans`].
     pub fn split_loans(&mut self, moving: &Slots, side: ShardSplitSide) {
         self.book.split_loans(moving, side);

@@ -16,16 +16,17 @@ use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use crate::shard::slot_ownership::{
     BalancesOfOtherShards, DepartingCustomers, ReportingEpoch, ShardHistoryStart, SlotOwnership,
 };
-use fen_book::clearing::{Step, clearing_account, step_id};
+use fen_book::clearing::{SHARD_NUMBER_MAX, Step, clearing_account, step_id};
 use fen_book::home::{Home, Slots, home};
 use fen_book::purpose::PaymentStep;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, EVENTS_MAX,
+    Account, AccountFlags, AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, EVENTS_MAX,
     ShardSplitSide, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
 use std::io;
+use std::iter;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The command kind numbers.
@@ -66,6 +67,9 @@ impl SplitCommand {
 }
 
 const CLOSING_FLAGS: TransferFlags = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
+
+/// The first behaviour version in which a split divides the holds and spending rules of the bank's own accounts.
+const DIVIDED_RESTRICTIONS_BEHAVIOUR_MIN: Behaviour = Behaviour::V6;
 
 impl ShardLedger {
     /// Turns this ledger into the initial copy for another shard.
@@ -244,6 +248,16 @@ impl ShardLedger {
         if !self.storage.book().behaviour().preserves_spending_across_splits() {
             return self.post_in_chunks(proposal, events);
         }
+        self.post_exempt_transfers(proposal, events, counted_times)
+    }
+
+    /// Posts transfers to which no hold, spending rule or customer state applies.
+    fn post_exempt_transfers(
+        &mut self,
+        proposal: u64,
+        events: &[Transfer],
+        counted_times: &BTreeMap<TransferId, Timestamp>,
+    ) -> io::Result<Vec<Status>> {
         let mut statuses = Vec::with_capacity(events.len());
         for chunk in events.chunks(EVENTS_MAX) {
             let step = |event: &Transfer| {
@@ -336,27 +350,67 @@ impl ShardLedger {
 
     /// Drains the available balance of the bank's own balance-constrained accounts in the copy. Each shard
     /// enforces the constraint on its own part, and the funds stay with the parent.
+    ///
+    /// An error stops every replica of the new shard, so no state of an account may cause one. A drain that the
+    /// parent's clearing account cannot take goes to that of an unused shard number instead. No report shows it,
+    /// because it precedes the shard's own history.
     fn drain_copied_bank_balances(&mut self, proposal: u64, parent: u32) -> io::Result<()> {
-        let accounts = self.storage.book().accounts();
+        if self.divides_restrictions() {
+            self.storage.split_bank_account_restrictions();
+        } else {
+            // Under these versions, a drain that a spending rule allows counts as spending.
+            let (drains, clearing) = self.plan_drains(parent)?;
+            self.open_missing_clearing_accounts(proposal, &clearing)?;
+            if self.post_in_chunks(proposal, &drains)?.into_iter().all(is_drain_complete) {
+                return Ok(());
+            }
+        }
+        let child = self.shard_number;
+        for source in iter::once(parent).chain((1..=SHARD_NUMBER_MAX).rev().filter(|shard| *shard != child)) {
+            let (mut drains, clearing) = self.plan_drains(source)?;
+            let planned_count = drains.len();
+            // Payments from the parent need the capacity of its clearing account.
+            drains.retain(|drain| source != parent || !self.exceeds_clearing_limit(drain.amount));
+            self.open_missing_clearing_accounts(proposal, &clearing)?;
+            let statuses = self.post_exempt_transfers(proposal, &drains, &BTreeMap::new())?;
+            if drains.len() == planned_count && statuses.into_iter().all(is_drain_complete) {
+                return Ok(());
+            }
+        }
+        Err(invalid_entry_error("no clearing account can take the balances of the bank's own accounts"))
+    }
+
+    fn divides_restrictions(&self) -> bool {
+        self.storage.book().behaviour() >= DIVIDED_RESTRICTIONS_BEHAVIOUR_MIN
+    }
+
+    /// Returns the transfers that drain the remaining balances into the clearing accounts from `source` to this
+    /// shard, and those accounts.
+    fn plan_drains(&self, source: u32) -> io::Result<(Vec<Transfer>, ClearingAccounts)> {
+        let book = self.storage.book();
+        let accounts = book.accounts();
         let mut events = Vec::new();
         let mut clearing = ClearingAccounts::default();
         for (slot, account) in bank_accounts(accounts) {
-            let is_constrained =
-                |flag| account.flags.contains(flag) && !account.flags.contains(AccountFlags::CLOSED);
+            if account.flags.contains(AccountFlags::CLOSED) {
+                continue;
+            }
             let limit = accounts.limit(slot);
             let available = |funds: Amount, pending: Amount, posted: Amount| {
                 Amount::new(funds.get().saturating_add(limit.get()))
                     .saturating_sub(Amount::new(pending.get().saturating_add(posted.get())))
             };
-            let Some(other) = clearing_account(parent, self.shard_number, account.ledger) else { continue };
-            let (sides, amount) = if is_constrained(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS) {
-                let available =
-                    available(account.credits_posted, account.debits_pending, account.debits_posted);
-                ((account.id, other), available)
-            } else if is_constrained(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS) {
+            let Some(other) = clearing_account(source, self.shard_number, account.ledger) else { continue };
+            let (sides, amount) = if account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS) {
                 let available =
                     available(account.debits_posted, account.credits_pending, account.credits_posted);
                 ((other, account.id), available)
+            } else if account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+                || (self.divides_restrictions() && book.has_restriction_on_balance(slot))
+            {
+                let available =
+                    available(account.credits_posted, account.debits_pending, account.debits_posted);
+                ((account.id, other), available)
             } else {
                 continue;
             };
@@ -374,15 +428,7 @@ impl ShardLedger {
                 });
             }
         }
-        self.open_missing_clearing_accounts(proposal, &clearing)?;
-        for status in self.post_in_chunks(proposal, &events)? {
-            if status != Status::Created {
-                return Err(invalid_entry_error(format!(
-                    "cannot split one of the bank's own accounts: {status}"
-                )));
-            }
-        }
-        Ok(())
+        Ok((events, clearing))
     }
 
     fn stop_serving_moved_customers(&mut self, proposal: u64, to: u32) -> io::Result<()> {
@@ -470,6 +516,15 @@ impl ShardLedger {
         balances_reported_by_other_shards.sort_unstable();
         balances_reported_by_other_shards
     }
+}
+
+/// Returns whether a drain with this status needs no retry. An account whose id lies in the range of a product's
+/// control accounts accepts no client transfer on any shard, so its copied balance cannot be spent.
+fn is_drain_complete(status: Status) -> bool {
+    matches!(
+        status,
+        Status::Created | Status::DebitAccountIsAControlAccount | Status::CreditAccountIsAControlAccount
+    )
 }
 
 /// Returns the bank's own accounts.

@@ -3,6 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod bank_accounts;
 mod clearing;
 mod discounts;
 mod operations;

@@ -11,12 +11,14 @@
 //!
 //! Shard identity is deliberately not handled here. See the cluster's `slot_ownership`.
 
+use crate::account::AccountFlags;
 use crate::book::Book;
-use crate::home::{ShardSplitSide, Slots};
+use crate::home::{Home, ShardSplitSide, Slots, home};
 use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::register::to_usize;
 use crate::loan::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
+use crate::quantity::AccountSlot;
 use fen_deposits::{AccrualCalculator, Accrued};
 use std::collections::BTreeMap;
 
@@ -26,6 +28,50 @@ impl Book {
     pub fn set_visible_and_owned_slots(&mut self, visible: &Slots, deciding: &Slots) {
         self.accounts.served_hash_slots = Some(Box::new(*visible));
         self.pendings.set_owned_slots(deciding);
+    }
+
+    /// Returns whether an account has a hold, or a spending rule that transfers its remainder. Both depend on the
+    /// balance, so only one shard may keep that balance after a split.
+    pub fn has_restriction_on_balance(&self, slot: AccountSlot) -> bool {
+        self.account_restrictions.get(slot).is_some_and(|restrictions| {
+            !restrictions.holds.is_empty()
+                || restrictions.rule.as_ref().is_some_and(|rule| rule.rest_to.is_some())
+        })
+    }
+
+    /// Adjusts the holds and spending rules of the bank's own accounts in the new shard's copy, before their
+    /// balances are drained.
+    ///
+    /// Holds that the parent's funds cover stay with those funds only. Other holds also apply to the new shard's
+    /// part: they block future credits, or the account could be overdrawn there. The allowance of a rule with a
+    /// cumulative limit stays with the parent, so the copy of such a rule allows no payment.
+    pub fn split_bank_account_restrictions(&mut self) {
+        for slot in (0..u32::try_from(self.accounts.len()).unwrap_or(u32::MAX)).map(AccountSlot::new) {
+            let Some(restrictions) = self.account_restrictions.get(slot) else { continue };
+            let account = self.accounts.get_copy(slot);
+            if home(account.id) != Home::Everywhere {
+                continue;
+            }
+            let funds = account
+                .credits_posted
+                .saturating_sub(account.debits_posted)
+                .saturating_sub(account.debits_pending);
+            let held = restrictions.total_held();
+            let are_holds_covered = account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+                && !account.flags.contains(AccountFlags::CLOSED)
+                && held != u128::MAX
+                && held <= funds.get();
+            self.update_account_restrictions(slot, |restrictions| {
+                if are_holds_covered {
+                    restrictions.holds.clear();
+                }
+                if let Some(rule) = &mut restrictions.rule
+                    && (rule.day_max.is_some() || rule.total_max.is_some() || rule.payments_max.is_some())
+                {
+                    rule.payments_max = Some(0);
+                }
+            });
+        }
     }
 
     /// Separates the loans of the moving customers from all others, in a single pass.

@@ -1,0 +1,139 @@
+//! Tests that no state of the bank's own accounts stops a split, and that their restrictions count once.
+
+use super::*;
+use fen_book::agreement::command::AgreementCommand;
+
+const HOLD: &str = r#""op":"hold","reference":1,"amount":"100""#;
+const FULL_HOLD: &str = r#""op":"hold","reference":1"#;
+const RELEASE: &str = r#""op":"release","reference":1"#;
+
+fn test_bank(behaviour: Behaviour) -> TestBank {
+    let mut bank = TestBank::new();
+    bank.apply(0, kind::ACTIVATE_BEHAVIOUR, &behaviour.get().to_le_bytes());
+    bank
+}
+
+/// Returns a customer who stays and one who moves.
+fn customers() -> [AccountId; 2] {
+    [false, true].map(|moves| {
+        let mut ids = (0..CUSTOMER_COUNT).map(customer_account_id);
+        ids.find(|id| moving_slots().contains_account(*id) == moves).unwrap()
+    })
+}
+
+fn open_bank_account(bank: &mut TestBank, number: u128, flags: AccountFlags) -> AccountId {
+    let id = AccountId::new(u128::from(u64::MAX) << 64 | number);
+    let account = Account { id, ledger: CNY_LEDGER, code: Code::new(1), flags, ..Account::default() };
+    bank.apply(0, book_kind::CREATE_ACCOUNTS, account.as_bytes());
+    id
+}
+
+fn apply_on_all_shards(bank: &mut TestBank, account: AccountId, fields: &str) {
+    let json = format!(r#"{{{fields},"account_id":"{account}"}}"#);
+    let ExecCommand::Agreements(_, orders) = parse_command(&fen_json::parse(&json).unwrap()).unwrap() else {
+        panic!("not an agreement command: {json}")
+    };
+    let body = AgreementCommand::Orders(orders).encode();
+    for shard in 0..bank.shards.len() {
+        bank.apply(shard, book_kind::AGREEMENTS, &body);
+    }
+}
+
+/// Returns an unsplit and a split bank whose no-overdraft account has a balance of 500 and a restriction.
+fn restricted_banks(behaviour: Behaviour, fields: &str) -> (TestBank, TestBank) {
+    let [unsplit, mut split] = [test_bank(behaviour), test_bank(behaviour)].map(|mut bank| {
+        apply_on_all_shards(&mut bank, NO_OVERDRAFT_BANK_ACCOUNT, fields);
+        bank
+    });
+    split.split_shard(|_| ());
+    (unsplit, split)
+}
+
+fn payout(id: u128, payee: AccountId, amount: u128) -> Transfer {
+    sample_transfer(id, NO_OVERDRAFT_BANK_ACCOUNT, payee, amount)
+}
+
+#[test]
+fn restricted_bank_account_does_not_stop_a_split() {
+    let [stays, moves] = customers();
+    for behaviour in [Behaviour::V4, Behaviour::V5, Behaviour::NEWEST] {
+        for fields in [HOLD, FULL_HOLD, r#""op":"set_rule","payment_max":"10""#] {
+            let (mut unsplit, mut split) = restricted_banks(behaviour, fields);
+            assert_eq!(split.submit_transfer(payout(500, moves, 1)), Status::ExceedsCredits, "{fields}");
+            for (id, amount) in [(501, 401), (502, 10)] {
+                assert_same_result(&mut unsplit, &mut split, payout(id, stays, amount));
+            }
+            assert_eq!(
+                split.sum_balances_across_shards(NO_OVERDRAFT_BANK_ACCOUNT),
+                unsplit.sum_balances_across_shards(NO_OVERDRAFT_BANK_ACCOUNT)
+            );
+        }
+    }
+}
+
+#[test]
+fn bank_account_hold_counts_once_after_a_split() {
+    let [stays, moves] = customers();
+    for fields in [HOLD, FULL_HOLD, r#""op":"hold","reference":1,"amount":"900""#] {
+        let (mut unsplit, mut split) = restricted_banks(Behaviour::NEWEST, fields);
+        let credit = sample_transfer(500, moves, NO_OVERDRAFT_BANK_ACCOUNT, 50);
+        for event in [credit, payout(501, moves, 50), payout(502, stays, 401), payout(503, stays, 400)] {
+            assert_same_result(&mut unsplit, &mut split, event);
+        }
+        for bank in [&mut unsplit, &mut split] {
+            apply_on_all_shards(bank, NO_OVERDRAFT_BANK_ACCOUNT, RELEASE);
+        }
+        for event in [payout(504, stays, 100), payout(505, moves, 50)] {
+            assert_eq!(split.submit_transfer(event), unsplit.submit_transfer(event), "{fields}");
+        }
+    }
+}
+
+#[test]
+fn split_does_not_double_a_rule_allowance() {
+    let [stays, moves] = customers();
+    let (mut unsplit, mut split) = restricted_banks(Behaviour::NEWEST, r#""op":"set_rule","day_max":"30""#);
+    assert_same_result(&mut unsplit, &mut split, sample_transfer(500, moves, NO_OVERDRAFT_BANK_ACCOUNT, 50));
+    assert_same_result(&mut unsplit, &mut split, payout(501, stays, 30));
+    assert_eq!(unsplit.submit_transfer(payout(502, moves, 30)), Status::ExceedsDayMax);
+    assert_eq!(split.submit_transfer(payout(502, moves, 30)), Status::ExceedsPaymentsMax);
+    apply_on_all_shards(&mut split, NO_OVERDRAFT_BANK_ACCOUNT, r#""op":"end_rule""#);
+    assert_eq!(split.submit_transfer(payout(503, moves, 30)), Status::Created);
+}
+
+#[test]
+fn split_does_not_double_the_free_funds_of_an_unlimited_account_with_a_hold() {
+    let [stays, moves] = customers();
+    let (mut unsplit, mut split) = (test_bank(Behaviour::NEWEST), test_bank(Behaviour::NEWEST));
+    let [account, _] = [&mut unsplit, &mut split].map(|bank| {
+        let account = open_bank_account(bank, 10, AccountFlags::NONE);
+        assert_eq!(bank.submit_transfer(sample_transfer(500, BANK_ACCOUNT, account, 500)), Status::Created);
+        apply_on_all_shards(bank, account, HOLD);
+        account
+    });
+    split.split_shard(|_| ());
+    assert_same_result(&mut unsplit, &mut split, sample_transfer(501, account, stays, 400));
+    assert_same_result(&mut unsplit, &mut split, sample_transfer(502, account, moves, 400));
+}
+
+#[test]
+fn balances_that_overflow_a_clearing_account_do_not_stop_a_split() {
+    let [stays, moves] = customers();
+    for behaviour in [Behaviour::V5, Behaviour::NEWEST] {
+        let mut bank = test_bank(behaviour);
+        let accounts = [10, 20, 30].map(|number| {
+            let source = open_bank_account(&mut bank, number, AccountFlags::NONE);
+            let account =
+                open_bank_account(&mut bank, number + 1, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+            let funding = sample_transfer(500 + number, source, account, 1 << 127);
+            assert_eq!(bank.submit_transfer(funding), Status::Created);
+            account
+        });
+        bank.split_shard(|_| ());
+        for (id, account) in (600..).zip(accounts) {
+            assert_eq!(bank.sum_balances_across_shards(account), [0, 0, 0, 1 << 127]);
+            assert_eq!(bank.submit_transfer(sample_transfer(id, account, moves, 1)), Status::ExceedsCredits);
+        }
+        assert_eq!(bank.submit_transfer(sample_transfer(700, stays, moves, 1)), Status::Created);
+    }
+}
