@@ -47,7 +47,8 @@ enum EventDestination {
     AllShards,
 }
 
-/// Splits a batch of accounts. The bank's own accounts go to every shard.
+/// Splits a batch of accounts. The bank's own accounts go to every shard. Their balance limit flags are accepted,
+/// and each shard enforces them on its own part of the balance.
 pub fn split_accounts_by_shard(
     directory: &Directory,
     records: &[u8],

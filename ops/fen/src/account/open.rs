@@ -7,6 +7,7 @@ use crate::ids::parse_id_or_iban;
 use crate::order::{format_money, new_account_id, next_step, parse_amount, print_outcome, require_success};
 use crate::print;
 use clap::Args;
+use fen_book::home::{Home, home};
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
 use fen_terms::Currency;
 use fen_workflows::order::open_account;
@@ -70,6 +71,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let outcome = require_success(open_account(connection.as_ref(), account, overdraft)?)?;
     let name = print::format_id(id);
+    if !arguments.bank && home(AccountId::new(id)) == Home::Everywhere {
+        eprintln!("fen: {}", text!("cli-account-limit-applies-to-each-shard"));
+    }
     if outcome.is_duplicate() && overdraft.is_some() {
         // The limit may have been changed since the account was opened.
         let current_limit =

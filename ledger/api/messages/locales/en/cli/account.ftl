@@ -20,5 +20,6 @@ cli-account-opened-account-in =
     { $next_step }
 cli-account-may-be-overdrawn-by-change-this = , may be overdrawn by { $current_limit }: change this with `fen account limit`
 cli-account-may-be-overdrawn-by = , may be overdrawn by { $overdraft }
+cli-account-limit-applies-to-each-shard = note: an account with this id has a part on every shard, and its balance limit applies to each part. With several shards, a payment can be rejected although the total balance covers it. For a funded payout account, use an ordinary account id.
 cli-account-was-replaced-by = { $currency } was replaced by { $successor }: existing accounts remain, but new ones must use { $currency_to_use }
 cli-account-is-not-iso-4217-code-such = '{ $code }' is not an ISO 4217 code such as CNY, as of { $listed_on }

@@ -20,5 +20,6 @@ cli-account-opened-account-in =
     { $next_step }
 cli-account-may-be-overdrawn-by-change-this = ，透支额度 { $current_limit }：可用 `fen account limit` 更改
 cli-account-may-be-overdrawn-by = ，透支额度 { $overdraft }
+cli-account-limit-applies-to-each-shard = 注意：使用此编号的账户在每个分片上各有一部分，余额限制分别适用于各部分。有多个分片时，即使总余额充足，付款也可能被拒绝。预先注资的付款账户请使用普通账户编号。
 cli-account-was-replaced-by = { $currency } 已由 { $successor } 取代：原有账户保留，新账户请用 { $currency_to_use }
 cli-account-is-not-iso-4217-code-such = “{ $code }”不是 ISO 4217 币种代码（如 CNY），依据 { $listed_on } 的清单
