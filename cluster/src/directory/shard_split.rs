@@ -34,14 +34,18 @@ impl Directory {
         nodes: Vec<u64>,
         from: u32,
     ) -> Result<(), ChangeError> {
-        if self.all_shard_entries().any(|shard| {
+        // The parent of a completed split is not recorded, so its number and nodes identify it.
+        if self.shards.iter().any(|shard| {
             shard.group == group && shard.is_copied_from_parent && shard.bootstrap_nodes == nodes
         }) {
             return Ok(());
         }
         if let Some(shard_split) = &self.split_in_progress {
             // A retry of the split that is already in progress.
-            if shard_split.outcome.is_none() && shard_split.new_shard.bootstrap_nodes == nodes {
+            if shard_split.outcome.is_none()
+                && shard_split.new_shard.bootstrap_nodes == nodes
+                && (from == 0 || from == shard_split.parent_shard)
+            {
                 return Ok(());
             }
             return Err(ChangeError::SplitInProgress { group: shard_split.new_shard.group });
@@ -131,5 +135,28 @@ impl Directory {
             }
         }
         self.slot_ranges = runs;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{DirectoryChange, NodeEntry};
+
+    #[test]
+    fn split_of_another_parent_is_not_a_retry() {
+        let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
+        let mut directory = Directory::default();
+        let nodes = [(1, entry)].into();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
+        directory.start_shard_split(3, vec![1], 1).unwrap();
+        let started = directory.clone();
+        for group in [3, 4] {
+            directory.start_shard_split(group, vec![1], 0).unwrap();
+            directory.start_shard_split(group, vec![1], 1).unwrap();
+            let other = directory.start_shard_split(group, vec![1], 2);
+            assert!(matches!(other, Err(ChangeError::SplitInProgress { group: 3 })));
+        }
+        assert_eq!(directory, started);
     }
 }

@@ -216,8 +216,14 @@ struct MoveReplicaArguments {
   fen cluster add-shard --nodes 3,4,5 --endpoint 127.0.0.1:7001
 
 While their data is copied, the customers being moved can read but not pay; their clients retry automatically. The cluster finishes the change even
-if the command is interrupted: `fen cluster status` shows progress.")]
+if the command is interrupted: `fen cluster status` shows progress.
+
+Shards cannot be merged. Without --shard, running the command again after the split has completed adds another shard.")]
 struct AddShardArguments {
+    /// The new shard's number, which must be the next one. Repeating the command with it never adds a second shard
+    /// [default: the next number].
+    #[arg(long)]
+    shard: Option<u32>,
     /// The nodes that get its replicas, separated by commas. The first one copies the ledger.
     #[arg(long, value_delimiter = ',', required = true)]
     nodes: Vec<u64>,

@@ -5,7 +5,7 @@ use super::membership_change::{
 };
 use super::{AddShardArguments, ClusterChangeArguments};
 use crate::connect::{block_on, client_failure};
-use crate::exit::Failure;
+use crate::exit::{Failure, print_stderr};
 use clap::Args;
 use fen_api::Client;
 
@@ -25,8 +25,21 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
     block_on(async {
         let client = options.watch.reach.create_client()?;
         let status = client.status().await.map_err(client_failure)?;
-        let next = status.shards_last + 1;
-        client.add_shard(next, options.nodes.clone(), options.from).await.map_err(client_failure)?;
+        let requested = options.shard.unwrap_or(status.shards_last + 1);
+        let in_progress = status.split.map(|split| split.shard);
+        // The directory accepts any shard number as a retry of the split in progress.
+        if let Some(earlier) = in_progress.filter(|shard| options.shard.is_some() && *shard < requested) {
+            let message = format!("shard {earlier} is being created: wait until the split completes");
+            return Err(Failure::rejected(message));
+        }
+        client.add_shard(requested, options.nodes.clone(), options.from).await.map_err(client_failure)?;
+        let first = options.shard.or(in_progress).unwrap_or(requested);
+        if !json && options.shard.is_none() {
+            print_stderr(format_args!(
+                "adding shard {first}; to resume waiting without adding another shard, repeat this command with \
+                 --shard {first}\n"
+            ));
+        }
         if options.watch.detach {
             return print_change_in_progress(json);
         }
@@ -34,7 +47,6 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
         // The split may have been cancelled, or restarted on other nodes. Earlier versions report no placement.
         let nodes = match client.rebalance_plan().await {
             Ok(plan) => {
-                let first = status.split.map_or(next, |split| split.shard);
                 let added = plan.shards.into_iter().find(|shard| shard.shard >= first);
                 let aborted = || Failure::rejected("the split was cancelled or aborted: no shard was added");
                 added.ok_or_else(aborted)?.replicas
