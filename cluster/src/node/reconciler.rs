@@ -66,6 +66,7 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
                 day_end_progress_by_shard,
                 balancer_timers,
                 leaders_by_group,
+                lagging_learners_by_group: BTreeMap::new(),
                 pending_steps: Vec::new(),
                 running_day_ends: 0,
             }
@@ -140,6 +141,8 @@ struct ReconcilerRound<'a> {
     balancer_timers: &'a mut BalancerTimers,
     /// The leader of each group that has responded in this round.
     leaders_by_group: BTreeMap<u32, u64>,
+    /// The new replica for which a group is waiting in this round.
+    lagging_learners_by_group: BTreeMap<u32, u64>,
     /// The pending steps found in this round.
     pending_steps: Vec<String>,
     /// How many of those steps are day-ends that their caller is still driving.
@@ -246,6 +249,9 @@ impl ReconcilerRound<'_> {
         };
         self.leaders_by_group.insert(group.0, status.leader);
         let step = next_membership_step(&status, desired, learners);
+        if let MembershipStep::WaitForCatchUp { node, .. } = step {
+            self.lagging_learners_by_group.insert(group.0, node);
+        }
         let Some(description) = step.describe(group) else { return true };
         if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {
             self.pending_steps.push(format!("{description}: node {unresponsive} does not respond"));

@@ -141,6 +141,50 @@ async fn balancer_fills_a_new_node_respects_the_operator_and_replaces_a_lost_nod
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn stalled_move_does_not_block_the_repair_of_another_shard() {
+    let mut cluster = ZonedCluster::start("2", "settle_seconds = 3600\nlost_seconds = 1").await;
+    cluster.run("add-node node-4.toml");
+    // A file in place of the shard's directory keeps node 4 from starting its replica of shard 1.
+    let shards = cluster.nodes.directory().join("node-4/shards");
+    std::fs::create_dir_all(&shards).unwrap();
+    std::fs::write(shards.join("1"), "").unwrap();
+    cluster.run("move-replica --group 1 --from 1 --to 4 --detach");
+    cluster.nodes.kill(1);
+    wait_until("the lost replica of shard 2 is replaced", async || {
+        let groups = cluster.client.status().await.unwrap().groups;
+        groups.iter().any(|group| group.group == 2 && group.voters == [2, 3, 4])
+    })
+    .await;
+    assert_eq!(cluster.shards_on_new_node().await, [1, 2], "an operator's move is not reverted");
+    cluster.pay().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn balancer_reverts_its_move_to_a_node_that_cannot_start_the_replica() {
+    let mut cluster = ZonedCluster::start("2", "settle_seconds = 0\nlost_seconds = 1").await;
+    std::fs::write(cluster.nodes.directory().join("node-4/shards"), "").unwrap();
+    cluster.run("add-node node-4.toml --detach");
+    wait_until("node 4 is unfit and has no replica", async || {
+        cluster.run("rebalance --dry-run").contains("node 4: unfit, zone a, replicas 0")
+    })
+    .await;
+    cluster.pay().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn add_shard_with_a_shard_number_is_idempotent() {
+    let mut cluster = ZonedCluster::start("1", "").await;
+    let output = cluster.run("add-shard --nodes 1,2,3");
+    assert!(output.contains("repeat this command with --shard 2"), "{output}");
+    assert!(cluster.run("add-shard --nodes 1,2,3 --shard 2").contains("the new shard is serving"));
+    for other in ["add-shard --nodes 1,2 --shard 2", "add-shard --nodes 1,2,3 --shard 4"] {
+        assert_ne!(cluster.try_run(other).0, Some(0), "{other}");
+    }
+    assert_eq!(cluster.client.rebalance_plan().await.unwrap().shards.len(), 2);
+    cluster.pay().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn stalled_split_can_be_cancelled_and_restarts_without_a_lost_node() {
     let mut cluster = ZonedCluster::start("1", "split_seconds = 1").await;
     cluster.run("add-node node-4.toml");

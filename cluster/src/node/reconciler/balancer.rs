@@ -1,16 +1,19 @@
 //! Decides when the balancer acts, and makes the moves that `directory/placement.rs` plans.
 //!
 //! **Invariants.** One thing moves at a time: a move starts only in a round in which the reconciler has nothing
-//! else to do. The exception is the replacement of a lost replica, which waits only for other replica moves. A
-//! replica moves by a change of the desired state, so the next leader finishes it. The timers are local to the
-//! directory's leader and restart after a failover, which can only delay a move.
+//! else to do. The exception is the replacement of a lost replica, which waits only for other replica moves, and
+//! for each at most `lost_seconds`. A replica moves by a change of the desired state, so the next leader finishes
+//! it. The timers are local to the directory's leader and restart after a failover, which can only delay a move.
+//!
+//! **Limits.** The progress of a snapshot transfer is not visible here. A move is therefore reverted only if its
+//! target cannot start the replica, and only by the leader that started the move.
 
 use super::{ReconcilerRound, sorted_ids};
 use crate::config::BalancerConfig;
 use crate::directory::placement::{
     ClusterPlacement, MovePurpose, NodeState, PlacedNode, PlacedShard, PlannedMove,
 };
-use crate::directory::{BalancerChange, Directory, DirectoryChange};
+use crate::directory::{BalancerChange, Directory, DirectoryChange, ShardEntry};
 use crate::node::clocks::CLOCK_SKEW_MAX_NS;
 use crate::node::plan::BalancerView;
 use crate::node::router::ShardRouter;
@@ -29,6 +32,8 @@ const BALANCER_MOVE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 const MOVE_ATTEMPTS_MAX: u32 = 3;
 /// How long an attempt is remembered.
 const MOVE_ATTEMPT_TTL: Duration = Duration::from_mins(10);
+/// The minimum time that a move's target gets to start the replica, however low `lost_seconds` is.
+const REPLICA_START_TIMEOUT_MIN: Duration = Duration::from_secs(15);
 
 /// The balancer's timers, which the directory's leader keeps between rounds.
 pub(super) struct BalancerTimers {
@@ -44,6 +49,11 @@ pub(super) struct BalancerTimers {
     /// The number of attempts and the time of the last, by shard and target node.
     replica_move_attempts: BTreeMap<(u32, u64), (u32, Instant)>,
     last_move_at: Option<Instant>,
+    /// The desired voters of each shard that is changing its replicas, and the time at which they were first seen.
+    replica_changes: BTreeMap<u32, (Vec<u64>, Instant)>,
+    /// The unfinished replica moves that this leader's balancer started, by shard, and the time since which the
+    /// target has not been seen to run the replica.
+    own_moves: BTreeMap<u32, (PlannedMove, Instant)>,
 }
 
 #[derive(PartialEq)]
@@ -63,6 +73,8 @@ impl BalancerTimers {
             manual_placement_hold: None,
             replica_move_attempts: BTreeMap::new(),
             last_move_at: None,
+            replica_changes: BTreeMap::new(),
+            own_moves: BTreeMap::new(),
         }
     }
 
@@ -87,6 +99,28 @@ impl BalancerTimers {
         self.manual_placement_hold = state.manual_placement_hold.as_ref().map(|hold| {
             earlier.filter(|(revision, _)| *revision == hold.revision).unwrap_or((hold.revision, now))
         });
+        self.update_replica_changes(directory, now);
+    }
+
+    fn update_replica_changes(&mut self, directory: &Directory, now: Instant) {
+        let mut previous = std::mem::take(&mut self.replica_changes);
+        for shard in directory.shards.iter().filter(|shard| is_changing_replicas(shard)) {
+            let earlier = previous.remove(&shard.group).filter(|(voters, _)| *voters == shard.desired_voters);
+            let change = earlier.unwrap_or_else(|| (shard.desired_voters.clone(), now));
+            self.replica_changes.insert(shard.group, change);
+        }
+        let changes = &self.replica_changes;
+        self.own_moves.retain(|group, (planned, _)| {
+            changes.get(group).is_some_and(|(voters, _)| {
+                voters.contains(&planned.target_node) && !voters.contains(&planned.source_node)
+            })
+        });
+    }
+
+    /// Returns whether a shard has been changing its replicas for so long that repairs stop waiting for it.
+    fn is_change_overdue(&self, group: u32) -> bool {
+        let timeout = Duration::from_secs(self.config.node_lost_after_seconds);
+        self.replica_changes.get(&group).is_some_and(|(_, since)| since.elapsed() >= timeout)
     }
 
     pub(super) fn is_down(&self, node: u64) -> bool {
@@ -135,6 +169,10 @@ impl BalancerTimers {
 /// The time that the clock monitor needs to declare a node unresponsive.
 const UNRESPONSIVE_AFTER: Duration = Duration::from_secs(5);
 
+fn is_changing_replicas(shard: &ShardEntry) -> bool {
+    sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters)
+}
+
 impl ReconcilerRound<'_> {
     /// Makes at most one move, and returns the state that `fen cluster rebalance --dry-run` shows.
     pub(super) async fn rebalance_one_step(&mut self) -> BalancerView {
@@ -143,6 +181,8 @@ impl ReconcilerRound<'_> {
         let finish = DirectoryChange::Balancer(BalancerChange::Finish { revision: state.revision });
         if self.balancer_timers.placement_hold_remaining_seconds() == Some(0) {
             self.try_change_directory(&finish).await;
+        } else if let Some(failed) = self.find_failed_move().await {
+            self.revert_move(failed).await;
         } else if state.is_automatic || state.is_run_requested {
             let is_free = waiting.is_none();
             match self.next_repair(&placement).or_else(|| is_free.then(|| placement.next_move())?) {
@@ -186,16 +226,68 @@ impl ReconcilerRound<'_> {
             .shards
             .iter()
             .filter(|shard| self.leaders_by_group.contains_key(&shard.group));
-        shards
-            .filter(|shard| sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters))
-            .map(|shard| shard.group)
+        shards.filter(|shard| is_changing_replicas(shard)).map(|shard| shard.group)
     }
 
     /// Returns the next move that replaces a lost replica. While some shards are changing their replicas, only
-    /// those are considered, because they may be waiting for the lost node.
+    /// those are considered, because they may be waiting for the lost node. Once all those changes are overdue,
+    /// every shard is considered.
     fn next_repair(&self, placement: &ClusterPlacement) -> Option<PlannedMove> {
         let moving: Vec<u32> = self.moving_shards().collect();
-        placement.next_repair(|group| moving.is_empty() || moving.contains(&group))
+        let is_unblocked = moving.iter().all(|group| self.balancer_timers.is_change_overdue(*group));
+        let is_selected = |group: u32| is_unblocked || moving.contains(&group);
+        // A node on which one replica is slow to catch up is the last choice for another.
+        let mut preferred = placement.clone();
+        for (id, node) in &mut preferred.nodes {
+            let is_lagging = moving.iter().any(|group| self.lagging_learners_by_group.get(group) == Some(id));
+            if is_lagging && node.availability == NodeState::Up {
+                node.availability = NodeState::Unschedulable;
+            }
+        }
+        preferred.next_repair(is_selected).or_else(|| placement.next_repair(is_selected))
+    }
+
+    /// Returns one of the balancer's own moves whose target responds, but has not run the replica for
+    /// `lost_seconds`. A replica that is receiving a snapshot is running.
+    async fn find_failed_move(&mut self) -> Option<PlannedMove> {
+        let timeout = Duration::from_secs(self.balancer_timers.config.node_lost_after_seconds)
+            .max(REPLICA_START_TIMEOUT_MIN);
+        let directory = self.cluster_directory;
+        for (group, (planned, since)) in self.balancer_timers.own_moves.clone() {
+            let (source, target) = (planned.source_node, planned.target_node);
+            let can_revert = self.lagging_learners_by_group.get(&group) == Some(&target)
+                && directory.nodes.contains_key(&source)
+                && !directory.departing_nodes.contains(&source);
+            if !can_revert {
+                continue;
+            }
+            // A target that is down is replaced like any other lost replica.
+            if self.balancer_timers.is_down(target)
+                || self.router.hosts_shard(NodeId(target), GroupId(group)).await
+            {
+                self.balancer_timers.own_moves.insert(group, (planned, Instant::now()));
+            } else if since.elapsed() >= timeout {
+                return Some(planned);
+            }
+        }
+        None
+    }
+
+    /// Returns a replica to the source of its move, which is still a voter, and marks the target as unfit. If the
+    /// source is lost, the next repair chooses another target.
+    async fn revert_move(&mut self, failed: PlannedMove) {
+        let PlannedMove { group, source_node, target_node, .. } = failed;
+        tracing::warn!(
+            shard = group,
+            to = target_node,
+            "the target cannot start the replica; reverting the move"
+        );
+        self.pending_steps.push(format!("shard {group}: reverting the move to node {target_node}"));
+        let attempts = (MOVE_ATTEMPTS_MAX, Instant::now());
+        self.balancer_timers.replica_move_attempts.insert((group, target_node), attempts);
+        let revision = self.cluster_directory.balancer.revision;
+        let change = BalancerChange::Move { revision, group, from: target_node, to: source_node };
+        self.try_change_directory(&DirectoryChange::Balancer(change)).await;
     }
 
     fn current_placement(&self) -> ClusterPlacement {
@@ -238,6 +330,8 @@ impl ReconcilerRound<'_> {
                 let revision = self.cluster_directory.balancer.revision;
                 let change = BalancerChange::Move { revision, group, from, to };
                 self.try_change_directory(&DirectoryChange::Balancer(change)).await;
+                // If the change was rejected, the next round drops this entry.
+                self.balancer_timers.own_moves.insert(group, (planned, Instant::now()));
             }
         }
         let now = Instant::now();
