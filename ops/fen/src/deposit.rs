@@ -345,5 +345,11 @@ fn show_deposit(account: u128, connection: &dyn Connection, json: bool) -> Resul
     ];
     let rows = fields.into_iter().filter_map(|(name, value)| Some(vec![name.to_owned(), value?]));
     print_stdout(&(head + &print::render_table(&[Column::Text(""), Column::Number("")], rows)))?;
+    if deposit.sweep_suspended {
+        print_stdout(&translate_line!(
+            "cli-deposit-sweep-is-suspended",
+            account = print::format_id(account)
+        ))?;
+    }
     Ok(Exit::Success)
 }

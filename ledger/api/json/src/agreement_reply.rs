@@ -45,6 +45,8 @@ responses! {
         accrued: MinorUnits,
         dormant_since: Option<String> as date,
         sweep: Option<SweepView>,
+        /// Whether the sweep moves no money, because a shard split has separated its two accounts.
+        sweep_suspended: bool [default, skip_serializing_if = "std::ops::Not::not"] = false,
         /// The interest terms, with the field names of `fen interest`.
         terms: Value [default] = deposit_terms_json(deposit.ledger, &deposit.terms),
         value_dates: Vec<ValueDateView> [default],
@@ -110,6 +112,14 @@ responses! {
         /// The holds, ordered by reference.
         holds: Vec<HoldResponse>,
         customer: Option<CustomerResponse> [skip_serializing_if = "Option::is_none"],
+    }
+}
+
+impl DepositResponse {
+    /// Returns an account's current or most recent deposit, or `None` if it never had one.
+    pub fn for_account(book: &Book, account_id: AccountId) -> Option<Self> {
+        let deposit = Self::from(&book.deposit(account_id)?);
+        Some(Self { sweep_suspended: book.is_sweep_suspended(account_id), ..deposit })
     }
 }
 

@@ -247,7 +247,7 @@ macro_rules! reports {
 reports! {
     /// The current or most recent deposit of each account.
     "lookup_deposits" "/v1/deposits/{id}" Account
-    Deposits(ids: Vec<AccountId>) -> DepositResponse, MERGE_BY_ID, |book| lookup_each(ids, |id| book.deposit(*id));
+    Deposits(ids: Vec<AccountId>) -> DepositResponse, MERGE_BY_ID, |book| ids.iter().map(|id| DepositResponse::for_account(book, *id)).collect();
 
     /// The spending rules, holds and customer restrictions of each account.
     "lookup_rules" "/v1/accounts/{id}/rules" Account

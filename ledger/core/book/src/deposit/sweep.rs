@@ -8,6 +8,9 @@
 //! rule, and never debits a dormant account or the accounts of a customer who is blocked from paying. No
 //! account is both the source of one sweep and the target of another, so there are no cycles. A sweep ends
 //! when its target account stops earning interest.
+//!
+//! **Limits.** A sweep reads the balances, holds and states of both accounts at one instant, so it is
+//! suspended once a split separates them.
 
 mod register;
 

@@ -95,6 +95,27 @@ fn spending_rule_remainder_is_paid_across_shards() {
     }
 }
 
+#[test]
+fn sweep_between_separated_customers_is_reported_as_suspended() {
+    for anna_moves in [false, true] {
+        let mut fixture = OperationFixture::new(ShardTopology::OneBook, anna_moves);
+        let is_suspended = |fixture: &OperationFixture| {
+            let home = fixture.bank.home_shard_index(fixture.customer_account);
+            let book = fixture.bank.shards[home].shard().book();
+            fen_json::agreement_reply::DepositResponse::for_account(book, fixture.customer_account)
+                .unwrap()
+                .sweep_suspended
+        };
+        fixture.send_expecting_created(r#"{"op":"open_deposit","account_id":"SHOP","product_id":300}"#);
+        fixture.send_expecting_created(r#"{"op":"set_sweep","account_id":"ANNA","to":"SHOP","floor":"1"}"#);
+        assert!(!is_suspended(&fixture));
+        fixture.bank.split_shard(|_| ());
+        assert!(is_suspended(&fixture));
+        fixture.send_expecting_created(r#"{"op":"end_sweep","account_id":"ANNA"}"#);
+        assert!(!is_suspended(&fixture));
+    }
+}
+
 /// Sends one command that contains the same event twice, and returns the status of each.
 #[allow(clippy::wildcard_enum_match_arm, reason = "every operation is one of these commands")]
 fn send_duplicated(fixture: &mut OperationFixture, operation: CustomerAction) -> Vec<String> {

@@ -15,6 +15,7 @@ cli-deposit-at-end-of-each-day = At the end of each day, for account { $account 
 cli-deposit-balance-below-is-topped-up-from-account = a balance below { $floor } is topped up from account { $account }
 cli-deposit-balance-above-is-moved-to-account = the balance above { $ceiling } is moved to account { $account }
 cli-deposit-account-is-no-longer-swept = Account { $account } is no longer swept.
+cli-deposit-sweep-is-suspended = The sweep of account { $account } is suspended, because a shard split has separated its two accounts. End it, or sweep to an account of the same customer.
 cli-deposit-funded-from = funded from
 cli-deposit-topped-up-to = topped up to
 cli-deposit-swept-to = swept to

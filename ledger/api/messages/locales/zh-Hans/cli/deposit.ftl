@@ -15,6 +15,7 @@ cli-deposit-at-end-of-each-day = 账户 { $account } 每日日终：{ $message_p
 cli-deposit-balance-below-is-topped-up-from-account = 不足 { $floor } 时从账户 { $account } 补足
 cli-deposit-balance-above-is-moved-to-account = 超出 { $ceiling } 的部分转入账户 { $account }
 cli-deposit-account-is-no-longer-swept = 账户 { $account } 不再自动划转。
+cli-deposit-sweep-is-suspended = 账户 { $account } 的自动划转已暂停，因为分片拆分后两个账户不在同一分片。请终止自动划转，或改为划转到同一客户的账户。
 cli-deposit-funded-from = 不足时补自
 cli-deposit-topped-up-to = 下限
 cli-deposit-swept-to = 超出部分转入

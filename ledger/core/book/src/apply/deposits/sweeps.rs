@@ -124,6 +124,7 @@ impl Book {
         let slots = [deposit_index, agreement.target_deposit_index]
             .map(|deposit_index| self.deposits.record(deposit_index).account);
         let [source, other] = slots.map(|slot| *self.accounts.get(slot));
+        // The sweep is suspended, or its deposit is on another shard.
         if !self.accounts.serves(source.id) || !self.accounts.serves(other.id) {
             return false;
         }
@@ -171,5 +172,11 @@ impl Book {
     pub fn sweep_of(&self, account_id: AccountId) -> Option<Sweep> {
         let deposit_index = self.deposits.index_of_account(self.accounts.slot_of(account_id)?)?;
         self.deposits.sweeps.get(deposit_index).copied()
+    }
+
+    /// Returns whether an account has a sweep that moves no money, because a split has put its target on
+    /// another shard.
+    pub fn is_sweep_suspended(&self, account_id: AccountId) -> bool {
+        self.sweep_of(account_id).is_some_and(|sweep| !self.accounts.serves(sweep.to))
     }
 }
