@@ -5,8 +5,8 @@ use fen_book::deposit::product::DepositRole;
 use fen_book::deposit::{ACCRUED_CODE, CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, SWEEP_CODE, TAX_CODE};
 use fen_book::loan::sale::is_sale_result_account;
 use fen_book::microfinance::{
-    CROSS_SHARD_GUARANTEE_PAYMENT_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE, TAKINGS_REFUND_CODE,
-    TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
+    CROSS_SHARD_GUARANTEE_PAYMENT_CODE, CROSS_SHARD_REFUND_CODE, PROVISION_CODE, TAKINGS_DISBURSEMENT_CODE,
+    TAKINGS_REFUND_CODE, TAKINGS_REPAYMENT_CODE, TAKINGS_SHARE_CODE, TAKINGS_WRITE_OFF_CODE,
 };
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::{
@@ -15,7 +15,7 @@ use fen_book::receivables::{
 use fen_book::{AccountId, Transfer};
 
 /// The descriptions of the bank's own postings, by transfer code.
-const POSTING_DESCRIPTIONS: [(u16, &str); 15] = [
+const POSTING_DESCRIPTIONS: [(u16, &str); 16] = [
     (INTEREST_CODE, "interest"),
     (TAX_CODE, "tax on interest"),
     (PENALTY_CODE, "penalty for early withdrawal"),
@@ -31,6 +31,7 @@ const POSTING_DESCRIPTIONS: [(u16, &str); 15] = [
     (TAKINGS_WRITE_OFF_CODE, "takings loan written off"),
     (PROVISION_CODE, "provision adjusted"),
     (CROSS_SHARD_GUARANTEE_PAYMENT_CODE, "loan guarantee called"),
+    (CROSS_SHARD_REFUND_CODE, "loan repayment refunded"),
 ];
 
 /// Returns the description of a bank posting to a deposit, or `None` for a client's transfer.

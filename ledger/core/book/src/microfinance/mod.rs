@@ -47,6 +47,8 @@ pub const TAKINGS_WRITE_OFF_CODE: u16 = 9_505;
 pub const PROVISION_CODE: u16 = 9_506;
 /// The code of a guarantor's or group member's payment for a loan on another shard, and of its refund.
 pub const CROSS_SHARD_GUARANTEE_PAYMENT_CODE: u16 = 9_507;
+/// The code of the refund of a loan payment to an account on another shard.
+pub const CROSS_SHARD_REFUND_CODE: u16 = 9_508;
 
 /// The number of timestamps per transfer in a book that has takings loans: three for a refund before the
 /// transfer, its own, and four for a repayment after it.

@@ -53,7 +53,8 @@ pub struct MicrofinanceRegister {
     pub(crate) provision_cover_policies: BTreeMap<ProductId, ProvisionCoverPolicy>,
     /// The payments that were requested on each loan, by id, and whether they were applied.
     pub(crate) requested_payments: BTreeMap<(LoanId, u128), (MicrofinanceAction, bool)>,
-    /// The secured loans whose provision relief day-end must recalculate at the start of a day.
+    /// The loans for which day-end must recalculate the provision relief, or retry a rejected refund, at the
+    /// start of a day.
     pub(crate) relief_recalculations: BTreeSet<(Day, LoanId)>,
     /// The paying party and the amount of each ordinary loan event that a guarantee or group call caused, by event
     /// id. Used if the event is reversed.

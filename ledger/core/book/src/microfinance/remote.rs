@@ -11,11 +11,15 @@
 //!                --- request 8: hold 100 less ---->
 //! ```
 //!
+//! A link also refunds a payment that an account made before a split separated it from the borrower. The loan
+//! credits the clearing account, and the request states the total to have been refunded.
+//!
 //! A group belongs to its leader's book, which sends numbered copies to the shards of its members.
 //!
 //! **Invariants.** A link has at most one unacknowledged request, which does not change. Messages can be
 //! repeated, delayed and reordered without effect. Money that the loan no longer needs is refunded by the next
-//! request, so the parts of the clearing account sum to zero once every request is acknowledged.
+//! request, so the parts of the clearing account sum to zero once every request is acknowledged, except for
+//! refunds that are waiting for a closed account to be reopened.
 //!
 //! **Limits.** Links and commitments are never removed, because their sequence numbers are needed to reject late
 //! messages.
@@ -37,6 +41,8 @@ pub(crate) enum SecurityProviderRole {
     GroupMember,
     /// The owner of this item of collateral.
     CollateralOwner(u128),
+    /// An account that secures nothing but is owed refunds. The totals of its link count refunds, not payments.
+    RefundPayee,
 }
 
 /// Identifies one party's security for one loan.

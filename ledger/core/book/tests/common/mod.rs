@@ -5,7 +5,7 @@ use fen_book::snapshot::{Header, Restore, Table};
 use std::collections::BTreeMap;
 
 /// The pages and header of the last checkpoint.
-#[derive(Default, PartialEq)]
+#[derive(Clone, Default, PartialEq)]
 pub(crate) struct InMemoryCheckpoint {
     pages: BTreeMap<(u16, u32), Vec<u8>>,
     header: Header,

@@ -211,7 +211,7 @@ impl Bank {
             book: self.checkpoint.restore(),
             today: self.today,
             last_id: self.last_id,
-            checkpoint: InMemoryCheckpoint::default(),
+            checkpoint: self.checkpoint.clone(),
         }
     }
 

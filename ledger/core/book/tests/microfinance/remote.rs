@@ -7,7 +7,7 @@ use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanAction;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
-use fen_book::{AccountId, Amount, BusinessDate, Command};
+use fen_book::{AccountId, Amount, BusinessDate, Command, Transfer, TransferFlags, TransferId};
 
 // Even accounts are in the first book, odd ones in the second.
 const ANNA: u128 = 2;
@@ -335,4 +335,147 @@ fn guarantee_survives_a_split_that_separates_its_parties() {
     assert_eq!(books.submit(ANNA, &release), "created");
     books.deliver_all_messages();
     assert_eq!(books.balance_and_held_amount(BO), (4_900_000, 0));
+}
+
+/// Returns the given accounts' slots.
+fn slots_of(accounts: &[u128]) -> Slots {
+    let mut slots = Slots::NONE;
+    for account in accounts {
+        slots.add(home(AccountId::new(*account)).slot().unwrap().number());
+    }
+    slots
+}
+
+/// Splits a book that serves the `moving` and the `staying` accounts. Returns the child and the parent.
+fn split(whole: &mut Bank, moving: &[u128], staying: &[u128]) -> [Bank; 2] {
+    [(ShardSplitSide::Child, moving), (ShardSplitSide::Parent, staying)].map(|(side, served)| {
+        let mut bank = whole.copy();
+        bank.book.split_loans(&slots_of(moving), side);
+        bank.book.set_visible_and_owned_slots(&slots_of(served), &slots_of(served));
+        bank
+    })
+}
+
+impl ShardedTestBooks {
+    /// Splits the only book into one for the even accounts and one for the odd accounts.
+    fn separate_anna_from_bo(&mut self) {
+        self.banks = split(&mut self.banks[0], &[ANNA, CHEN, 6], &[CASH, BO, DORA, 7]).into();
+    }
+
+    /// Restarts both books of a split. A checkpoint does not store the slots that a book serves.
+    fn restart_separated(&mut self) {
+        for (bank, served) in self.banks.iter_mut().zip([&[ANNA, CHEN, 6][..], &[CASH, BO, DORA, 7][..]]) {
+            bank.restart();
+            bank.book.set_visible_and_owned_slots(&slots_of(served), &slots_of(served));
+        }
+    }
+
+    /// Applies an event to Anna's loan and returns its id.
+    fn post_loan_event(&mut self, action: LoanAction) -> u128 {
+        let bank = self.bank_of_account(ANNA);
+        let id = bank.next_id() + 1;
+        assert_eq!(loan_event(bank, LOAN, action), "created");
+        id
+    }
+}
+
+fn repayment_by_bo(amount: u128) -> LoanAction {
+    LoanAction::Repay { account_id: AccountId::new(BO), amount: Amount::new(amount), in_advance: None }
+}
+
+#[test]
+fn payments_of_a_separated_payer_are_refunded_as_in_a_single_book() {
+    let (account_id, amount) = (AccountId::new(BO), Amount::new(5_000));
+    let states = [false, true].map(|is_split| {
+        let mut books = ShardedTestBooks::new(1);
+        let events = [215_000, 30_000, 20_000].map(|amount| books.post_loan_event(repayment_by_bo(amount)));
+        if is_split {
+            books.separate_anna_from_bo();
+        }
+        for event_id in [events[0], events[1]] {
+            books.post_loan_event(LoanAction::Reverse { event_id });
+        }
+        let chargeback = books.post_loan_event(LoanAction::Chargeback { account_id, amount });
+        if is_split {
+            let debit = LoanAction::Reverse { event_id: chargeback };
+            assert_eq!(loan_event(books.bank_of_account(ANNA), LOAN, debit), "account_not_found");
+            // The first refund is posted, but its report is lost.
+            let request = books.outbox().remove(0);
+            books.apply(&request);
+            books.restart_separated();
+        }
+        books.deliver_all_messages();
+        for message in books.delivered_messages.clone() {
+            books.apply(&message);
+        }
+        books.deliver_all_messages();
+        let principal = books.bank_of_account(ANNA).control_account_balance(Role::Principal);
+        let balances = [ANNA, BO].map(|account| books.balance_and_held_amount(account).0);
+        for bank in &books.banks {
+            assert_eq!(bank.book.loans().audit(bank.book.accounts()), Vec::<String>::new());
+            bank.check_timestamps();
+        }
+        (principal, balances)
+    });
+    assert_eq!(states[0].1, [0, 4_985_000]);
+    assert_eq!(states[0], states[1]);
+}
+
+#[test]
+fn refund_to_a_closed_account_waits_until_it_is_reopened() {
+    let mut books = ShardedTestBooks::new(1);
+    let event_id = books.post_loan_event(repayment_by_bo(215_000));
+    books.separate_anna_from_bo();
+    let flags = TransferFlags::PENDING.with(TransferFlags::CLOSING_DEBIT);
+    let closing = Transfer { flags, ..books.bank_of_account(BO).transfer(BO, CASH, 0) };
+    assert_eq!(books.bank_of_account(BO).post(&[closing]), ["created"]);
+    books.post_loan_event(LoanAction::Reverse { event_id });
+    for _day in 0..2 {
+        let request = books.outbox().remove(0);
+        books.apply(&request);
+        let report = books.replies(&request).remove(0);
+        books.apply(&report);
+        assert_eq!(books.outbox(), [], "the refund is retried only by day-end");
+        assert_eq!((books.balance_and_held_amount(BO).0, books.total(Role::Clearing)), (4_785_000, -215_000));
+        books.restart_separated();
+        books.close_days(1);
+    }
+    let reopening = Transfer {
+        id: TransferId::new(books.bank_of_account(BO).next_id()),
+        pending_id: closing.id,
+        flags: TransferFlags::VOID_PENDING_TRANSFER,
+        ..Transfer::default()
+    };
+    assert_eq!(books.bank_of_account(BO).post(&[reopening]), ["created"]);
+    books.deliver_all_messages();
+    assert_eq!(books.balance_and_held_amount(BO).0, 5_000_000);
+}
+
+#[test]
+fn refund_in_flight_is_paid_once_after_a_second_split() {
+    let mut books = ShardedTestBooks::new(1);
+    let event_id = books.post_loan_event(repayment_by_bo(215_000));
+    books.separate_anna_from_bo();
+    books.post_loan_event(LoanAction::Reverse { event_id });
+    let request = books.outbox().remove(0);
+    books.apply(&request);
+    let [annas, without_anna] = split(&mut books.banks[0], &[ANNA], &[CHEN, 6]);
+    let [bos, _] = split(&mut books.banks[1], &[BO], &[CASH, DORA, 7]);
+    assert_eq!(without_anna.book.security_outbox(), []);
+    books.banks = vec![annas, bos];
+    assert_eq!(books.outbox(), [request]);
+    books.deliver_all_messages();
+    assert_eq!(books.balance_and_held_amount(BO).0, 5_000_000);
+}
+
+#[test]
+fn repayment_called_before_a_split_is_refunded_once() {
+    let mut books = books_with_overdue_loan(1);
+    let clock = books.bank_of_account(ANNA).book.clock().get();
+    assert_eq!(books.submit(ANNA, &call_guarantee_action(1)), "created");
+    books.separate_anna_from_bo();
+    let event_id = u128::from(u64::MAX) << 64 | u128::from(clock + 1);
+    books.post_loan_event(LoanAction::Reverse { event_id });
+    books.deliver_all_messages();
+    assert_eq!(books.balance_and_held_amount(BO), (5_000_000, 400_000));
 }

@@ -165,8 +165,12 @@ impl Book {
                 Ok(()) => {
                     let product_id = plan.product_id;
                     let has_posted = self.journal_tail.next_number() > records;
+                    let refund = plan.remote_payee.zip(plan.external_account_change);
                     self.record_event_in_loan_register(operation, plan, timestamp);
-                    self.update_security_after_event(operation);
+                    if let Some((payee, (_, change))) = refund {
+                        self.queue_remote_refund((product_id, operation.loan_id), payee, -change);
+                    }
+                    self.update_security_after_event(operation, refund.is_some());
                     if !has_posted || !operation.act.operation().spec().is_recorded_as_transfers {
                         self.record_loan_event(operation, product_id, timestamp);
                     }

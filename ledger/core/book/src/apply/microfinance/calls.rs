@@ -190,13 +190,15 @@ impl Book {
     }
 
     /// Updates a loan's security after an event. Reversing a called repayment refunds the party and restores their
-    /// liability.
+    /// liability. The refund is already queued if the party paid directly, before a split moved them away.
     #[inline]
-    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOperation) {
+    pub(crate) fn update_security_after_event(&mut self, operation: &LoanOperation, is_refund_queued: bool) {
         if let LoanAction::Reverse { event_id } = &operation.act
             && let Some((link, amount)) = self.microfinance.security_call_repayments.remove(event_id)
         {
-            self.record_remote_party_clearing(link, -amount);
+            if !is_refund_queued {
+                self.record_remote_party_clearing(link, -amount);
+            }
             self.record_guarantee_call_payment(
                 link,
                 self.guarantor_liability(&link).unwrap_or_default(),

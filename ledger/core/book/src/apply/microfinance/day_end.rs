@@ -35,6 +35,7 @@ impl Book {
                     .and_then(|security| self.accounts.slot_of(security.borrower));
                 self.current_day_end_task = borrower.map(|slot| DayEndTask::Borrower(slot.get()));
                 self.microfinance.relief_recalculations.remove(&(on, id));
+                self.retry_remote_refunds(id);
                 // A loan that has moved to another shard is processed there.
                 if borrower.is_some() {
                     *timestamp = self.post_provision_relief(id, day, *timestamp);

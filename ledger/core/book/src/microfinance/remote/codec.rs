@@ -41,6 +41,7 @@ pub(in crate::microfinance) fn write_link(writer: &mut FieldWriter, link: &Secur
             writer.u8(3);
             writer.u128(collateral_id);
         }
+        SecurityProviderRole::RefundPayee => writer.u8(4),
     }
 }
 
@@ -54,6 +55,7 @@ pub(in crate::microfinance) fn read_link(reader: &mut FieldReader<'_>) -> Option
             1 => SecurityProviderRole::Guarantor,
             2 => SecurityProviderRole::GroupMember,
             3 => SecurityProviderRole::CollateralOwner(reader.u128()?),
+            4 => SecurityProviderRole::RefundPayee,
             _ => return None,
         },
     })

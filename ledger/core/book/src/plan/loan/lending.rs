@@ -180,6 +180,7 @@ impl LoanPlanner<'_> {
             unbilled_interest_increase: Money::ZERO,
             sale_gain: Money::ZERO,
             external_account_change,
+            remote_payee: None,
             today,
             register_update,
         }))

@@ -9,6 +9,7 @@ mod state;
 use crate::account::AccountFlags;
 use crate::accounts::Accounts;
 use crate::bank_ids::{Originator, is_bank_generated_id};
+use crate::home::home;
 use crate::loan::allocation::InAdvance;
 use crate::loan::compact::{CompactLoanChange, CompactLoanState, CompactRepayment, PrecalculatedRepayment};
 use crate::loan::control::{Position, Role, control_account};
@@ -40,6 +41,9 @@ pub(crate) struct LoanPlan {
     pub(crate) sale_gain: Money,
     /// The external account and the amount debited (positive) or credited (negative).
     pub(crate) external_account_change: Option<(AccountSlot, Money)>,
+    /// The account on another shard that is owed the credit. The external account is then the product's
+    /// clearing account.
+    pub(crate) remote_payee: Option<AccountId>,
     /// The business date, which the operation sets if it is the first event.
     pub(crate) today: Day,
     /// The operation's update to the loan register.
@@ -100,6 +104,7 @@ impl LoanPlan {
             unbilled_interest_increase: Money::ZERO,
             sale_gain: Money::ZERO,
             external_account_change,
+            remote_payee: None,
             today,
             register_update,
         }
@@ -253,6 +258,26 @@ impl LoanPlanner<'_> {
         Ok(slot)
     }
 
+    /// Returns the product's clearing account, if a credit to `payee` goes through it because a split has
+    /// separated that account from the borrower. The copy that the split left here is outdated, so only its
+    /// immutable fields are read.
+    fn clearing_for_remote_payee(
+        &self,
+        payee: AccountId,
+        borrower: AccountId,
+        product: &Product,
+    ) -> Option<AccountSlot> {
+        let is_separated =
+            !self.accounts.serves(payee) && self.accounts.serves(borrower) && home(borrower).slot().is_some();
+        if !is_separated || !self.loans.behaviour.refunds_loan_payments_across_shards() {
+            return None;
+        }
+        let account = self.accounts.get(self.accounts.slot_including_unserved(payee)?);
+        let accepts_any_credit = account.ledger == product.ledger
+            && !account.flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS);
+        self.accounts.slot_of(control_account(product.id, Role::Clearing)).filter(|_| accepts_any_credit)
+    }
+
     fn build_event(&self, operation: &LoanOperation, on: Day, kind: EventKind) -> Event {
         Event { id: operation.id, effective_on: on, sequence: self.sequence, kind }
     }
@@ -291,7 +316,12 @@ impl LoanPlanner<'_> {
             return Err(Status::CustomerMayNotBorrow);
         }
         let amount = reversed.act.amount().and_then(Money::from_amount).unwrap_or_default();
-        let account = self.accounts.slot_of(account).ok_or(Status::AccountNotFound)?;
+        // Only a credit can be completed later: the other shard could reject a debit for lack of funds.
+        let clearing = self
+            .clearing_for_remote_payee(account, loan.account_id, self.loans.product_of(&loan))
+            .filter(|_| direction == Some(false));
+        let remote_payee = clearing.map(|_| account);
+        let account = clearing.or_else(|| self.accounts.slot_of(account)).ok_or(Status::AccountNotFound)?;
         let mut loan = loan.into_owned();
         loan.events.retain(|event| event.id != event_id);
         if matches!(reversed.act, LoanAction::OpenLine(_)) {
@@ -315,7 +345,8 @@ impl LoanPlanner<'_> {
         let is_draw = matches!(reversed.act, LoanAction::Disburse(_));
         let moved = if is_draw { net_disbursement(&loan, amount) } else { amount };
         let external = direction.map(|is_debit| (account, if is_debit { moved } else { -moved }));
-        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external, Some(event_id), today))
+        let plan = LoanPlan::for_expanded_loan(loan, &evaluation, external, Some(event_id), today);
+        Ok(LoanPlan { remote_payee, ..plan })
     }
 
     fn plan_event(
@@ -329,10 +360,17 @@ impl LoanPlanner<'_> {
         let product = self.loans.product_at_version(agreement.product_id, agreement.product_version);
         let signed = |payment| if payment == LoanPaymentDirection::Collected { amount } else { -amount };
         let moved = operation.act.account().zip(operation.act.operation().spec().payment.map(signed));
+        let mut remote_payee = None;
         let external_account_change = match moved {
             // The loan's own account needs no lookup.
             Some((specified, money)) if specified.is_zero() => {
                 Some((self.check_account_in_slot(self.loans.register.account_slot(slot), product)?, money))
+            }
+            Some((specified, money)) if (-money).is_positive() => {
+                let borrower = self.accounts.get(self.loans.register.account_slot(slot)).id;
+                let clearing = self.clearing_for_remote_payee(specified, borrower, product);
+                remote_payee = clearing.map(|_| specified);
+                Some((clearing.map_or_else(|| self.check_account(specified, product), Ok)?, money))
             }
             Some((specified, money)) => Some((self.check_account(specified, product)?, money)),
             None => None,
@@ -354,6 +392,7 @@ impl LoanPlanner<'_> {
                 unbilled_interest_increase: Money::ZERO,
                 sale_gain: Money::ZERO,
                 external_account_change,
+                remote_payee: None,
                 today,
                 register_update,
             });
@@ -371,7 +410,8 @@ impl LoanPlanner<'_> {
         let evaluation = self.loans.evaluate_within_subsidy_cap(&mut loan, product, today)?;
         // A change that is impossible is reported before one that the product does not allow.
         within_limits?;
-        Ok(LoanPlan::for_expanded_loan(loan, &evaluation, external_account_change, None, today))
+        let plan = LoanPlan::for_expanded_loan(loan, &evaluation, external_account_change, None, today);
+        Ok(LoanPlan { remote_payee, ..plan })
     }
 
     /// Plans a repayment on a loan that stays in compact state. Returns `None` if a full fold is needed.

@@ -1,12 +1,15 @@
 //! The borrower's side of a link: sends requests, and repays the loan from the payments that are reported.
 
 use crate::book::Book;
+use crate::loan::control::Role;
 use crate::loan::money::Money;
+use crate::loan::order::LoanId;
+use crate::loan::product::ProductId;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderRole,
 };
 use crate::prefetch::Prefetch;
-use crate::quantity::Timestamp;
+use crate::quantity::{AccountId, Timestamp};
 
 impl Book {
     /// Returns the amount that a party has guaranteed or pledged, and the part of it that counts now.
@@ -20,7 +23,7 @@ impl Book {
                 let amount = *security.pledges.get(&(link.provider_account, id))?;
                 Some((amount, if security.has_outstanding_debt { amount } else { Money::ZERO }))
             }
-            SecurityProviderRole::GroupMember => None,
+            SecurityProviderRole::GroupMember | SecurityProviderRole::RefundPayee => None,
         }
     }
 
@@ -50,6 +53,61 @@ impl Book {
         self.sync_remote_security_link(link);
     }
 
+    /// Queues the refund of an amount that a loan event has credited to the clearing account.
+    pub(crate) fn queue_remote_refund(
+        &mut self,
+        (product_id, loan_id): (ProductId, LoanId),
+        payee: AccountId,
+        amount: Money,
+    ) {
+        let loan = self.loans.register.slot_of(loan_id).expect("a posted event's loan exists");
+        let borrower = self.accounts.get(self.loans.register.account_slot(loan)).id;
+        let role = SecurityProviderRole::RefundPayee;
+        let link = SecurityLink { loan_id, provider_account: payee, role, borrower, product_id };
+        let versions = self.loans.products.get_mut(&product_id).expect("a loan's product is in the catalog");
+        versions.third_party_settlements[Role::Clearing] -= amount;
+        let links = &mut self.microfinance.cross_shard_security.borrower_side_links;
+        links.entry(link).or_default().payments_applied += amount;
+        self.queue_security_request(link, false);
+    }
+
+    /// Requests a loan's outstanding refunds again.
+    pub(in crate::apply::microfinance) fn retry_remote_refunds(&mut self, loan_id: LoanId) {
+        let links = &self.microfinance.cross_shard_security.borrower_side_links;
+        let outstanding: Vec<SecurityLink> = links
+            .range(SecurityLink::first_key_for_loan(loan_id)..)
+            .take_while(|(link, _)| link.loan_id == loan_id)
+            .filter(|(link, state)| {
+                link.role == SecurityProviderRole::RefundPayee
+                    && state.payments_applied > state.request.total_to_pay
+                    && self.is_local_account(link.borrower)
+            })
+            .map(|(link, _)| *link)
+            .collect();
+        for link in outstanding {
+            self.queue_security_request(link, false);
+        }
+    }
+
+    /// Records the total that the payee has received. A refund that a closed account rejected stays in the
+    /// clearing account, and the next day-end requests it again.
+    fn receive_refund_report(&mut self, link: SecurityLink, report: SecurityLinkReport) {
+        let remote = &mut self.microfinance.cross_shard_security;
+        let request = &mut remote.borrower_side_links.entry(link).or_default().request;
+        if report.sequence < request.sequence {
+            return;
+        }
+        let is_rejected = report.sequence == request.sequence && report.total_paid < request.total_to_pay;
+        (request.sequence, request.total_to_pay) = (report.sequence, report.total_paid);
+        remote.unacknowledged_links.remove(&link);
+        if is_rejected {
+            let retry_on = self.next_business_date();
+            self.microfinance.relief_recalculations.insert((retry_on, link.loan_id));
+        } else {
+            self.retry_remote_refunds(link.loan_id);
+        }
+    }
+
     fn queue_security_request(&mut self, link: SecurityLink, is_forced: bool) {
         let (amount, amount_on_hold) = self.security_link_amounts(&link).unwrap_or_default();
         let remote = &mut self.microfinance.cross_shard_security;
@@ -72,6 +130,9 @@ impl Book {
         report: SecurityLinkReport,
         context: (Timestamp, &Prefetch),
     ) {
+        if link.role == SecurityProviderRole::RefundPayee {
+            return self.receive_refund_report(link, report);
+        }
         let remote = &mut self.microfinance.cross_shard_security;
         let state = remote.borrower_side_links.entry(link).or_default();
         if report.sequence < state.request.sequence {

@@ -4,10 +4,10 @@ use crate::apply::microfinance::posting::PostingDetails;
 use crate::book::Book;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::{MONEY_MAX, Money};
-use crate::microfinance::CROSS_SHARD_GUARANTEE_PAYMENT_CODE;
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderCommitment, SecurityProviderRole,
 };
+use crate::microfinance::{CROSS_SHARD_GUARANTEE_PAYMENT_CODE, CROSS_SHARD_REFUND_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
 
 impl Book {
@@ -43,7 +43,7 @@ impl Book {
                     item.loans.remove(&link.loan_id);
                 }
             }
-            SecurityProviderRole::GroupMember => {}
+            SecurityProviderRole::GroupMember | SecurityProviderRole::RefundPayee => {}
         }
     }
 
@@ -73,6 +73,7 @@ impl Book {
                 let funds = slot.map_or(Money::ZERO, |slot| self.unencumbered_balance(slot, Money::ZERO));
                 funds.min(Money::from_minor(MONEY_MAX))
             }
+            SecurityProviderRole::RefundPayee => Money::ZERO,
         }
     }
 
@@ -132,6 +133,10 @@ impl Book {
                     after,
                 );
             }
+            SecurityProviderRole::RefundPayee => {
+                let owed = (request.total_to_pay - before.total_to_pay).clamp_to_non_negative();
+                fulfilled_request.total_to_pay -= self.post_party_payment(&link, -owed, Money::ZERO, after);
+            }
             SecurityProviderRole::CollateralOwner(_) => {}
         }
         self.microfinance
@@ -161,9 +166,14 @@ impl Book {
             let mut change = Position::default();
             change[Role::Clearing] = -amount;
             let (external_account_change, evaluation_date) = (Some((slot, amount)), self.loans.today());
+            let transfer_code = if link.role == SecurityProviderRole::RefundPayee {
+                CROSS_SHARD_REFUND_CODE
+            } else {
+                CROSS_SHARD_GUARANTEE_PAYMENT_CODE
+            };
             let details = PostingDetails {
                 external_account_change,
-                transfer_code: CROSS_SHARD_GUARANTEE_PAYMENT_CODE,
+                transfer_code,
                 evaluation_date,
                 preceding_timestamp,
             };
