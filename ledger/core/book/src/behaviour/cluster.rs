@@ -78,6 +78,20 @@ rules! {
     limits_products_across_shards since V6;
     /// A receivable keeps earning its discount after a split has separated the bank's account from the debtor.
     accrues_discounts_across_splits since V6;
+    /// The payee's shard compares every incoming reversal with the payment that it reverses.
+    verifies_cross_shard_reversals since V6;
+    /// A remainder that is queued for another shard counts as paid when the account's free funds are calculated.
+    counts_queued_remainders since V6;
+    /// After a split, only the parent shard collects a receivable that one of the bank's own accounts owes.
+    collects_bank_debts_on_one_shard since V6;
+    /// An unpaid receivable becomes a loan when a recourse party on another shard has not paid.
+    converts_after_rejected_recourse since V6;
+    /// A split divides the holds and spending rules of the bank's own accounts between the two shards.
+    divides_restrictions_of_bank_accounts since V6;
+    /// A loan payment can be refunded to a payer on another shard.
+    refunds_loan_payments_across_shards since V6;
+    /// A batch keeps its order when a payer's rule needs the account code of a payee on another shard.
+    keeps_batch_order_for_payee_codes since V6;
 
     /// Closed loans and old decisions leave memory. Checkpoints list them, and a digest hashes large tables by page.
     retires_closed_loans since V6;
