@@ -144,7 +144,9 @@ impl Gateway {
         };
         let mut results = Vec::with_capacity(operations.len());
         // An operation with parties on other shards is checked against the results of the earlier ones.
-        let is_separate = |operation: &AgreementOperation| is_sharded && may_involve_other_shards(operation);
+        let is_separate = |operation: &AgreementOperation| {
+            is_sharded && (may_involve_other_shards(operation) || lifts_bank_account_restriction(operation))
+        };
         let mut parts = Vec::new();
         for run in runs {
             parts.extend(run.chunk_by(|one, next| !is_separate(one) && !is_separate(next)));
@@ -154,7 +156,9 @@ impl Gateway {
             self.authorise_agreements_on_shards(directory, operations, call).await?;
         }
         for part in parts {
-            if let [operation] = part
+            if is_sharded && part.iter().any(lifts_bank_account_restriction) {
+                results.extend(Box::pin(self.apply_on_all_shards(directory, part, call)).await?);
+            } else if let [operation] = part
                 && is_separate(operation)
             {
                 results
@@ -179,7 +183,11 @@ impl Gateway {
         }
         let mut routed = Vec::with_capacity(operations.len());
         for operation in operations.iter().filter(|operation| !operation.act.is_bank_wide()) {
-            routed.push((shard_for_agreement(directory, operation.account_id)?, operation.clone()));
+            if lifts_bank_account_restriction(operation) {
+                routed.extend(directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone())));
+            } else {
+                routed.push((shard_for_agreement(directory, operation.account_id)?, operation.clone()));
+            }
         }
         let encode = |operations| AgreementCommand::Orders(operations).encode();
         self.authorise_routed_commands(routed, kind::AGREEMENTS, encode, call).await
@@ -390,14 +398,23 @@ impl Gateway {
             // A rejection takes precedence over success, and `created` over `exists`.
             let worst =
                 shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {
-                    "exists" => 0,
-                    "created" => 1,
-                    _rejection => 2,
+                    // After a split, only some shards may have a bank account's hold or rule.
+                    "hold_not_found" | "rule_not_found" => 0,
+                    "exists" => 1,
+                    "created" => 2,
+                    _rejection => 3,
                 });
             results.push(worst.ok_or_else(not_bootstrapped_error)?);
         }
         Ok(results)
     }
+}
+
+/// Returns whether an operation releases a hold or ends a rule on one of the bank's own accounts. Any shard can have
+/// inherited these in a split.
+fn lifts_bank_account_restriction(operation: &AgreementOperation) -> bool {
+    home(operation.account_id) == Home::Everywhere
+        && matches!(operation.act, AgreementAction::Release { .. } | AgreementAction::EndRule)
 }
 
 fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {

@@ -21,7 +21,7 @@ use fen_book::home::{Home, Slots, home};
 use fen_book::purpose::PaymentStep;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Behaviour, Command, CreateTransferStatus as Status, EVENTS_MAX,
+    Account, AccountFlags, AccountId, Amount, Command, CreateTransferStatus as Status, EVENTS_MAX,
     ShardSplitSide, TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use std::collections::BTreeMap;
@@ -67,9 +67,6 @@ impl SplitCommand {
 }
 
 const CLOSING_FLAGS: TransferFlags = TransferFlags::CLOSING_DEBIT.with(TransferFlags::CLOSING_CREDIT);
-
-/// The first behaviour version in which a split divides the holds and spending rules of the bank's own accounts.
-const DIVIDED_RESTRICTIONS_BEHAVIOUR_MIN: Behaviour = Behaviour::V6;
 
 impl ShardLedger {
     /// Turns this ledger into the initial copy for another shard.
@@ -381,7 +378,7 @@ impl ShardLedger {
     }
 
     fn divides_restrictions(&self) -> bool {
-        self.storage.book().behaviour() >= DIVIDED_RESTRICTIONS_BEHAVIOUR_MIN
+        self.storage.book().behaviour().divides_restrictions_of_bank_accounts()
     }
 
     /// Returns the transfers that drain the remaining balances into the clearing accounts from `source` to this
