@@ -17,9 +17,11 @@ use fen_api::records::{self, PackedResult, RECORD_BYTES, RESULT_BYTES};
 use fen_book::clearing::is_clearing;
 use fen_book::command::kind;
 use fen_book::home::{self, Home, SlotRoute};
+use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
+use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
 use fen_book::{
-    Account, AccountFlags, AccountId, AccountOpening, ChainEnd, CreateTransferStatus, LimitChange, Timestamp,
-    Transfer, TransferFlags, TransferId, first_difference,
+    Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, CreateTransferStatus, LimitChange,
+    Timestamp, Transfer, TransferFlags, TransferId, first_difference,
 };
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -258,17 +260,29 @@ pub fn split_transfers_by_shard(
 }
 
 /// Groups payments that the shards' ledgers initiated, by the payer's shard.
+///
+/// If one of the bank's own accounts pays a debt or the remainder of a spending rule, the funds are in its part on
+/// `ordering_shard`, whose ledger calculated the amount. That shard is then the payer's.
 pub fn group_payments_by_payer_shard(
     directory: &Directory,
+    ordering_shard: GroupId,
     payments: &[Transfer],
 ) -> Result<SubBatchesByShard, BatchError> {
     let first =
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or(BatchError::NotInitialised)?;
     let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
+    let behaviour = Behaviour::new(directory.behaviour_version);
     let mut parts = SubBatchesByShard::new();
     for (event, payment) in payments.iter().enumerate() {
+        let debits_ordering_shard = home::home(payment.debit_account_id) == Home::Everywhere
+            && home::home(payment.credit_account_id) != Home::Everywhere
+            && matches!(payment.code.get(), CLAIM_DUE_PAYMENT_CODE | RULE_REMAINDER_TRANSFER_CODE)
+            && behaviour.collects_bank_debts_on_one_shard();
         let payment = mark_ledger_initiated(payment);
         let (group, payment) = match home::slot_route(&payment) {
+            SlotRoute::Within(payee) if debits_ordering_shard && shard(payee)? != ordering_shard => {
+                (ordering_shard, mark_cross_shard(&payment, shard(payee)?.0))
+            }
             SlotRoute::Within(slot) => (shard(slot)?, payment),
             SlotRoute::Between(payer, payee) => match (shard(payer)?, shard(payee)?) {
                 (source, target) if source == target => (source, payment),

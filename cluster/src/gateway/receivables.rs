@@ -396,8 +396,11 @@ impl Gateway {
         due: &[Transfer],
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        let parts =
-            batch_split::group_payments_by_payer_shard(&self.node_context.shard_router.directory(), due)?;
+        let parts = batch_split::group_payments_by_payer_shard(
+            &self.node_context.shard_router.directory(),
+            group,
+            due,
+        )?;
         let responses = self.submit_sub_batches(kind::CREATE_TRANSFERS, parts, call).await?;
         let results = batch_split::merge_results(due.len(), &responses)
             .and_then(|response| records::unpack_results(&response));

@@ -1,8 +1,9 @@
 //! Receivables whose holders are on other shards than the debtor.
 
 use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on_shard};
-use crate::test_cluster::{BANK, pay};
-use fen_book::AccountId;
+use crate::test_cluster::{BANK, CNY, pay};
+use fen_book::{Account, AccountFlags, AccountId, Code};
+use std::time::Duration;
 
 async fn run(clusters: &mut SingleAndShardedClusters, line: String) {
     clusters.expect(Request::Json(line), &["created"]).await;
@@ -54,5 +55,141 @@ async fn underfunded_debtor_pays_holders_as_on_a_single_shard() {
     }
     clusters.expect(Request::Transfers(vec![pay(30, BANK, debtor, 2_400)]), &["created"]).await;
     run(&mut clusters, day_end("2026-05-06")).await;
+    clusters.finish().await;
+}
+
+/// Splits the first shard of the sharded cluster.
+async fn add_shard(clusters: &SingleAndShardedClusters, group: u32) {
+    let client = &clusters.sharded_cluster.client;
+    client.add_shard(group, vec![1], 1).await.unwrap();
+    let split = async {
+        while !client.pending_cluster_changes().await.is_ok_and(|steps| steps.is_empty()) {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(2), split).await.unwrap();
+}
+
+/// Asserts that an account has this balance on both clusters.
+async fn assert_balance(clusters: &SingleAndShardedClusters, id: AccountId, balance: u128) {
+    for cluster in [&clusters.single_shard_cluster, &clusters.sharded_cluster] {
+        let account = cluster.client.lookup_accounts(&[id]).await.unwrap().remove(0).unwrap();
+        assert_eq!(account.credits_posted.get() - account.debits_posted.get(), balance, "{id}");
+    }
+}
+
+/// Asserts that a query has this number of results on both clusters.
+async fn assert_result_count(clusters: &SingleAndShardedClusters, query: &str, count: usize) {
+    for cluster in [&clusters.single_shard_cluster, &clusters.sharded_cluster] {
+        let reply = cluster.client.execute(query).await.unwrap();
+        let reply: serde_json::Value = serde_json::from_str(&reply).unwrap();
+        let results = reply["results"].as_array().unwrap();
+        assert_eq!(results.iter().filter(|result| !result.is_null()).count(), count, "{reply}");
+    }
+}
+
+async fn open_account(clusters: &mut SingleAndShardedClusters, id: AccountId, flags: AccountFlags) {
+    let account = Account { id, ledger: CNY, code: Code::new(2), flags, ..Account::default() };
+    clusters.expect(Request::Accounts(vec![account]), &["created"]).await;
+}
+
+fn rule_request(account: AccountId, rest_to: AccountId) -> String {
+    format!(r#"{{"op":"set_rule","account_id":"{account}","until":"2026-05-02","rest_to":"{rest_to}"}}"#)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn cross_shard_remainder_is_paid_once_and_leaves_held_funds() {
+    let [payer, payee] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &[payer, payee], 1_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    run(&mut clusters, format!(r#"{{"op":"hold","account_id":"{payer}","reference":5,"amount":"600"}}"#))
+        .await;
+    run(&mut clusters, rule_request(payer, payee)).await;
+    add_shard(&clusters, 2).await;
+    run(&mut clusters, day_end("2026-05-06")).await;
+    assert_balance(&clusters, payer, 600).await;
+    assert_balance(&clusters, payee, 1_400).await;
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bank_account_pays_its_remainder_to_another_shard() {
+    let (fund, payee) = (AccountId::new(BANK.get() + 1), customer_on_shard(2, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &[payee], 1_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    open_account(&mut clusters, fund, AccountFlags::NONE).await;
+    clusters.expect(Request::Transfers(vec![pay(30, BANK, fund, 70)]), &["created"]).await;
+    run(&mut clusters, rule_request(fund, payee)).await;
+    add_shard(&clusters, 2).await;
+    run(&mut clusters, day_end("2026-05-06")).await;
+    assert_balance(&clusters, fund, 0).await;
+    assert_balance(&clusters, payee, 1_070).await;
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn bank_debts_are_paid_and_reported_once_after_splits() {
+    // Two splits of the first shard leave each of these on a shard of its own.
+    let holders = [1, 2, 3].map(|quarter| customer_on_shard(quarter, 4, 0));
+    let limited = AccountId::new(BANK.get() + 1);
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &holders, 1_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    open_account(&mut clusters, limited, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS).await;
+    clusters.expect(Request::Transfers(vec![pay(30, BANK, limited, 600)]), &["created"]).await;
+    for (id, holder) in (1..).zip(holders) {
+        run(&mut clusters, confirm_receivable_request(id, BANK, holder, 500, "2026-05-03")).await;
+        run(&mut clusters, confirm_receivable_request(id + 10, limited, holder, 200, "2026-05-03")).await;
+    }
+    add_shard(&clusters, 2).await;
+    add_shard(&clusters, 3).await;
+    run(&mut clusters, day_end("2026-05-06")).await;
+    assert_balance(&clusters, limited, 0).await;
+    for (id, holder) in (40..).zip(holders) {
+        assert_balance(&clusters, holder, 1_700).await;
+        let query = format!(r#"{{"op":"get_account_receivables","account_id":"{holder}"}}"#);
+        assert_result_count(&clusters, &query, 2).await;
+        // The unpaid copies on the new shards do not prevent the closure.
+        clusters.expect(Request::Transfers(vec![pay(id, holder, BANK, 1_700)]), &["created"]).await;
+        run(&mut clusters, format!(r#"{{"op":"set_customer","account_id":"{holder}","state":"closed"}}"#))
+            .await;
+    }
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receivable_becomes_a_loan_after_cross_shard_recourse_is_rejected() {
+    let [debtor, seller] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, seller], 100).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    let product = r#"{"op":"put_product","id":"108","ledger":156,"annual_rate":"18","periods":1,"period":{"unit":"day","every":1}}"#;
+    run(&mut clusters, product.to_owned()).await;
+    let confirm = confirm_receivable_request(1, debtor, seller, 900, "2026-05-03");
+    run(&mut clusters, confirm.replace('}', r#","overdue_product_id":108}"#)).await;
+    let sale = format!(
+        r#"{{"op":"sell_receivable","id":10,"receivable_id":1,"from_account_id":"{seller}","to_account_id":"{BANK}","amount":900,"price":890,"recourse":true}}"#
+    );
+    run(&mut clusters, sale).await;
+    let withdrawals = vec![pay(30, seller, BANK, 990), pay(31, debtor, BANK, 100)];
+    clusters.expect(Request::Transfers(withdrawals), &["created", "created"]).await;
+    run(&mut clusters, day_end("2026-05-06")).await;
+    assert_result_count(&clusters, r#"{"op":"lookup_loans","ids":["1"]}"#, 1).await;
+    assert_balance(&clusters, debtor, 0).await;
+    assert_balance(&clusters, seller, 0).await;
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn receivable_held_by_a_second_account_prevents_closure() {
+    let [debtor, first] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let second = AccountId::new(first.get() + 1);
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor], 1_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    for account in [first, second] {
+        open_account(&mut clusters, account, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS).await;
+    }
+    run(&mut clusters, format!(r#"{{"op":"set_customer","account_id":"{second}","state":"active"}}"#)).await;
+    run(&mut clusters, confirm_receivable_request(1, debtor, second, 100, "2026-05-03")).await;
+    let close = format!(r#"{{"op":"set_customer","account_id":"{first}","state":"closed"}}"#);
+    clusters.expect(Request::Json(close), &["customer_has_a_receivable"]).await;
     clusters.finish().await;
 }

@@ -44,8 +44,13 @@ impl Book {
     ///
     /// Holds that the parent's funds cover stay with those funds only. Other holds also apply to the new shard's
     /// part: they block future credits, or the account could be overdrawn there. The allowance of a rule with a
-    /// cumulative limit stays with the parent, so the copy of such a rule allows no payment.
+    /// cumulative limit stays with the parent, so the copy of such a rule allows no payment. Queued remainders
+    /// stay with the parent, too.
     pub fn split_bank_account_restrictions(&mut self) {
+        let accounts = &self.accounts;
+        self.account_restrictions
+            .cross_shard_remainders
+            .retain(|_, payment| home(accounts.get_copy(payment.from).id) != Home::Everywhere);
         for slot in (0..u32::try_from(self.accounts.len()).unwrap_or(u32::MAX)).map(AccountSlot::new) {
             let Some(restrictions) = self.account_restrictions.get(slot) else { continue };
             let account = self.accounts.get_copy(slot);

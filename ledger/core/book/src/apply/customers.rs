@@ -71,7 +71,11 @@ impl Book {
             let claims = self.receivables.claims_of(account.id);
             let is_party = |index: u32| {
                 let claim = self.receivables.claim_at(index);
+                // The copy that a split left behind is never paid. The gateway queries the shard that serves it.
+                let is_copy = self.behaviour().collects_bank_debts_on_one_shard()
+                    && !self.serves_claims_of(claim.debtor);
                 claim.outstanding > 0
+                    && !is_copy
                     && (claim.debtor == account.id || self.receivables.amount_held_by(index, account.id) > 0)
             };
             if claims.into_iter().any(is_party) {

@@ -7,6 +7,7 @@ use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, run};
 use crate::day_end_item::DayEndItem;
+use crate::home::{Home, Slots, home};
 use crate::loan::register::customer_id_of;
 use crate::prefetch::Prefetch;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
@@ -18,14 +19,19 @@ use crate::transfer::Transfer;
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use zerocopy::IntoBytes;
 
 /// Returns the id of the payment that moves the remaining balance to another shard at the start of a day. It
-/// is deterministic, so every node makes the same payment.
-fn remainder_payment_id(account: AccountId, starting_day: Day) -> TransferId {
+/// is deterministic, so every node makes the same payment. `part` distinguishes the shards' parts of one of the
+/// bank's own accounts, each of which has its own remainder.
+fn remainder_payment_id(account: AccountId, part: Option<&Slots>, starting_day: Day) -> TransferId {
     let mut hasher = Sha256::new();
     hasher.update(b"fen rest");
     hasher.update(account.get().to_le_bytes());
     hasher.update(starting_day.number().to_le_bytes());
+    if let Some(slots) = part {
+        hasher.update(slots.as_bytes());
+    }
     let digest: [u8; 32] = hasher.finalize().into();
     let mut id_bytes = [0; 16];
     id_bytes.iter_mut().zip(digest).for_each(|(target, byte)| *target = byte);
@@ -231,9 +237,20 @@ impl Book {
         });
     }
 
+    /// Returns the remainders of an account that are queued for other shards and are still part of its balance.
+    pub(crate) fn queued_remainder_amount(&self, slot: AccountSlot) -> u128 {
+        if !self.behaviour().counts_queued_remainders() {
+            return 0;
+        }
+        let queued = self.account_restrictions.cross_shard_remainders.values();
+        queued
+            .filter(|payment| payment.from == slot)
+            .fold(0, |sum: u128, payment| sum.saturating_add(payment.amount.get()))
+    }
+
     /// Transfers the remaining balance of accounts whose rule has expired, up to the given budget, and
-    /// returns their number. Held or reserved funds stay and are checked again at each day-end until they can
-    /// be moved.
+    /// returns the budget consumed. Held or reserved funds stay and are checked again at each day-end until they
+    /// can be moved. A payment to another shard ends the chunk, so that the gateway makes it before the next one.
     pub(crate) fn transfer_expired_rule_balances(
         &mut self,
         starting_day: Day,
@@ -241,7 +258,8 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
-        let mut count = 0_usize;
+        let counts_queued = self.behaviour().counts_queued_remainders();
+        let (mut count, mut has_queued) = (0_usize, false);
         while count < budget {
             let Some(slot) = self.account_restrictions.next_account_with_rule_remainder(starting_day) else {
                 break;
@@ -251,6 +269,7 @@ impl Book {
             let account = *self.accounts.get(slot);
             let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
             let mut remainder = account.credits_posted.get().saturating_sub(debits);
+            remainder = remainder.saturating_sub(self.queued_remainder_amount(slot));
             let (mut to, mut is_deferred) = (None, false);
             if self.behaviour().defers_held_remainders() && self.accounts.serves(account.id) {
                 let held = self
@@ -277,9 +296,11 @@ impl Book {
             };
             if self.behaviour().pays_remainders_across_shards() && self.accounts.slot_of(to).is_none() {
                 let payment = SpendingRuleRemainderPayment { from: slot, to, amount: Amount::new(remainder) };
-                self.account_restrictions
-                    .cross_shard_remainders
-                    .insert(remainder_payment_id(account.id, starting_day), payment);
+                let is_part = counts_queued && home(account.id) == Home::Everywhere;
+                let part = self.accounts.served_hash_slots.as_deref().filter(|_| is_part);
+                let id = remainder_payment_id(account.id, part, starting_day);
+                self.account_restrictions.cross_shard_remainders.insert(id, payment);
+                has_queued = true;
                 continue;
             }
             *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
@@ -294,6 +315,6 @@ impl Book {
             };
             run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
         }
-        count
+        if has_queued && counts_queued { budget } else { count }
     }
 }

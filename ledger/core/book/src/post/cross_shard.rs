@@ -14,6 +14,10 @@ impl Book {
     /// Reserves the funds of an outgoing payment.
     pub(super) fn reserve_outgoing_payment(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
+        if self.behaviour().counts_queued_remainders() {
+            // The account's rule may have been removed since its remainder was queued.
+            self.account_restrictions.cross_shard_remainders.remove(&plan.record.id);
+        }
         let is_customer_initiated =
             !matches!(plan.spending_kind, SpendingKind::Reversal(_) | SpendingKind::Exempt(Timestamp::ZERO));
         if !is_customer_initiated && self.behaviour().exempts_cross_shard_bank_payments() {

@@ -2,6 +2,7 @@
 
 use crate::account::Account;
 use crate::book::Book;
+use crate::home::{Home, Slot, home};
 use crate::loan::classes::Classes;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::SpendingRuleRemainderPayment;
@@ -18,6 +19,18 @@ impl Book {
         &self.receivables
     }
 
+    /// Returns whether this book serves a debtor's claims, rather than having a copy that a split left behind.
+    ///
+    /// The bank's own accounts are on every shard, but can confirm claims only while there is one. Those claims stay
+    /// on the first shard, which is the one with slot 0, because a split moves the upper half of a shard's slots.
+    pub(crate) fn serves_claims_of(&self, debtor: AccountId) -> bool {
+        if home(debtor) == Home::Everywhere && self.behaviour().collects_bank_debts_on_one_shard() {
+            let served = self.accounts.served_hash_slots.as_deref();
+            return served.is_none_or(|served| Slot::from_number(0).is_some_and(|first| served.has(first)));
+        }
+        self.accounts.slot_of(debtor).is_some()
+    }
+
     /// Returns a claim that this book serves.
     pub fn receivable(&self, id: u128) -> Option<ReceivableView> {
         self.receivable_at(self.receivables.find_claim_index(id)?)
@@ -25,7 +38,9 @@ impl Book {
 
     fn receivable_at(&self, index: u32) -> Option<ReceivableView> {
         let claim = self.receivables.claim_at(index);
-        self.accounts.slot_of(claim.debtor)?;
+        if !self.serves_claims_of(claim.debtor) {
+            return None;
+        }
         let days_past_due = if claim.outstanding == 0 { 0 } else { self.days_past_due(claim.due_on) };
         let holdings = self.receivables.parts_of(index).map(|part| ReceivableHolding {
             account_id: part.holder,
@@ -82,7 +97,9 @@ impl Book {
     pub fn receivable_payments(&self, limit: usize) -> Vec<Transfer> {
         let to_transfer = |assignment: Assignment| {
             let claim = self.receivables.claim_at(assignment.claim_index);
-            self.accounts.slot_of(claim.debtor)?;
+            if !self.serves_claims_of(claim.debtor) {
+                return None;
+            }
             let payment = self.build_sale_payment(&assignment);
             let code = match assignment.kind() {
                 Some(Hand::Paid) => CLAIM_DUE_PAYMENT_CODE,

@@ -22,13 +22,14 @@ use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, Transfer
 use crate::receivables::order::LatePaymentTerms;
 use crate::receivables::register::day_from_number;
 use crate::receivables::tables::{
-    Assignment, Claim, ClaimPart, FLAG_PAYMENT_IN_FLIGHT, FLAG_VALUE_DATED, Hand,
+    Assignment, Claim, ClaimPart, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_VALUE_DATED, Hand,
 };
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
+use std::collections::BTreeSet;
 
 /// The number of timestamps that count as one unit of the day-end budget.
 const TIMESTAMPS_PER_DAY_END_WORK_UNIT: u64 = 64;
@@ -146,8 +147,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> bool {
         let claim = *self.receivables.claim_at(claim_index);
-        if self.accounts.slot_of(claim.debtor).is_none() {
-            // Skip a claim whose debtor has moved to another shard.
+        if !self.serves_claims_of(claim.debtor) {
             return false;
         }
         let parts: Vec<(AccountId, u32, u128)> = (self.receivables.parts_of(claim_index))
@@ -162,6 +162,8 @@ impl Book {
         let payable = late.max_amount_payable_after_penalty(self.debtor_funds_for_claim(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
+        let rejected_recourse = self.rejected_recourse_of_bank(claim_index);
+        let mut recourse_after_conversion = Vec::new();
         let mut before = 0_u128;
         for (holder, guarantor_link, amount) in parts {
             let after = before.saturating_add(amount);
@@ -195,24 +197,52 @@ impl Book {
                     amount,
                     total_paid,
                 };
-                self.pay_claim_part(&recourse, on, timestamp, prefetch);
+                if rejected_recourse.contains(&(holder, payer)) {
+                    // Another request would reserve the part again, and a reserved part is not converted.
+                    recourse_after_conversion.push(recourse);
+                } else {
+                    self.pay_claim_part(&recourse, on, timestamp, prefetch);
+                }
             }
         }
-        self.convert_unpaid_to_loan(claim_index, on, timestamp, prefetch);
+        if !self.convert_unpaid_to_loan(claim_index, on, timestamp, prefetch) {
+            for recourse in &recourse_after_conversion {
+                self.pay_claim_part(recourse, on, timestamp, prefetch);
+            }
+        }
         self.receivables.claim_at(claim_index).outstanding > 0
     }
 
+    /// Returns the holder and the guarantor of each rejected cross-shard recourse payment to the bank, if the
+    /// claim can become a loan.
+    fn rejected_recourse_of_bank(&self, claim_index: u32) -> BTreeSet<(AccountId, AccountId)> {
+        let has_product = self.receivables.claim_at(claim_index).overdue_loan_product_id != 0;
+        if !has_product || !self.behaviour().converts_after_rejected_recourse() {
+            return BTreeSet::new();
+        }
+        self.receivables
+            .assignments_of(claim_index)
+            .filter(|payment| {
+                payment.kind() == Some(Hand::Returned)
+                    && payment.has_state_flag(FLAG_PAYMENT_REJECTED)
+                    && self.is_bank_account(payment.from)
+            })
+            .map(|payment| (payment.from, payment.to))
+            .collect()
+    }
+
     /// Converts the unpaid parts held by the bank into a loan to the debtor, due the next day. It then
-    /// accrues interest, ages, and is classified, provisioned and collected like any other loan.
+    /// accrues interest, ages, and is classified, provisioned and collected like any other loan. Returns whether
+    /// a loan was created.
     fn convert_unpaid_to_loan(
         &mut self,
         claim_index: u32,
         on: Day,
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
-    ) {
+    ) -> bool {
         let claim = *self.receivables.claim_at(claim_index);
-        let Some(product) = self.loans.product(claim.overdue_loan_product_id) else { return };
+        let Some(product) = self.loans.product(claim.overdue_loan_product_id) else { return false };
         let periods = (product.terms.periods.is_none() && product.terms.due_dates.is_none()).then_some(1);
         let terms = SpecifiedTerms { periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
         let parts: Vec<ClaimPart> = self.receivables.parts_of(claim_index).copied().collect();
@@ -222,7 +252,7 @@ impl Book {
         let bank_parts: Vec<ClaimPart> = bank_parts.collect();
         let amount = bank_parts.iter().fold(0_u128, |sum, part| sum.saturating_add(part.amount));
         if amount == 0 {
-            return;
+            return false;
         }
         let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
@@ -244,7 +274,7 @@ impl Book {
             != LoanStatus::Created
         {
             // The claim remains overdue, and the next day-end retries.
-            return;
+            return false;
         }
         for ClaimPart { holder, guarantor_link, amount, .. } in bank_parts {
             let payer = claim.debtor;
@@ -259,6 +289,7 @@ impl Book {
             };
             self.pay_claim_part(&due, on, timestamp, prefetch);
         }
+        true
     }
 
     /// Returns whether an account belongs to the bank: one of its own, or a local account that may go
@@ -293,12 +324,14 @@ impl Book {
         self.accounts.slot_of(account).map_or(u128::MAX, capacity)
     }
 
-    /// Returns the amount due that an account has been ordered to pay to other shards but has not paid yet.
+    /// Returns the amount due that an account has been ordered to pay to other shards but has not paid yet,
+    /// including the remainder of its spending rule.
     fn in_flight_amount_due_from(&self, payer: AccountId) -> u128 {
         let in_flight = self.receivables.in_flight_assignments();
         let ordered =
             in_flight.filter(|payment| payment.to == payer && payment.has_state_flag(FLAG_VALUE_DATED));
-        ordered.fold(0, |sum: u128, payment| sum.saturating_add(payment.price))
+        let remainder = self.accounts.slot_of(payer).map_or(0, |slot| self.queued_remainder_amount(slot));
+        ordered.fold(remainder, |sum: u128, payment| sum.saturating_add(payment.price))
     }
 
     /// Pays for a part of a claim, or reserves it until the gateway has made the cross-shard payment. Returns
