@@ -2,6 +2,7 @@
 
 mod chain_ends;
 mod merging;
+mod reversals;
 mod rounds;
 
 pub(super) use merging::TransferMerger;
@@ -9,7 +10,8 @@ pub(super) use rounds::BatchRounds;
 
 use super::shard_parts::{ShardPart, encode_by_shard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
-use crate::directory::batch_split::{self, SubBatchesByShard, UnroutedTransfers};
+use crate::command_subjects::iter_packed_records;
+use crate::directory::batch_split::{self, BatchError, SubBatchesByShard, UnroutedTransfers};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -22,7 +24,8 @@ use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
-use fen_book::{CreateTransferStatus, EVENTS_MAX, TransferId};
+use fen_book::clearing::is_clearing;
+use fen_book::{AccountOpening, CreateTransferStatus, EVENTS_MAX, TransferId};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use fen_raft::task;
@@ -90,7 +93,8 @@ impl Gateway {
             _several => {
                 let routes = self.route_posts_and_voids(&directory, &records, call).await?;
                 let rejected = self.invalid_sale_payment_reversals(&directory, &records, call).await?;
-                let split = routes.split_by_shard(&directory, &records, &rejected)?;
+                let mut split = routes.split_by_shard(&directory, &records, &rejected)?;
+                self.mark_reversed_reservations(&mut split.sub_batches_by_shard, call).await?;
                 if split.sub_batches_by_shard.is_empty() && !split.unrouted_transfers.is_empty() {
                     self.check_grants_unchanged(call).await?;
                 }
@@ -219,6 +223,13 @@ impl Gateway {
         records: Bytes,
         call: &CallContext,
     ) -> Result<wire::AccountOpeningResults, ServeError> {
+        let uses_clearing = |opening: AccountOpening| {
+            is_clearing(opening.account.id) || is_clearing(opening.contra_account_id)
+        };
+        let first_invalid = iter_packed_records::<AccountOpening>(&records).position(uses_clearing);
+        if let Some(event_index) = first_invalid {
+            return Err(BatchError::ReferencesClearingAccount { event_index }.into());
+        }
         let content = CommandContent::PackedRecords(kind::OPEN_ACCOUNTS, &records);
         self.authorize_and_run(content, call, || self.submit_authorized_openings(&records, call)).await
     }

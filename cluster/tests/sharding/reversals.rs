@@ -1,11 +1,12 @@
-//! Transfers that have the id of a reversal but do not mirror the payment.
+//! Cross-shard transfers that have the id of a reversal. Only those that mirror the payment are exempt.
 
 use super::cluster_pair::{
     Request, SingleAndShardedClusters, customer_on_shard, post_of_reservation, reserve,
 };
-use crate::test_cluster::pay;
+use crate::test_cluster::{BANK, CNY, pay};
+use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::reversal::reversal_id;
-use fen_book::{AccountId, Transfer, TransferId};
+use fen_book::{Account, AccountId, AccountOpening, Amount, Code, Transfer, TransferId};
 
 /// Returns two customers of the first shard, two of the second and one of the third.
 fn customers() -> [AccountId; 5] {
@@ -16,9 +17,13 @@ fn transfer(event: Transfer) -> Request {
     Request::Transfers(vec![event])
 }
 
-fn reversal(payment: u128, payer: AccountId, payee: AccountId, amount: u128) -> Request {
+fn reversal_event(payment: u128, payer: AccountId, payee: AccountId, amount: u128) -> Transfer {
     let id = reversal_id(TransferId::new(payment)).get();
-    transfer(Transfer { user_data_128: payment, ..pay(id, payer, payee, amount) })
+    Transfer { user_data_128: payment, ..pay(id, payer, payee, amount) }
+}
+
+fn reversal(payment: u128, payer: AccountId, payee: AccountId, amount: u128) -> Request {
+    transfer(reversal_event(payment, payer, payee, amount))
 }
 
 fn set_customer(account: AccountId, state: &str) -> Request {
@@ -76,21 +81,118 @@ async fn partial_reversal_is_an_ordinary_payment_to_a_restricted_payee() {
     clusters.finish().await;
 }
 
-/// Several shards are stricter than one here, as `docs/concepts/consistency.md` describes.
 #[tokio::test(flavor = "multi_thread")]
-async fn unverifiable_reversal_of_a_posted_reservation_is_rejected() {
-    let [anna, bea, carl, dora, _] = customers();
+async fn blocked_payee_returns_a_posted_reservation() {
+    let [anna, bea, carl, ..] = customers();
     let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
-    clusters.expect(set_customer(dora, "blocked"), &["created"]).await;
-    for (id, payer, payee, amount, status) in [
-        (10, carl, anna, 500, "payee_not_allowed"),
-        (11, carl, bea, 10, "payee_not_allowed"),
-        (12, dora, anna, 10, "customer_may_not_pay"),
+    clusters.expect(set_customer(carl, "blocked"), &["created"]).await;
+    reserve_and_post(&mut clusters, 10, anna, carl).await;
+    clusters.expect(reversal(10, carl, anna, 10), &["created"]).await;
+    clusters.expect(reversal(10, carl, anna, 10), &["exists"]).await;
+
+    // The reservation is posted in part, and a client has taken the id of the step that posts its leg.
+    let taken = step_id(TransferId::new(111), Step::LegEnd).get();
+    clusters.expect(transfer(pay(taken, BANK, carl, 1)), &["created"]).await;
+    clusters.expect(transfer(reserve(111, bea, carl, 10)), &["created"]).await;
+    let post = Transfer { amount: Amount::new(7), ..post_of_reservation(11, 111) };
+    clusters.expect(transfer(post), &["created"]).await;
+    clusters.expect(reversal(11, carl, bea, 7), &["created"]).await;
+    clusters.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn other_event_with_the_id_of_a_reversal_is_not_exempt() {
+    let [anna, _, carl, _, emil] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    clusters.expect(set_customer(carl, "blocked"), &["created"]).await;
+    reserve_and_post(&mut clusters, 10, anna, carl).await;
+    let genuine = reversal_event(10, carl, anna, 10);
+    let batch = Request::Transfers(vec![pay(genuine.id.get(), carl, emil, 10), genuine]);
+    assert_eq!(clusters.sharded_cluster.send(&batch).await.unwrap()[0], "customer_may_not_pay");
+    clusters.stop().await;
+}
+
+/// Several shards accept the same id twice, so this has no counterpart on one shard.
+#[tokio::test(flavor = "multi_thread")]
+async fn reservation_with_the_same_id_on_another_shard_exempts_nothing() {
+    let [anna, bea, carl, _, emil] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    clusters.expect(set_customer(carl, "blocked"), &["created"]).await;
+    reserve_and_post(&mut clusters, 10, anna, carl).await;
+    let post = Transfer { debit_account_id: emil, ..post_of_reservation(11, 110) };
+    for (request, status) in [
+        (transfer(reserve(110, emil, bea, 10)), "created"),
+        (transfer(post), "created"),
+        (reversal(11, carl, emil, 10), "customer_may_not_pay"),
     ] {
-        reserve_and_post(&mut clusters, id, anna, payer).await;
-        let request = reversal(id, payer, payee, amount);
-        assert_eq!(clusters.single_shard_cluster.send(&request).await.unwrap(), ["created"]);
         assert_eq!(clusters.sharded_cluster.send(&request).await.unwrap(), [status]);
     }
     clusters.stop().await;
+}
+
+/// Several shards are stricter than one here, as `docs/concepts/consistency.md` describes.
+#[tokio::test(flavor = "multi_thread")]
+async fn mismatched_reversal_of_a_posted_reservation_is_rejected() {
+    let [anna, bea, carl, dora, emil] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    let mismatches = [(carl, anna, 500), (carl, bea, 10), (dora, anna, 10), (emil, anna, 10)];
+    for (id, (payer, payee, amount)) in (10..).zip(mismatches) {
+        reserve_and_post(&mut clusters, id, anna, carl).await;
+        let request = reversal(id, payer, payee, amount);
+        assert_eq!(clusters.single_shard_cluster.send(&request).await.unwrap(), ["created"]);
+        assert_eq!(clusters.sharded_cluster.send(&request).await.unwrap(), ["payee_not_allowed"]);
+    }
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn vendor_who_was_not_the_payee_gets_no_refund() {
+    let [anna, _, carl, vendor, _] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 50_000).await;
+    for line in [
+        r#"{"op":"put_product","id":7,"ledger":156}"#.to_owned(),
+        r#"{"op":"day_end","through":"2026-04-30"}"#.to_owned(),
+        format!(
+            r#"{{"op":"disburse_takings_loan","account_id":"{vendor}","loan_id":400,"product_id":7,"amount":10000,"fee":1400,"share":"13","final_on":"2027-01-01"}}"#
+        ),
+    ] {
+        clusters.expect(Request::Json(line), &["created"]).await;
+    }
+    for (id, payee) in [(10, vendor), (11, carl), (12, carl)] {
+        clusters.expect(transfer(reserve(id + 100, anna, payee, 10_000)), &["created"]).await;
+        clusters.expect(transfer(post_of_reservation(id, id + 100)), &["created"]).await;
+    }
+    clusters.expect(reversal(12, carl, anna, 10_000), &["created"]).await;
+    for payment in [11, reversal_id(TransferId::new(12)).get()] {
+        let request = reversal(payment, vendor, anna, 10_000);
+        assert_eq!(clusters.sharded_cluster.send(&request).await.unwrap(), ["payee_not_allowed"]);
+    }
+    let lookup = r#"{"op":"lookup_takings_loans","ids":[400]}"#;
+    let loan = clusters.sharded_cluster.client.execute(lookup).await.unwrap();
+    assert!(loan.contains(r#""repaid":"1300""#), "{loan}");
+    clusters.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn account_opening_cannot_reference_a_clearing_account() {
+    let [anna, bea, carl, ..] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &[anna, carl], 1_000).await;
+    clusters.expect(transfer(pay(10, anna, carl, 10)), &["created"]).await;
+    let clearing = clearing_account(1, 2, CNY).unwrap();
+    for (id, contra_account_id) in [(clearing, BANK), (bea, clearing)] {
+        let request = Request::AccountOpenings(vec![AccountOpening {
+            account: Account { id, ledger: CNY, code: Code::new(2), ..Account::default() },
+            limit: Amount::ZERO,
+            opening_debit: Amount::ZERO,
+            opening_credit: Amount::new(5),
+            contra_account_id,
+            transfer_id: TransferId::new(11),
+            reserved: [0; 3],
+        }]);
+        for cluster in [&clusters.single_shard_cluster, &clusters.sharded_cluster] {
+            let error = cluster.send(&request).await.unwrap_err();
+            assert!(error.contains("clearing account"), "{error}");
+        }
+    }
+    clusters.finish().await;
 }

@@ -7,9 +7,9 @@ use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTrans
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::replies;
-use fen_book::clearing::{self, Step, clearing_account, is_clearing, step_id};
-use fen_book::purpose::RemotePayee;
+use fen_book::clearing::{self, NO_TRANSFER, Step, clearing_account, is_clearing, step_id};
 use fen_book::purpose::rule::SpendingRule;
+use fen_book::purpose::{PaymentStep, RemotePayee};
 use fen_book::{
     AccountId, Amount, Command, CreateTransferStatus as Status, TimestampedStatus, Transfer, TransferFlags,
     TransferId,
@@ -62,6 +62,7 @@ impl ShardLedger {
         let mut steps = Vec::with_capacity(events.len());
         let mut records: Vec<Transfer> = Vec::with_capacity(events.len());
         let mut payees = BTreeMap::new();
+        let mut reversals = BTreeMap::new();
         let mut clearing = ClearingAccounts::default();
         let (mut has_outgoing, mut needs_code) = (false, false);
         for index in 0..events.len() {
@@ -82,6 +83,11 @@ impl ShardLedger {
                     payees.insert(hold.id, RemotePayee { account, code });
                 }
             }
+            if steps::reversed_reservation_of(&events[index]).is_some()
+                && matches!(step, SourceShardAction::PayToOtherShard(_))
+            {
+                reversals.insert(events[index].id, events[index]);
+            }
             needs_code |= matches!(step, SourceShardAction::NeedsPayeeAccountCode);
             steps.push(step);
             records.extend(record);
@@ -101,6 +107,9 @@ impl ShardLedger {
         if !payees.is_empty() {
             self.storage.set_remote_payees(payees);
         }
+        if !reversals.is_empty() && self.storage.book().behaviour().verifies_cross_shard_reversals() {
+            self.mark_reversals_of_posted_legs(events, reversals)?;
+        }
         if has_outgoing {
             self.storage.allow_cross_shard_steps();
         }
@@ -112,6 +121,52 @@ impl ShardLedger {
         }
         let outcomes = self.post_with_receivable_payments(proposal, &records, due)?;
         self.record_outgoing_results(events, &steps, records.iter().zip(outcomes))
+    }
+
+    /// Marks the reversals of posted cross-shard reservations with the local records that the book compares them to.
+    #[cold]
+    fn mark_reversals_of_posted_legs(
+        &mut self,
+        events: &[Transfer],
+        mut reversals: BTreeMap<TransferId, Transfer>,
+    ) -> io::Result<()> {
+        // The book finds a mark by id, so a different event with the same id would be exempt too.
+        for event in events {
+            if reversals.get(&event.id).is_some_and(|reversal| reversal != event) {
+                reversals.remove(&event.id);
+            }
+        }
+        let mut marks = BTreeMap::new();
+        for (id, reversal) in reversals {
+            if let Some(post) = self.post_of_reversed_leg(&reversal)? {
+                marks.insert(id, PaymentStep::TakesBack(post));
+            }
+        }
+        self.storage.set_cross_shard_payment_steps(marks);
+        Ok(())
+    }
+
+    /// Returns the id of the record that ended the leg of a reversed reservation. Returns [`NO_TRANSFER`], which makes
+    /// the book reject the reversal, if the debited account was not the payee, and `None` if the leg is still open.
+    fn post_of_reversed_leg(&self, reversal: &Transfer) -> io::Result<Option<TransferId>> {
+        let Some(reservation) = steps::reversed_reservation_of(reversal) else { return Ok(None) };
+        let leg_id = step_id(reservation, Step::Leg);
+        let is_payee = self.find_transfer_record(leg_id)?.is_some_and(|leg| {
+            leg.credit_account_id == reversal.debit_account_id
+                && steps::is_from_reservation_source(reversal, &leg)
+        });
+        if !is_payee {
+            return Ok(Some(NO_TRANSFER));
+        }
+        if self.storage.book().pendings().get(leg_id).is_some() {
+            return Ok(None);
+        }
+        // If a step's id was taken, the step has the id that is derived from the taken one.
+        let mut id = step_id(reservation, Step::LegEnd);
+        while self.find_transfer_record(id)?.is_some_and(|record| record.ended_pending_id() != leg_id) {
+            id = step_id(id, Step::LegEnd);
+        }
+        Ok(Some(id))
     }
 
     /// Builds the results of a batch that needs payees' account codes. None of its events is executed, because a later

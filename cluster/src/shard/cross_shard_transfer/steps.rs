@@ -3,7 +3,8 @@
 //! ```text
 //! out      128-byte records as the client sent them. A cross-shard one has the flag [`CROSS_SHARD_FLAG`], and its
 //!          timestamp field holds the target shard's number and, if the payer's rule requires it, the code of
-//!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED_FLAG`] in every step
+//!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED_FLAG`] in every step.
+//!          The reversal of a posted reservation identifies that reservation: see [`with_reversed_reservation`]
 //!          response: a 16-byte result for each, with a [`EventDisposition`] in byte 10
 //! in       16 bytes: source and target shard u32, zeros; then the transfers as the source reserved them,
 //!          marked [`TransferFlags::TO_OTHER_SHARD`] if they have one record on each side. The pair identifies
@@ -19,8 +20,11 @@
 use crate::shard::error::CommandRecordsError;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
+use fen_book::clearing::{SHARD_NUMBER_MAX, is_clearing};
 use fen_book::receivables::SALE_CODE;
-use fen_book::{Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    AccountId, Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId,
+};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The command kind numbers.
@@ -130,12 +134,55 @@ pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
     (mark & PAYEE_CODE_KNOWN_BIT != 0).then_some(Code::new(code))
 }
 
+/// The bit offset of the reversed reservation's source shard in the timestamp field of a marked transfer.
+const RESERVATION_SOURCE_SHIFT: u32 = 49;
+
+/// Returns the source shard in the id of a clearing account, or zero for any other account. [`fen_book::clearing`]
+/// defines the layout, which never changes.
+fn source_of_clearing_account(account: AccountId) -> u64 {
+    let source = u64::try_from((account.get() >> 20) & u128::from(SHARD_NUMBER_MAX)).ok();
+    source.filter(|_| is_clearing(account)).unwrap_or(0)
+}
+
+#[inline]
+fn reversed_reservation_source(marked: &Transfer) -> u64 {
+    (marked.timestamp.get() >> RESERVATION_SOURCE_SHIFT) & u64::from(SHARD_NUMBER_MAX)
+}
+
+/// Adds the cross-shard reservation that `post` ended to a reversal of that post, which is marked as cross-shard and
+/// has no pending id. An id is unique only within a shard, so the mark includes the reservation's source shard. Since
+/// behaviour version 6.
+pub(crate) fn with_reversed_reservation(marked: &Transfer, post: &Transfer) -> Transfer {
+    let source = source_of_clearing_account(post.credit_account_id);
+    assert_ne!(source, 0, "the post must credit a clearing account");
+    let timestamp = Timestamp::new(marked.timestamp.get() | (source << RESERVATION_SOURCE_SHIFT));
+    Transfer { pending_id: post.pending_id, timestamp, ..*marked }
+}
+
+/// Returns the id of the reservation that [`with_reversed_reservation`] added, if any.
+#[inline]
+pub(crate) fn reversed_reservation_of(marked: &Transfer) -> Option<TransferId> {
+    let is_marked = marked.flags.contains(CROSS_SHARD_FLAG) && reversed_reservation_source(marked) != 0;
+    is_marked.then_some(marked.pending_id)
+}
+
+/// Returns whether a leg came from the source shard of the reservation that [`with_reversed_reservation`] added.
+pub(crate) fn is_from_reservation_source(marked: &Transfer, leg: &Transfer) -> bool {
+    source_of_clearing_account(leg.debit_account_id) == reversed_reservation_source(marked)
+}
+
 /// Returns the original transfer and its target shard, if it is marked as cross-shard.
 #[inline]
 pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
     let target = u32::try_from(transfer.timestamp.get() & u64::from(u32::MAX)).ok()?;
-    let original =
-        Transfer { flags: transfer.flags.without(CROSS_SHARD_FLAG), timestamp: Timestamp::ZERO, ..*transfer };
+    let pending_id =
+        if reversed_reservation_of(transfer).is_some() { TransferId::ZERO } else { transfer.pending_id };
+    let original = Transfer {
+        pending_id,
+        flags: transfer.flags.without(CROSS_SHARD_FLAG),
+        timestamp: Timestamp::ZERO,
+        ..*transfer
+    };
     transfer.flags.contains(CROSS_SHARD_FLAG).then_some((original, target))
 }
 

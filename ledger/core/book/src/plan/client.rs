@@ -64,6 +64,12 @@ impl PlanningView<'_> {
         {
             return request.reject_with(status);
         }
+        // The target shard does not know the payee of a posted reservation, so it relies on this comparison.
+        if self.reverses_posted_leg(request.transfer)
+            && !matches!(self.classify_spending(request), Ok(SpendingKind::Reversal(_)))
+        {
+            return request.reject_with(Status::PayeeNotAllowed);
+        }
         Ok(plan)
     }
 
@@ -86,7 +92,7 @@ impl PlanningView<'_> {
         if !moves || (payer.is_none() && !is_closed) {
             return None;
         }
-        match self.classify_restricted_spending(request) {
+        match self.classify_spending(request) {
             Err(status) => Some(status),
             Ok(SpendingKind::CountedPayment | SpendingKind::Reversal(_)) if is_closed => {
                 Some(Status::CustomerIsClosed)

@@ -3,9 +3,9 @@
 //! A transfer with a reversal's id is exempt only if it mirrors the payment; otherwise it is an ordinary payment.
 //! Across shards, each shard compares it with its own record of the payment.
 //!
-//! **Limits.** If a cross-shard payment was reserved first and posted later, the payee's shard does not know the id
-//! of the post and the payer's shard does not know the payee. Neither can confirm that a reversal debits that payee,
-//! so the debited account is checked as for an ordinary payment.
+//! If a cross-shard payment was reserved first and posted later, the payee's shard does not know the id of the post.
+//! The owner of its log marks the reversal with the id of the local record that posted the leg
+//! ([`PaymentStep::TakesBack`]). Without that mark, the debited account is checked as for an ordinary payment.
 
 use super::{BalanceEffect, PlanningView, TransferPlan, TransferRequest};
 use crate::bank_ids::{Originator, is_bank_generated_id};
@@ -92,43 +92,21 @@ fn is_bank_posting(record: &Transfer) -> bool {
         || matches!(code, CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
 }
 
+/// Returns whether a record posts the leg of a cross-shard reservation on the payee's shard.
+fn is_post_of_leg(record: &Transfer) -> bool {
+    record.flags.contains(TransferFlags::POST_PENDING_TRANSFER) && is_clearing(record.debit_account_id)
+}
+
 fn is_loan_code(code: u16) -> bool {
     code > EVENT_CODE && code <= DAY_END_CODE
 }
 
 impl PlanningView<'_> {
-    /// Classifies a transfer. An outgoing reversal of a payment that this shard has no record of counts as a
-    /// reversal, and the other shard compares its amount and payee.
+    /// Classifies a transfer for blocks, limits, rules, holds and refunds.
     ///
     /// # Errors
     /// Returns an error if the transfer reverses a cross-shard payment that does not match or was never made.
     pub(crate) fn classify_spending(&self, request: TransferRequest<'_>) -> Result<SpendingKind, Status> {
-        self.classify_spending_or(request, SpendingKind::Reversal(PaymentTimestamps::default()))
-    }
-
-    /// Classifies a transfer for blocks, limits, rules and holds. Only a local record of the payment exempts a
-    /// reversal from them.
-    ///
-    /// # Errors
-    /// Same as [`Self::classify_spending`].
-    pub(super) fn classify_restricted_spending(
-        &self,
-        request: TransferRequest<'_>,
-    ) -> Result<SpendingKind, Status> {
-        if self.book.behaviour().verifies_cross_shard_reversals() {
-            self.classify_spending_or(request, SpendingKind::CountedPayment)
-        } else {
-            self.classify_spending(request)
-        }
-    }
-
-    /// Classifies a transfer. `unverified` is the result for an outgoing reversal of a payment that this shard has
-    /// no record of.
-    fn classify_spending_or(
-        &self,
-        request: TransferRequest<'_>,
-        unverified: SpendingKind,
-    ) -> Result<SpendingKind, Status> {
         let transfer = request.transfer;
         if request.initiator == Originator::Bank || self.book.remote_claim_payments.contains(&transfer.id) {
             return Ok(SpendingKind::Exempt(Timestamp::ZERO));
@@ -151,28 +129,41 @@ impl PlanningView<'_> {
         {
             return Ok(SpendingKind::CountedPayment);
         }
-        // A payment is stored under its own id only on the payer's shard.
-        let leg = step_id(payment, Step::Leg);
-        let [first, second] = if to_clearing { [leg, payment] } else { [payment, leg] };
-        let completed_payment = self.completed_payment(first).or_else(|| self.completed_payment(second));
         let compares_both_accounts = self.book.behaviour().verifies_cross_shard_reversals()
             && transfer.flags.intersects(TransferFlags::CROSS_SHARD);
+        let completed_payment = if self.reverses_posted_leg(transfer) {
+            self.completed_payment(payment)
+        } else {
+            // A payment is stored under its own id only on the payer's shard.
+            let leg = step_id(payment, Step::Leg);
+            let [first, second] = if to_clearing { [leg, payment] } else { [payment, leg] };
+            // A client cannot name the post of a leg, because its id means nothing to the payer's shard.
+            self.completed_payment(first)
+                .or_else(|| self.completed_payment(second))
+                .filter(|paid| !(compares_both_accounts && is_post_of_leg(&paid.record)))
+        };
         let Some(completed_payment) = completed_payment else {
-            // Only the payer's shard knows about a payment that was reserved first and posted later.
-            return if to_clearing {
-                Ok(unverified)
-            } else if from_clearing && !compares_both_accounts {
+            return if compares_both_accounts {
+                // `plan_transfer_in_command` rejects a client's reversal of an unknown payment.
+                Ok(SpendingKind::CountedPayment)
+            } else if to_clearing {
+                // Only the payer's shard knows about a payment that was reserved first and posted later.
+                Ok(SpendingKind::Reversal(PaymentTimestamps::default()))
+            } else if from_clearing {
                 Err(Status::PayeeNotAllowed)
             } else {
-                // `plan_transfer_in_command` rejects a client's reversal of an unknown payment.
                 Ok(SpendingKind::CountedPayment)
             };
         };
-        if is_reversal(&completed_payment.record) || is_loan_code(completed_payment.record.code.get()) {
-            return Ok(SpendingKind::CountedPayment);
-        }
+        let is_irreversible =
+            is_reversal(&completed_payment.record) || is_loan_code(completed_payment.record.code.get());
         if compares_both_accounts {
-            return completed_payment.classify_cross_shard_reversal(transfer);
+            // The source shard may have another record with the payment's id, so the accounts are always compared.
+            let kind = completed_payment.classify_cross_shard_reversal(transfer)?;
+            return Ok(if is_irreversible { SpendingKind::CountedPayment } else { kind });
+        }
+        if is_irreversible {
+            return Ok(SpendingKind::CountedPayment);
         }
         let is_same = completed_payment.amount == transfer.amount
             && (to_clearing || completed_payment.record.debit_account_id == transfer.credit_account_id)
@@ -184,6 +175,13 @@ impl PlanningView<'_> {
         } else {
             Ok(SpendingKind::CountedPayment)
         }
+    }
+
+    /// Returns whether an outgoing transfer is marked as the reversal of a posted cross-shard reservation.
+    pub(super) fn reverses_posted_leg(&self, transfer: &Transfer) -> bool {
+        transfer.flags.contains(TransferFlags::TO_OTHER_SHARD)
+            && self.book.behaviour().verifies_cross_shard_reversals()
+            && matches!(self.book.payment_steps.get(&transfer.id), Some(PaymentStep::TakesBack(_)))
     }
 
     /// Returns whether a transfer replaces an earlier reservation. Whatever was allowed then remains allowed,

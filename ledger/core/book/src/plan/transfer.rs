@@ -225,8 +225,7 @@ impl PlanningView<'_> {
         amount: Amount,
     ) -> Result<SpendingKind, TransferRejection> {
         let TransferAccounts { debit, credit, .. } = sides;
-        let spending =
-            self.classify_restricted_spending(request).or_else(|status| request.reject_with(status))?;
+        let spending = self.classify_spending(request).or_else(|status| request.reject_with(status))?;
         if matches!(spending, SpendingKind::Reversal(_)) && self.is_customer_closed(credit) {
             return request.reject_with(Status::CustomerIsClosed);
         }
