@@ -7,6 +7,7 @@
 //!                           \-> peers' proposers  \--> machine (the book)
 //! ```
 
+mod departed_replicas;
 mod shard_supervisor;
 
 use crate::config::Config;

@@ -19,7 +19,7 @@ use crate::types::{GroupId, SnapshotPart};
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_store::disk::{Disk, File};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::io;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
@@ -149,6 +149,13 @@ impl SnapshotInbox {
             .run_blocking(move || IncomingSnapshot::plan_snapshot_transfer(store, group, parts, local))
             .await
             .flatten()
+    }
+
+    /// Returns the groups that have received parts, in ascending order.
+    pub async fn groups_with_parts(&self) -> io::Result<BTreeSet<GroupId>> {
+        let store = self.store.clone();
+        let names = self.executor.run_blocking(move || store.disk.list(&store.directory)).await.flatten()?;
+        Ok(names.iter().filter_map(|name| name.split_once('-')?.0.parse().ok().map(GroupId)).collect())
     }
 
     /// Discards the received parts, because a snapshot of the group has taken effect or the replica has

@@ -38,6 +38,9 @@ mod inbox;
 mod lease;
 mod log;
 mod log_commands;
+#[cfg(not(test))]
+mod log_compaction;
+mod log_usage;
 mod log_writer;
 #[cfg(feature = "mutations")]
 pub mod mutations;
@@ -69,6 +72,7 @@ pub use executor::{BackgroundWorker, Executor, LatencyModel};
 #[cfg(not(test))]
 pub use group::ReplicationGroup;
 pub use inbox::{IncomingSnapshot, SnapshotInbox};
+pub use log_usage::LogUsage;
 pub use log_writer::LogWriter;
 #[cfg(not(test))]
 pub use receive::{ForwardHandler, ForwardHandlerError, GroupRegistry, forward_to_leader};

@@ -99,6 +99,48 @@ impl GroupLog {
         self.in_memory_tail.lock_state().release_retention_through(through);
     }
 
+    fn truncate(&self, from: u64) -> io::Result<()> {
+        {
+            let mut state = self.in_memory_tail.lock_state();
+            state.truncate(from);
+            state.unwritten_removal_count += 1;
+        }
+        self.send(LogCommand::Truncate { group: self.group, from, tail: self.tail() })
+    }
+
+    /// Purges the entries up to `up_to`, except for those that are retained for another consumer.
+    pub(crate) async fn purge_unless_retained(&self, up_to: LogPosition) -> io::Result<()> {
+        let Some(up_to) = self.in_memory_tail.lock_state().purgeable_through(up_to) else { return Ok(()) };
+        self.purge_through(up_to).await
+    }
+
+    async fn purge_through(&self, up_to: LogPosition) -> io::Result<()> {
+        let has_new_terms = {
+            let mut state = self.in_memory_tail.lock_state();
+            let term_before = state.purged_term();
+            state.purge(up_to);
+            state.unwritten_removal_count += 1;
+            term_before < Some(up_to.term)
+        };
+        let (group, tail) = (self.group, self.tail());
+        self.send_and_wait(|completion| LogCommand::Purge { group, up_to, has_new_terms, tail, completion })
+            .await
+    }
+
+    /// Purges the committed entries of a stopped group and truncates the others.
+    pub(crate) async fn discard_entries(&self) -> io::Result<()> {
+        let (purged, last) = self.in_memory_tail.purged_and_last_positions();
+        {
+            let mut state = self.in_memory_tail.lock_state();
+            state.last_discarded = state.last_discarded.max(last);
+        }
+        let at = self.last_committed();
+        self.send(LogCommand::SaveCommitIndex { group: self.group, at, tail: self.tail() })?;
+        let Some(committed) = at.max(purged) else { return self.truncate(0) };
+        self.truncate(committed.index + 1)?;
+        self.purge_through(committed).await
+    }
+
     /// Reads entries in `start..end`, up to the size limit of one read.
     pub(crate) async fn read(&self, start: u64, end: u64) -> io::Result<Vec<RaftEntry>> {
         let contents = self.in_memory_tail.entry_contents(start, end, READ_BYTES_MAX);
@@ -237,7 +279,7 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
     async fn save_committed(&mut self, committed: Option<LogId>) -> Result<(), io::Error> {
         let Some(at) = committed.map(LogPosition::from_log_id) else { return Ok(()) };
         self.in_memory_tail.lock_state().record_commit(at);
-        self.send(LogCommand::SaveCommitIndex { group: self.group, at, tail: self.in_memory_tail.clone() })
+        self.send(LogCommand::SaveCommitIndex { group: self.group, at: Some(at), tail: self.tail() })
     }
 
     async fn read_committed(&mut self) -> Result<Option<LogId>, io::Error> {
@@ -264,24 +306,11 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
         {
             return Err(io::Error::other(leader_missing_entries_message(committed.index, from)));
         }
-        self.in_memory_tail.lock_state().truncate(from);
-        self.send(LogCommand::Truncate { group: self.group, from })
+        self.truncate(from)
     }
 
     async fn purge(&mut self, log_id: LogId) -> Result<(), io::Error> {
-        let (up_to, has_new_terms) = {
-            let mut state = self.in_memory_tail.lock_state();
-            let Some(up_to) = state.purgeable_through(LogPosition::from_log_id(log_id)) else {
-                return Ok(());
-            };
-            let term_before = state.purged_term();
-            state.purge(up_to);
-            (up_to, term_before < Some(up_to.term))
-        };
-        if let Some(vote) = self.in_memory_tail.vote().filter(|_| has_new_terms) {
-            self.save_vote(&vote).await?;
-        }
-        self.send_and_wait(|done| LogCommand::Purge { group: self.group, up_to, completion: done }).await
+        self.purge_unless_retained(LogPosition::from_log_id(log_id)).await
     }
 }
 

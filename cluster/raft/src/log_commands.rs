@@ -38,9 +38,16 @@ pub(crate) enum LogCommand {
     /// Persists a vote and the term starts of purged entries.
     SaveVote { group: GroupId, vote: Vote, purged_terms: TermStartIndexes, completion: CompletionNotifier },
     /// Persists a group's commit index and what is known about the other replicas' logs. Not urgent.
-    SaveCommitIndex { group: GroupId, at: LogPosition, tail: Arc<SharedLogTail> },
+    SaveCommitIndex { group: GroupId, at: Option<LogPosition>, tail: Arc<SharedLogTail> },
     /// Discards the entries from this index on.
-    Truncate { group: GroupId, from: u64 },
+    Truncate { group: GroupId, from: u64, tail: Arc<SharedLogTail> },
     /// Purges entries up to this position, then recycles the segments that no group needs any more.
-    Purge { group: GroupId, up_to: LogPosition, completion: CompletionNotifier },
+    Purge {
+        group: GroupId,
+        up_to: LogPosition,
+        /// Whether the term starts of the purged entries have changed, and must be persisted first.
+        has_new_terms: bool,
+        tail: Arc<SharedLogTail>,
+        completion: CompletionNotifier,
+    },
 }

@@ -11,12 +11,13 @@ use crate::executor::{Executor, JobReceiver, JobSender, QueueClosed};
 use crate::idle::IdleGroups;
 use crate::log::GroupLog;
 use crate::log_commands::{CompletionNotifier, LogCommand};
+use crate::log_usage::LogUsage;
 #[cfg(feature = "mutations")]
 use crate::mutations::{self, InjectableBug};
 use crate::peer_logs::PeerLogProgressMap;
 use crate::tail::{LogTailState, SharedLogTail};
 use crate::term_starts::TermStartIndexes;
-use crate::types::{GroupId, LogPosition, RaftEntry};
+use crate::types::{GroupId, LogPosition, RaftEntry, Vote};
 use crate::witness::LocalLogsView;
 use fen_book::Timestamp;
 use fen_store::disk::Disk;
@@ -54,6 +55,7 @@ pub struct LogWriter {
     /// The maximum bytes of each group's log retained for archiving.
     archive_backlog_bytes_max: Option<u64>,
     failure_receiver: watch::Receiver<Option<String>>,
+    usage: watch::Receiver<LogUsage>,
     disk_space: DiskSpace,
     opened_at: tokio::time::Instant,
     idle_groups: Arc<IdleGroups>,
@@ -83,6 +85,11 @@ impl LogWriter {
         let log_tails_by_group = Arc::new(Mutex::new(tails.collect::<HashMap<_, _>>()));
         let (command_sender, command_queue) = executor.create_job_queue(LOG_COMMAND_QUEUE_CAPACITY);
         let (failure_sender, failure_receiver) = watch::channel(None);
+        let (usage_sender, usage) = watch::channel(LogUsage {
+            current_segment: wal.current_segment(),
+            segment_bytes: options.segment_bytes,
+            retained_bytes: retained_bytes(&log_tails_by_group),
+        });
         let wal_reader = wal.reader();
         let disk_space = DiskSpace::default();
         let worker = LogWorker {
@@ -92,6 +99,7 @@ impl LogWriter {
             log_tails_by_group: log_tails_by_group.clone(),
             staged_writes: Vec::new(),
             failure_sender,
+            usage_sender,
             disk_space: disk_space.clone(),
             disk_reserve_state: DiskReserveState::default(),
         };
@@ -109,6 +117,7 @@ impl LogWriter {
             cache_bytes_max,
             archive_backlog_bytes_max,
             failure_receiver,
+            usage,
             disk_space,
             opened_at: tokio::time::Instant::now(),
             idle_groups: Arc::default(),
@@ -182,6 +191,31 @@ impl LogWriter {
             .map_or(0, |position| position.index)
     }
 
+    /// Watches the extent of the log, which changes with each new segment.
+    pub fn watch_usage(&self) -> watch::Receiver<LogUsage> {
+        self.usage.clone()
+    }
+
+    /// Returns the groups whose old entries keep too many segments from being reused, in ascending order. A running group
+    /// purges such entries itself. `replay_bytes_max` is the log size between two checkpoints.
+    pub fn pinning_groups(&self, replay_bytes_max: u64) -> Vec<GroupId> {
+        let oldest_allowed = self.usage.borrow().oldest_allowed_segment(replay_bytes_max);
+        let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut pinning: Vec<GroupId> = groups
+            .iter()
+            .filter(|(_, tail)| tail.lock_state().last_index_before_segment(oldest_allowed).is_some())
+            .map(|(group, _)| *group)
+            .collect();
+        pinning.sort_unstable();
+        pinning
+    }
+
+    /// Discards all entries of a stopped group of which this node is not a replica. The vote is kept. If the replica
+    /// returns, its state machine must first be restored up to the [last purged entry](Self::last_purged_index).
+    pub async fn discard_stopped_group_log(&self, group: GroupId) -> io::Result<()> {
+        self.group_log(group).discard_entries().await
+    }
+
     /// Returns a view of the logs that is used to detect stale copies of disks.
     pub fn witness(&self) -> LocalLogsView {
         LocalLogsView::new(self.log_tails_by_group.clone())
@@ -196,6 +230,11 @@ impl LogWriter {
     pub fn failed(&self) -> watch::Receiver<Option<String>> {
         self.failure_receiver.clone()
     }
+}
+
+fn retained_bytes(log_tails_by_group: &Mutex<HashMap<GroupId, Arc<SharedLogTail>>>) -> u64 {
+    let groups = log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+    groups.values().map(|tail| tail.lock_state().retained_bytes()).sum()
 }
 
 fn log_position(index: LogIndex, term: u64) -> LogPosition {
@@ -224,6 +263,10 @@ fn apply_recovered_frame(
                 COMMITTED_METADATA_KEY => {
                     state.set_committed(reader.optional_log_id()?.map(LogPosition::from_log_id));
                     state.peer_log_progress = PeerLogProgressMap::read(&mut reader)?;
+                    // Earlier releases neither write nor read this field.
+                    if reader.expect_end().is_err() {
+                        state.last_discarded = reader.optional_log_id()?.map(LogPosition::from_log_id);
+                    }
                 }
                 _unknown => {
                     return Err(codec::malformed_message_error("group metadata record has an unknown key"));
@@ -252,6 +295,7 @@ struct LogWorker {
     /// Commands that are staged but not yet durable.
     staged_writes: Vec<StagedWrite>,
     failure_sender: watch::Sender<Option<String>>,
+    usage_sender: watch::Sender<LogUsage>,
     disk_space: DiskSpace,
     disk_reserve_state: DiskReserveState,
 }
@@ -297,6 +341,7 @@ impl LogWorker {
                     self.stage_queued_commands(command).await?;
                     if self.disk_reserve_state.segment_at_last_check != Some(self.wal.current_segment()) {
                         self.ensure_spare_segment()?;
+                        self.publish_usage();
                     }
                     has_unflushed = self.staged_writes.is_empty();
                     #[cfg(feature = "mutations")]
@@ -321,6 +366,13 @@ impl LogWorker {
                 Err(QueueClosed) => return self.commit(),
             }
         }
+    }
+
+    fn publish_usage(&self) {
+        let retained_bytes = retained_bytes(&self.log_tails_by_group);
+        self.usage_sender.send_modify(|usage| {
+            (usage.current_segment, usage.retained_bytes) = (self.wal.current_segment(), retained_bytes);
+        });
     }
 
     /// Ensures that a spare segment exists. If there is no space for one, marks the node as low on disk
@@ -391,44 +443,61 @@ impl LogWorker {
             {
                 completion_notifier.complete(Ok(()));
             }
-            #[cfg(feature = "mutations")]
-            LogCommand::Truncate { .. } if mutations::is_injected(InjectableBug::ForgottenTruncation) => {}
-            LogCommand::SaveVote { group, vote, purged_terms: freed, completion: completion_notifier } => {
-                let mut encoder = BytesWriter::default();
-                freed.write(encoder.vote(&vote));
-                let body = encoder.finish();
-                let keep = WalControl::PersistBlob {
-                    group: wal::GroupId::new(group.0),
-                    blob_id: VOTE_METADATA_KEY,
-                    body: &body,
-                };
-                self.stage_control_record(&keep).await?;
+            LogCommand::SaveVote { group, vote, purged_terms, completion: completion_notifier } => {
+                self.stage_vote(group, &vote, &purged_terms).await?;
                 self.staged_writes.push(StagedWrite { completion_notifier, entry_positions: None });
             }
             LogCommand::SaveCommitIndex { group, at, tail } => {
                 let mut encoder = BytesWriter::default();
-                tail.lock_state().peer_log_progress.write(encoder.optional_log_id(Some(&at.log_id())));
-                let body = encoder.finish();
-                let keep = WalControl::PersistBlob {
-                    group: wal::GroupId::new(group.0),
-                    blob_id: COMMITTED_METADATA_KEY,
-                    body: &body,
-                };
-                self.stage_control_record(&keep).await?;
+                {
+                    let state = tail.lock_state();
+                    state.peer_log_progress.write(encoder.optional_log_id(at.map(LogPosition::log_id).as_ref()));
+                    if let Some(discarded) = state.last_discarded {
+                        encoder.optional_log_id(Some(&discarded.log_id()));
+                    }
+                }
+                self.stage_metadata(group, COMMITTED_METADATA_KEY, encoder).await?;
             }
-            LogCommand::Truncate { group, from } => {
-                let from = LogIndex::new(from);
-                self.stage_control_record(&WalControl::Truncate {
-                    group: wal::GroupId::new(group.0),
-                    from_index: from,
-                })
-                .await?;
+            LogCommand::Truncate { group, from, tail } => {
+                tail.lock_state().unwritten_removal_count -= 1;
+                #[cfg(feature = "mutations")]
+                if mutations::is_injected(InjectableBug::ForgottenTruncation) {
+                    return Ok(());
+                }
+                let (group, from_index) = (wal::GroupId::new(group.0), LogIndex::new(from));
+                self.stage_control_record(&WalControl::Truncate { group, from_index }).await?;
             }
-            LogCommand::Purge { group, up_to, completion: completion_notifier } => {
+            LogCommand::Purge { group, up_to, has_new_terms, tail, completion: completion_notifier } => {
+                // The vote is read here, so that a purge from another task never overwrites a newer one.
+                if let Some(vote) = tail.vote().filter(|_| has_new_terms) {
+                    let purged_terms = tail.lock_state().purged_term_starts.clone();
+                    self.stage_vote(group, &vote, &purged_terms).await?;
+                }
+                tail.lock_state().unwritten_removal_count -= 1;
                 self.purge(group, up_to, completion_notifier).await?;
             }
         }
         Ok(())
+    }
+
+    async fn stage_vote(
+        &mut self,
+        group: GroupId,
+        vote: &Vote,
+        purged_terms: &TermStartIndexes,
+    ) -> Result<(), WalError> {
+        #[cfg(feature = "mutations")]
+        if mutations::is_injected(InjectableBug::LostVote) {
+            return Ok(());
+        }
+        let mut encoder = BytesWriter::default();
+        purged_terms.write(encoder.vote(vote));
+        self.stage_metadata(group, VOTE_METADATA_KEY, encoder).await
+    }
+
+    async fn stage_metadata(&mut self, group: GroupId, key: u16, mut body: BytesWriter) -> Result<(), WalError> {
+        let (group, body) = (wal::GroupId::new(group.0), body.finish());
+        self.stage_control_record(&WalControl::PersistBlob { group, blob_id: key, body: &body }).await.map(drop)
     }
 
     async fn stage_entry(&mut self, group: GroupId, entry: &RaftEntry) -> Result<FramePosition, WalError> {
@@ -530,98 +599,4 @@ impl LogWorker {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tail::EntryContent;
-    use crate::types::EntryBatch;
-    use bytes::Bytes;
-    use fen_store::disk::MemoryDisk;
-    use openraft::EntryPayload;
-
-    const TEST_GROUP: GroupId = GroupId(3);
-
-    fn sample_entry(index: u64) -> RaftEntry {
-        let body = Bytes::from(vec![7; 5_000]);
-        let log_id = LogPosition { term: 1, index }.log_id();
-        RaftEntry { log_id, payload: EntryPayload::Normal(EntryBatch { timestamp: index, body }) }
-    }
-
-    fn ignored_completion() -> CompletionNotifier {
-        CompletionNotifier::CallerChannel(tokio::sync::oneshot::channel().0)
-    }
-
-    /// Creates a worker for one group with small segments.
-    fn test_worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<SharedLogTail>) {
-        let options = WalOptions { segment_bytes: 32 << 10, ..WalOptions::new(1) };
-        let mut visit = |_: FramePosition, _: RecoveredFrame<'_>| Ok(());
-        let (wal, _) = Wal::open(disk, Path::new("wal"), &options, SegmentNumber::FIRST, &mut visit).unwrap();
-        let tail = Arc::new(SharedLogTail::new(LogTailState::default(), 1));
-        let log_tails_by_group = Arc::new(Mutex::new(HashMap::from([(TEST_GROUP, tail.clone())])));
-        let (command_queue, failure_sender) = (JobReceiver::never(), watch::channel(None).0);
-        let worker = LogWorker {
-            executor: Executor::Threads,
-            wal,
-            command_queue,
-            log_tails_by_group,
-            staged_writes: Vec::new(),
-            failure_sender,
-            disk_space: DiskSpace::default(),
-            disk_reserve_state: DiskReserveState::default(),
-        };
-        (worker, tail)
-    }
-
-    #[tokio::test]
-    async fn stopping_node_does_not_wait_for_disk_space() {
-        let disk = Arc::new(MemoryDisk::new());
-        let (mut worker, tail) = test_worker(disk.clone());
-        disk.set_capacity(Some(disk.used_bytes()));
-        worker.disk_space.close();
-        let entries: Vec<RaftEntry> = (0..30).map(sample_entry).collect();
-        let result = worker
-            .write(LogCommand::AppendEntries {
-                group: TEST_GROUP,
-                entries,
-                tail,
-                completion: ignored_completion(),
-            })
-            .await;
-        assert!(matches!(result, Err(WalError::DiskFull { .. })), "{result:?}");
-    }
-
-    /// Entries and a purge are queued together, and the entries fill several segments before any of them has
-    /// a position.
-    #[tokio::test]
-    async fn purge_keeps_segments_of_staged_entries() {
-        let (mut worker, tail) = test_worker(Arc::new(MemoryDisk::new()));
-        let reader = worker.wal.reader();
-
-        let entries: Vec<RaftEntry> = (0..30).map(sample_entry).collect();
-        tail.append(&entries);
-        worker
-            .write(LogCommand::AppendEntries {
-                group: TEST_GROUP,
-                entries,
-                tail: tail.clone(),
-                completion: ignored_completion(),
-            })
-            .await
-            .unwrap();
-        let up_to = LogPosition { term: 1, index: 0 };
-        tail.lock_state().purge(up_to);
-        worker
-            .write(LogCommand::Purge { group: TEST_GROUP, up_to, completion: ignored_completion() })
-            .await
-            .unwrap();
-
-        let contents = tail.entry_contents(1, 30, usize::MAX);
-        assert_eq!(contents.len(), 29);
-        for content in contents {
-            let EntryContent::OnDisk { log_position: place, position } = content else {
-                panic!("no entry should be cached")
-            };
-            let stored = reader.read(position).unwrap();
-            assert_eq!(stored.entry().map(|entry| entry.index.get()), Some(place.index));
-        }
-    }
-}
+mod tests;

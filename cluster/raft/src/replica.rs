@@ -12,6 +12,7 @@ use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
 use crate::lease::LeaderContact;
 use crate::log::{GroupLog, leader_missing_entries_message};
+use crate::log_compaction::purge_pinning_entries;
 #[cfg(feature = "mutations")]
 use crate::mutations::{self, InjectableBug};
 use crate::network::PeerClientFactory;
@@ -119,6 +120,8 @@ impl Replica {
                 halt_reason: Arc::default(),
             };
             task::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
+            let usage = context.log_writer.watch_usage();
+            task::spawn(purge_pinning_entries(replica.clone(), usage, context.replay_bytes_max));
             Ok(replica)
         })
     }

@@ -63,6 +63,10 @@ pub(crate) struct LogTailState {
     pub(crate) peer_log_progress: PeerLogProgressMap,
     /// Term starts of the entries purged here, or by a leader whose snapshot was installed.
     pub(crate) purged_term_starts: TermStartIndexes,
+    /// The last entry that was discarded after the replica had left this node. Peers may remember its acknowledgement.
+    pub(crate) last_discarded: Option<LogPosition>,
+    /// The number of purges and truncations that are applied here but not written yet. Recovery needs their entries.
+    pub(crate) unwritten_removal_count: usize,
 }
 
 /// Entries retained for another consumer after the group no longer needs them.
@@ -76,6 +80,12 @@ struct Retention {
 
 /// Per-entry overhead on top of its payload, in memory and when the log is read at startup.
 const ENTRY_OVERHEAD_BYTES: u64 = 4 << 10;
+
+impl LogTailEntry {
+    fn accounted_bytes(&self) -> u64 {
+        ENTRY_OVERHEAD_BYTES + self.wal_position.map_or(0, |position| u64::from(position.body_length))
+    }
+}
 
 impl LogTailState {
     /// Evicts durable entries, oldest first, while the cache exceeds `bytes_max` or they are old.
@@ -98,6 +108,9 @@ impl LogTailState {
 
     fn next_index(&self) -> u64 {
         self.first_log_index + self.entries.len() as u64
+    }
+    fn first_unpurged_index(&self) -> u64 {
+        self.last_purged.map_or(0, |purged| purged.index + 1)
     }
     fn tail_offset_of_index(&self, index: u64) -> Option<usize> {
         let slot = usize::try_from(index.checked_sub(self.first_log_index)?).ok()?;
@@ -148,6 +161,8 @@ impl LogTailState {
             }
         }
         self.first_cached_offset = self.first_cached_offset.min(self.entries.len());
+        // Recovery sees only the end of the discarded entries if the segment with the others was reused.
+        self.first_log_index = self.first_log_index.min(from.max(self.first_unpurged_index()));
     }
 
     /// Purges the entries up to and including `up_to`.
@@ -206,8 +221,7 @@ impl LogTailState {
         let Some(last) = last else { return Some(up_to) };
         let mut bytes = 0;
         let retained = self.entries.range(..=last).rev().take_while(|record| {
-            bytes += ENTRY_OVERHEAD_BYTES
-                + record.wal_position.map_or(0, |position| u64::from(position.body_length));
+            bytes += record.accounted_bytes();
             bytes <= retention.bytes_max
         });
         // The first retained slot must be both needed by the consumer and within the byte budget.
@@ -218,6 +232,18 @@ impl LogTailState {
             None => 0,
         };
         fits.max(needed).checked_sub(1).map(position_at)
+    }
+
+    /// Returns the size of the entries that are not purged.
+    pub(crate) fn retained_bytes(&self) -> u64 {
+        self.entries.iter().map(LogTailEntry::accounted_bytes).sum()
+    }
+
+    /// Returns the last entry that is stored in a segment before this one.
+    pub(crate) fn last_index_before_segment(&self, segment: SegmentNumber) -> Option<u64> {
+        let is_before = |record: &LogTailEntry| record.wal_position.is_some_and(|at| at.segment < segment);
+        let last = self.entries.partition_point(is_before).checked_sub(1)?;
+        Some(self.first_log_index + last as u64)
     }
 
     /// Returns the term of the last purged entry.
@@ -401,13 +427,13 @@ impl SharedLogTail {
         self.lock_state().last_committed
     }
 
-    /// Returns the oldest write-ahead log segment that still holds data of this group.
+    /// Returns the oldest write-ahead log segment that recovery of this group may need.
     pub(crate) fn oldest_segment(&self) -> Option<SegmentNumber> {
-        self.lock_state()
-            .entries
-            .front()
-            .and_then(|record| record.wal_position)
-            .map(|position| position.segment)
+        let state = self.lock_state();
+        if state.unwritten_removal_count > 0 {
+            return Some(SegmentNumber::FIRST);
+        }
+        state.entries.front().and_then(|record| record.wal_position).map(|position| position.segment)
     }
 }
 

@@ -47,7 +47,8 @@ impl LocalLogsView {
         let tail = groups.get(&GroupId(observed.group));
         let (last, voted_term) = tail.map_or((None, 0), |tail| {
             let last = tail.purged_and_last_positions().1;
-            (last, tail.lock_state().vote_term())
+            let state = tail.lock_state();
+            (last.max(state.last_discarded), state.vote_term())
         });
         let name = if observed.group == 0 {
             "the cluster directory".to_owned()

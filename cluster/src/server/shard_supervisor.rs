@@ -1,5 +1,6 @@
 //! Starts the shards that the cluster directory assigns to this node, and stops those that it removes.
 
+use super::departed_replicas;
 use crate::config::Config;
 use crate::directory::{Directory, ShardEntry};
 use crate::environment::NodeEnvironment;
@@ -17,7 +18,7 @@ use fen_net::{LinkPool, NodeId};
 use fen_raft::task;
 use fen_raft::{
     GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
-    SnapshotMetadata,
+    SnapshotMetadata, StateMachine,
 };
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -59,9 +60,13 @@ impl ShardStarter {
             peer_connections: self.peer_connections.clone(),
             snapshot_inbox: self.snapshot_inbox.clone(),
             timing: self.config.raft_timing(),
-            replay_bytes_max: self.config.limits.checkpoint_after_log_mb << 20,
+            replay_bytes_max: self.replay_bytes_max(),
             retained_log_entries: self.config.limits.retained_log_entries,
         }
+    }
+
+    fn replay_bytes_max(&self) -> u64 {
+        self.config.limits.checkpoint_after_log_mb << 20
     }
 
     fn snapshot_fetcher(&self) -> SnapshotFetcher<'_> {
@@ -76,6 +81,7 @@ impl ShardStarter {
     /// removed.
     pub(super) async fn supervise_shards(self, mut changes: watch::Receiver<Arc<Directory>>) {
         let mut failed = self.router.failed_command_registry().subscribe_to_failures();
+        let mut log_usage = self.log_writer.watch_usage();
         loop {
             let directory = changes.borrow_and_update().clone();
             self.peer_connections.handshake_context().activate_behaviour(directory.behaviour_version);
@@ -118,12 +124,16 @@ impl ShardStarter {
                     }
                 }
             }
+            if let Err(error) = Box::pin(self.free_space_of_departed_replicas()).await {
+                tracing::warn!(fault = %error, "cannot free the disk space of a replica that has moved away");
+            }
             // A replica that halts may have to restart immediately, because other replicas may already have
             // halted at the same command.
             let changed = async {
                 tokio::select! {
                     changed = changes.changed() => changed,
                     changed = failed.changed() => changed,
+                    Ok(()) = log_usage.changed() => Ok(()),
                 }
             };
             let changed = match retry_after {
@@ -134,6 +144,11 @@ impl ShardStarter {
                 return;
             }
         }
+    }
+
+    async fn free_space_of_departed_replicas(&self) -> Result<(), NodeError> {
+        departed_replicas::clear_snapshot_parts(&self.router, &self.snapshot_inbox).await?;
+        departed_replicas::discard_pinning_logs(&self.router, &self.log_writer, self.replay_bytes_max()).await
     }
 
     async fn stop_shard(&self, proposer: &Proposer) {
@@ -204,6 +219,38 @@ impl ShardStarter {
         Ok(true)
     }
 
+    /// Opens a shard's ledger. Replaces it with a copy from another replica if it is corrupt, or if it ends before the
+    /// start of the log because it was deleted or its replica has been away.
+    async fn open_state_machine(&self, id: GroupId) -> Result<ShardMachine, NodeError> {
+        let (disk, executor) = (self.environment.disk.clone(), self.environment.executor.clone());
+        let behaviour_max = self.environment.supported_versions.behaviour_version_max;
+        let disk_space = self.log_writer.disk_space().clone();
+        let open = move || {
+            let shard_dir = ShardDir::open(disk, shard_dir(id.0))?;
+            ShardMachine::open(id.0, behaviour_max, executor, shard_dir, &disk_space)
+        };
+        let open_dir = || ShardDir::open(self.environment.disk.clone(), shard_dir(id.0));
+        let purged = self.log_writer.last_purged_index(id);
+        match self.environment.executor.run_blocking(open.clone()).await? {
+            Ok(machine) if machine.meta().position.map_or(0, |position| position.index) >= purged => {
+                return Ok(machine);
+            }
+            Ok(outdated) => {
+                self.environment.executor.run_blocking(move || drop(outdated)).await?;
+                tracing::info!(shard = id.0, "shard ledger is missing or outdated; copying it from another replica");
+                let from = self.snapshot_fetcher().restore_state(id, open_dir()?, purged).await?;
+                tracing::info!(shard = id.0, %from, "shard ledger copied");
+            }
+            Err(error) if CorruptionError::is_corruption(&error) => {
+                tracing::error!(shard = id.0, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
+                let from = self.snapshot_fetcher().repair_state(id, open_dir()?, purged).await?;
+                tracing::warn!(shard = id.0, %from, "shard ledger repaired");
+            }
+            Err(error) => return Err(error.into()),
+        }
+        Ok(self.environment.executor.run_blocking(open).await??)
+    }
+
     async fn start_shard(
         &self,
         shard: &ShardEntry,
@@ -213,35 +260,7 @@ impl ShardStarter {
         if !self.ensure_parent_ledger_copy(shard, directory).await? {
             return Ok(ShardStartOutcome::InitialStateNotReady);
         }
-        let (disk, executor) = (self.environment.disk.clone(), self.environment.executor.clone());
-        let shard_path = shard_dir(shard.group);
-        let (number, behaviour_max, disk_space) = (
-            shard.group,
-            self.environment.supported_versions.behaviour_version_max,
-            self.log_writer.disk_space().clone(),
-        );
-        let open = move || {
-            ShardMachine::open(
-                number,
-                behaviour_max,
-                executor,
-                ShardDir::open(disk, shard_path)?,
-                &disk_space,
-            )
-        };
-        let machine = match self.environment.executor.run_blocking(open.clone()).await? {
-            Err(error) if CorruptionError::is_corruption(&error) => {
-                tracing::error!(shard = shard.group, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
-                let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
-                let from = self
-                    .snapshot_fetcher()
-                    .restore_state(id, shard_dir, self.log_writer.last_purged_index(id))
-                    .await?;
-                tracing::warn!(shard = shard.group, %from, "shard ledger repaired");
-                self.environment.executor.run_blocking(open).await?
-            }
-            opened => opened,
-        }?;
+        let machine = self.open_state_machine(id).await?;
         let journal = machine.shard().journal().clone();
         let repairer = repair::build_segment_repairer(
             self.router.clone(),

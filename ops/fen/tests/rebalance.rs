@@ -4,6 +4,7 @@ use crate::nodes::{Nodes, wait_until};
 use fen_api::{Client, ClientOptions};
 use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 const CUSTOMERS: u128 = 8;
@@ -137,6 +138,51 @@ async fn balancer_fills_a_new_node_respects_the_operator_and_replaces_a_lost_nod
     cluster.nodes.kill(4);
     cluster.wait_for_shards_on_new_node(0).await;
     assert_eq!(cluster.plan()["nodes"][0]["replicas"], 2, "node 1 is the only other node in zone a");
+    cluster.pay().await;
+}
+
+/// Returns the numbers of the segments in a node's write-ahead log.
+fn log_segments(cluster: &ZonedCluster, node: u64) -> BTreeSet<u64> {
+    let files = std::fs::read_dir(cluster.nodes.directory().join(format!("node-{node}/log"))).unwrap();
+    let names = files.map(|file| file.unwrap().file_name().into_string().unwrap());
+    names.filter_map(|name| name.strip_suffix(".wal")?.parse().ok()).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn quiet_and_moved_replicas_do_not_pin_the_log_and_can_return() {
+    let settings = "settle_seconds = 3600\n[limits]\nsegment_mb = 4\nreplay_mb = 1\nkept_entries = 1";
+    let mut cluster = ZonedCluster::start("2", settings).await;
+    cluster.run("add-node node-4.toml");
+    cluster.pay().await;
+    cluster.run("move-replica --group 1 --from 1 --to 4");
+    // Transfers without an id are rejected, so they grow only the logs.
+    let noise = |number: u128| number.wrapping_mul(0x9e37_79b9_7f4a_7c15_f39c_c060_5ced_c835);
+    let transfer = |number| Transfer {
+        debit_account_id: customer(number),
+        credit_account_id: customer(number),
+        amount: Amount::new(noise(number)),
+        pending_id: TransferId::new(noise(noise(number))),
+        user_data_128: noise(!number),
+        ..Transfer::default()
+    };
+    let rejected: Vec<Transfer> = (0..8_000).map(transfer).collect();
+    for node in [1, 2] {
+        let last_at_move = log_segments(&cluster, node).pop_last();
+        wait_until("the node reuses the segments from before the move", async || {
+            cluster.client.create_transfers(&rejected).await.unwrap();
+            log_segments(&cluster, node).pop_first() > last_at_move
+        })
+        .await;
+    }
+    cluster.pay().await;
+
+    // Its peers do not take the node for a stale copy, and the replica catches up from the files that it left.
+    cluster.nodes.kill(1);
+    cluster.nodes.start(1);
+    cluster.run("move-replica --group 1 --from 4 --to 1");
+    std::fs::remove_dir_all(cluster.nodes.directory().join("node-4/shards/1")).unwrap();
+    cluster.run("move-replica --group 1 --from 2 --to 4");
+    cluster.nodes.kill(3);
     cluster.pay().await;
 }
 
