@@ -368,3 +368,59 @@ async fn backup_reports_unmounted_archive_disk() {
     rename("away", "archive");
     backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap();
 }
+
+/// Renames an entry of the first shard's journal directory on every node.
+fn rename_in_journals(test_cluster: &TestCluster, from: &str, to: &str) {
+    for config in &test_cluster.configs {
+        let journal = config.data_dir.join("shards/1/journal");
+        std::fs::rename(journal.join(from), journal.join(to)).unwrap();
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn archive_that_is_missing_at_the_start_fails_backups_and_delays_old_retries() {
+    let mut test_cluster = TestCluster::bootstrap_with(1, None, &limits()).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let client = test_cluster.client.clone();
+    // The payments after the first segment take every replica's checkpoint past it.
+    let payments: Vec<Transfer> = (1..=120_000).map(|id| pay(id, BANK, customer(1), 1)).collect();
+    for batch in payments.chunks(fen_book::EVENTS_MAX) {
+        client.create_transfers(batch).await.unwrap();
+    }
+    let is_archived = async {
+        let mut moved = 0;
+        while moved < 3 {
+            let replicas = client.archive(fen_book::BusinessDate::new(80_000)).await.unwrap();
+            moved += replicas.iter().map(|replica| replica.moved).sum::<u32>();
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), is_archived)
+        .await
+        .expect("each replica should seal a segment");
+    for index in 0..3 {
+        test_cluster.stop(index).await;
+    }
+    rename_in_journals(&test_cluster, "archive", "away");
+    for index in 0..3 {
+        test_cluster.start(index).await;
+    }
+    let status = test_cluster::post(&client, pay(200_000, BANK, customer(1), 1)).await;
+    assert!(matches!(status, Status::Created | Status::Exists), "{status}");
+    let (directory, ignore_progress) = (tempfile::tempdir().unwrap(), |_progress: BackupProgress| {});
+    let error = backup::take_backup(&client, directory.path(), false, &ignore_progress)
+        .await
+        .unwrap_err()
+        .to_string();
+    assert!(error.contains("segment 0 is missing"), "{error}");
+
+    // The timeout only gives the retry time to reach the log: it cannot complete without the archive.
+    let retry = test_cluster::post(&client, payments[0]);
+    assert!(tokio::time::timeout(Duration::from_secs(1), retry).await.is_err());
+    // A waiting replica can shut down.
+    test_cluster.stop(0).await;
+    rename_in_journals(&test_cluster, "away", "archive");
+    test_cluster.start(0).await;
+    assert_eq!(test_cluster::post(&client, payments[0]).await, Status::Exists);
+    assert_eq!(test_cluster.balance(customer(1)).await, 120_001);
+    backup::take_backup(&client, directory.path(), false, &ignore_progress).await.unwrap();
+}

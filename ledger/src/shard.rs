@@ -45,8 +45,8 @@ pub const FIRST_NON_BOOK_TABLE: u16 = 256;
 /// The layout version that this release writes.
 pub const CHECKPOINT_VERSION: u64 = 3;
 
-/// A callback that replaces a corrupt segment with an intact copy, blocks until that is done, and returns
-/// whether it succeeded.
+/// A callback for a segment that is corrupt, missing or unreadable. It blocks until the segment is replaced or
+/// available again, and returns whether the read should be retried.
 pub type Repairer = Arc<dyn Fn(&JournalError) -> bool + Send + Sync>;
 
 /// The maximum number of history repairs for one command before it fails.
@@ -193,7 +193,7 @@ impl Shard {
         })
     }
 
-    /// Sets the handler for a corrupt segment that a command needs. Without one, such a command returns an
+    /// Sets the handler for an unreadable segment that a command needs. Without one, such a command returns an
     /// error.
     pub fn set_repairer(&mut self, repairer: Option<Repairer>) {
         self.repairer = repairer;
@@ -285,15 +285,21 @@ impl Shard {
         if self.journal.sealed_chunk_count() == 0 {
             return Ok(Prefetch::empty());
         }
-        let (mut referenced, mut repairs) = (ReferencedKeys::by(command), 0);
+        let mut referenced = ReferencedKeys::by(command);
         self.book.payments_to_reverse().for_each(|payment| referenced.add_reversed_payment(payment));
         self.book
             .build_sale_reversal_payments(command)
             .iter()
             .for_each(|payment| referenced.add_reversal(payment));
+        self.read_history(|| self.prefetch_referenced(&referenced))
+    }
+
+    /// Runs a read of the journal, and retries it after each successful repair.
+    fn read_history<T>(&self, read: impl Fn() -> Result<T, JournalError>) -> LedgerResult<T> {
+        let mut repairs = 0;
         loop {
-            match self.prefetch_referenced(&referenced) {
-                Ok(prefetch) => return Ok(prefetch),
+            match read() {
+                Ok(value) => return Ok(value),
                 Err(error) if repairs < HISTORY_REPAIRS_MAX && self.try_repair_history(&error) => {
                     repairs += 1;
                 }
@@ -303,7 +309,11 @@ impl Shard {
     }
 
     fn try_repair_history(&self, error: &JournalError) -> bool {
-        error.is_corruption() && self.repairer.as_ref().is_some_and(|repairer| repairer(error))
+        let is_unreadable = matches!(
+            error,
+            JournalError::Corrupt { .. } | JournalError::Missing { .. } | JournalError::Disk { .. }
+        );
+        is_unreadable && self.repairer.as_ref().is_some_and(|repairer| repairer(error))
     }
 
     /// Loads the referenced records from the journal. During replay the journal is ahead of the book, so records that
@@ -348,8 +358,7 @@ impl Shard {
         if let Some(record) = self.book.journal_tail().find(id) {
             return Ok(Some(*record));
         }
-        let found = self.journal.find_transfers_before(self.tail_start(), &[id]);
-        let found = found.map_err(|error| LedgerError::Stopped(error_message(&error)))?;
+        let found = self.read_history(|| self.journal.find_transfers_before(self.tail_start(), &[id]))?;
         Ok(found.into_iter().next().map(|(_, found)| found.record))
     }
 

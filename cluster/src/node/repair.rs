@@ -1,6 +1,7 @@
 //! Repairs a shard's files from its other replicas. A continuous scrub finds corrupt segments, which are
 //! replaced individually; if the ledger state cannot be opened at all, it is replaced entirely. The id index
-//! is rebuilt from the segments.
+//! is rebuilt from the segments. A segment in an unavailable archive is not replaced, because copies of all
+//! archived history could fill the data disk.
 //!
 //! The Raft log is not modified: it holds this node's votes and entries, and a snapshot contains only what a
 //! quorum has applied. A repaired replica can therefore keep voting. A corrupt log cannot be repaired this
@@ -26,7 +27,7 @@ use fen_net::NodeId;
 use fen_raft::task;
 use fen_raft::{Executor, GroupId, SnapshotInbox, SnapshotPart, StateSnapshotContent};
 use fen_store::journal::{Journal, JournalError};
-use fen_store::segment::SegmentHash;
+use fen_store::segment::{SegmentHash, parse_file_name};
 use std::sync::Arc;
 use std::time::Duration;
 use std::{io, iter};
@@ -43,6 +44,15 @@ const CHUNK_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long to wait for a peer's snapshot to reach the required index, and the delay between two requests.
 const STATE_SNAPSHOT_TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY_DELAY: Duration = Duration::from_millis(100);
+/// The longest delay between two attempts to read a segment that a command needs.
+const SEGMENT_RETRY_DELAY_MAX: Duration = Duration::from_secs(5);
+
+/// The result of reopening a segment after a failed read.
+enum SegmentState {
+    Readable,
+    ArchiveUnavailable(JournalError),
+    NeedsRepair(JournalError),
+}
 
 fn io_error(error: impl std::fmt::Display) -> io::Error {
     io::Error::other(error.to_string())
@@ -66,6 +76,7 @@ fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
 pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
     let (mut unthrottled, mut pass_started_at) = (0, Instant::now());
+    let mut has_reported_archive = false;
     while router.is_current_proposer(&proposer) {
         let Ok(journal) = proposer.group().read_local(|machine| machine.shard().journal().clone()).await
         else {
@@ -86,13 +97,28 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
         if next < journal.sealed_chunk_count() {
             let (number, for_thread) = (next, journal.clone());
             if number == 0 {
-                pass_started_at = Instant::now();
+                (pass_started_at, has_reported_archive) = (Instant::now(), false);
             }
             next += 1;
             let check = if unthrottled > 0 { Journal::verify_segment } else { Journal::scrub_segment };
             let verified = executor.run_blocking(move || check(&for_thread, number)).await;
             if let Ok(Err(error)) = verified {
-                try_repair_segment((&router, &executor), group, &journal, (number, &error)).await;
+                let state = if error.is_corruption() {
+                    SegmentState::NeedsRepair(error)
+                } else {
+                    reopen_segment(&executor, &journal, (number, &error)).await
+                };
+                match state {
+                    SegmentState::Readable => {}
+                    SegmentState::ArchiveUnavailable(error) => {
+                        if !std::mem::replace(&mut has_reported_archive, true) {
+                            tracing::error!(group = group.0, segment = number, fault = %error, "archive unavailable");
+                        }
+                    }
+                    SegmentState::NeedsRepair(error) => {
+                        try_repair_segment((&router, &executor), group, &journal, (number, &error)).await;
+                    }
+                }
             }
         }
         if unthrottled > 0 {
@@ -110,9 +136,9 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
     }
 }
 
-/// Creates the callback that a shard's state machine uses when its next command needs a corrupt segment: it
-/// blocks until an intact copy arrives. In a simulation blocking is not allowed, so the state machine stops
-/// instead.
+/// Creates the callback that a shard's state machine uses when its next command needs an unreadable segment: it
+/// blocks until an intact copy arrives or the archive returns. In a simulation blocking is not allowed, so the
+/// state machine stops instead.
 ///
 /// The state machine holds only one end of a channel. It ends once the node's router drops it, and it does
 /// not keep the router alive.
@@ -127,18 +153,86 @@ pub(crate) fn build_segment_repairer(
         let (requests, mut request_receiver) = mpsc::channel::<(u32, JournalError, oneshot::Sender<bool>)>(1);
         task::spawn(async move {
             while let Some((number, error, reply)) = request_receiver.recv().await {
+                let is_readable = if error.is_corruption() {
+                    try_repair_segment((&router, &executor), group, &journal, (number, &error)).await
+                } else {
+                    wait_for_segment((&router, &executor), group, &journal, (number, &error)).await
+                };
                 // There is no receiver if the state machine has been stopped.
-                let _ignored = reply
-                    .send(try_repair_segment((&router, &executor), group, &journal, (number, &error)).await);
+                let _ignored = reply.send(is_readable);
             }
         });
         Arc::new(move |error| {
-            let Some(number) = error.corrupt_segment() else { return false };
+            let Some(number) = unreadable_segment(error) else { return false };
             let (reply_sender, reply) = oneshot::channel();
             requests.blocking_send((number, error.clone(), reply_sender)).is_ok()
                 && reply.blocking_recv().unwrap_or(false)
         })
     })
+}
+
+/// Returns the number of the segment that an error refers to, if any.
+fn unreadable_segment(error: &JournalError) -> Option<u32> {
+    if let JournalError::Missing { segment_number, .. } = error {
+        return Some(*segment_number);
+    }
+    let JournalError::Disk { file, .. } = error else { return error.corrupt_segment() };
+    parse_file_name(file.file_name()?.to_str()?).map(|(number, _hash)| number)
+}
+
+/// Reopens a segment after a read failed with `error`, and classifies the result.
+async fn reopen_segment(
+    executor: &Executor,
+    journal: &Arc<Journal>,
+    (number, error): (u32, &JournalError),
+) -> SegmentState {
+    let journal = journal.clone();
+    let reopen = move || match journal.reopen_segment(number) {
+        Ok(()) => SegmentState::Readable,
+        Err(error) if journal.is_archive_unavailable(number, &error) => {
+            SegmentState::ArchiveUnavailable(error)
+        }
+        Err(error) => SegmentState::NeedsRepair(error),
+    };
+    executor.run_blocking(reopen).await.unwrap_or_else(|_| SegmentState::NeedsRepair(error.clone()))
+}
+
+/// Retries a missing or unreadable segment with backoff until it can be read. Returns `false` once this node does not
+/// serve the shard. That includes the replay during the shard's start, which would block the start of other shards
+/// and is retried by the shard supervisor.
+async fn wait_for_segment(
+    (router, executor): (&ShardRouter, &Executor),
+    group: GroupId,
+    journal: &Arc<Journal>,
+    (number, error): (u32, &JournalError),
+) -> bool {
+    let (mut proposer, mut delay) = (router.proposer(group), RETRY_DELAY);
+    loop {
+        match reopen_segment(executor, journal, (number, error)).await {
+            SegmentState::Readable => return true,
+            SegmentState::ArchiveUnavailable(error) => {
+                tracing::error!(group = group.0, segment = number, fault = %error, "archive unavailable; the replica is waiting for it");
+            }
+            SegmentState::NeedsRepair(error) => {
+                if try_repair_segment((router, executor), group, journal, (number, &error)).await {
+                    return true;
+                }
+            }
+        }
+        let retry_at = Instant::now() + delay;
+        loop {
+            tokio::time::sleep(RETRY_DELAY).await;
+            // A group applies entries shortly before its proposer is registered.
+            proposer = proposer.or_else(|| router.proposer(group));
+            if !proposer.as_ref().is_some_and(|proposer| router.is_current_proposer(proposer)) {
+                return false;
+            }
+            if Instant::now() >= retry_at {
+                break;
+            }
+        }
+        delay = (delay * 2).min(SEGMENT_RETRY_DELAY_MAX);
+    }
 }
 
 /// Repairs a corrupt segment, logs the result and returns whether it succeeded.
@@ -234,13 +328,25 @@ pub(crate) struct SnapshotFetcher<'a> {
 impl SnapshotFetcher<'_> {
     /// Replaces the ledger state in `shard_dir`, which cannot be opened, with that of another replica. The
     /// new state covers the log at least up to `at_least`.
-    pub(crate) async fn restore_state(
+    pub(crate) async fn repair_state(
         &self,
         group: GroupId,
         shard_dir: ShardDir,
         at_least: u64,
     ) -> io::Result<NodeId> {
         record_corruption_metric("books", "found");
+        let from = self.restore_state(group, shard_dir, at_least).await?;
+        record_corruption_metric("books", "mended");
+        Ok(from)
+    }
+
+    /// Like [`Self::repair_state`], for state that is outdated or missing rather than corrupt.
+    pub(crate) async fn restore_state(
+        &self,
+        group: GroupId,
+        shard_dir: ShardDir,
+        at_least: u64,
+    ) -> io::Result<NodeId> {
         let for_thread = shard_dir.clone();
         let journal = self.executor.run_blocking(move || for_thread.open_journal()).await.flatten()?;
         let journal = Arc::new(journal);
@@ -268,7 +374,6 @@ impl SnapshotFetcher<'_> {
         let (from, state_snapshot) =
             self.fetch_from_any_replica((group, group), &replicas, at_least, Arc::new(local_data)).await?;
         self.install_snapshot(group, state_snapshot, (shard_dir, journal), None).await?;
-        record_corruption_metric("books", "mended");
         Ok(from)
     }
 

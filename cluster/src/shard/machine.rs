@@ -238,10 +238,9 @@ impl ShardMachine {
         self
     }
 
-    /// Sets the repairer for corrupt history that a command needs.
+    /// Sets the repairer for unreadable history that a command needs.
     #[must_use]
     pub fn with_repairer(mut self, repairer: Option<Repairer>) -> Self {
-        self.shard_ledger.shard_mut().set_repairer(repairer.clone());
         self.repairer = repairer;
         self
     }
@@ -484,6 +483,8 @@ impl StateMachine for ShardMachine {
         let original_bytes: usize = commands.iter().map(|command| command.body.len()).sum();
         self.bytes_saved_by_compression += original_bytes.saturating_sub(entry_batch.body.len()) as u64;
         let mut command_index = 0;
+        // Only a command waits for history. A read returns the error, because it would block the commands behind it.
+        self.shard_ledger.shard_mut().set_repairer(self.repairer.clone());
         let applied = catch_unwind(AssertUnwindSafe(|| {
             self.apply_commands(
                 (position.index, entry_batch.timestamp),
@@ -492,6 +493,7 @@ impl StateMachine for ShardMachine {
                 &mut command_index,
             )
         }));
+        self.shard_ledger.shard_mut().set_repairer(None);
         // A record that was evicted from memory and cannot be read back is a failure of this replica's storage, so
         // the command must not be reported as failed.
         if let Some(reason) = self.shard().book().storage_failure().filter(|_| !matches!(applied, Ok(Ok(_))))

@@ -137,11 +137,12 @@ impl ShardSnapshot {
             return Ok(listing.clone());
         }
         let mut segments = Vec::new();
-        for (number, hash) in self.journal.segment_hashes() {
-            if number < self.segment_count {
-                let size_bytes = self.segment(number)?.size();
-                segments.push(SnapshotSegmentEntry { number, hash, size_bytes });
-            }
+        // A snapshot that lacks a segment cannot be opened, so an unusable segment is an error.
+        for number in 0..self.segment_count {
+            let size_bytes = self.segment(number)?.size();
+            let hash = self.journal.segment_hash(number);
+            let hash = hash.ok_or_else(|| io::Error::other(format!("segment {number} is unusable")))?;
+            segments.push(SnapshotSegmentEntry { number, hash, size_bytes });
         }
         let pages = self
             .checkpoint_generation

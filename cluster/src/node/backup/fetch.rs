@@ -184,6 +184,13 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
     async fn fetch_shard(&self, part: &wire::BackupShardLocation) -> Result<ManifestShardEntry, BackupError> {
         let listed = self.read_all_chunks(part, ChunkSelector::ContentsFrom).await?;
         let contents = SnapshotContents::decode(Bytes::from(listed.clone())).ok_or_else(malformed_chunk)?;
+        if let Some(number) = contents.first_omitted_segment(0) {
+            return Err(BackupError::InvalidRequest(format!(
+                "shard {} on node {} cannot read segment {number}; check that its archive is available, then \
+                 restart the node",
+                part.group, part.node
+            )));
+        }
         let segments: u64 = contents.segments.iter().map(|segment| segment.size_bytes).sum();
         self.update_progress(|progress| {
             progress.bytes_total += segments + (contents.pages.len() * PAGE_BYTES) as u64;

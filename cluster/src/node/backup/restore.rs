@@ -200,7 +200,15 @@ pub(super) fn read_ancestor_snapshot(
     let part = part
         .ok_or_else(|| BackupError::InvalidRequest(format!("the backup does not contain shard {group}")))?;
     let bytes = Bytes::from(backup_dir.read_by_hash(&part.table_of_contents_hash)?);
-    SnapshotContents::decode(bytes).ok_or_else(|| BackupError::Corrupt(part.table_of_contents_hash.clone()))
+    let contents = SnapshotContents::decode(bytes)
+        .ok_or_else(|| BackupError::Corrupt(part.table_of_contents_hash.clone()))?;
+    if let Some(number) = contents.first_omitted_segment(0) {
+        return Err(BackupError::InvalidRequest(format!(
+            "the backup is incomplete: it omits segment {number} of shard {group}, which was unavailable when \
+             the backup was taken; restore another backup"
+        )));
+    }
+    Ok(contents)
 }
 
 /// Validates that the configurations form one new cluster and returns its nodes.
@@ -363,7 +371,7 @@ pub(super) fn unpack_backup(
         let path = backup_dir.segment_path(&file_name(segment.number, &segment.hash));
         let bytes = backup_dir.read(&path)?;
         // Fails if the bytes do not match the hash.
-        let installed = journal.install_segment(segment.number, &segment.hash, &bytes);
+        let installed = journal.install_segment_and_merge(segment.number, &segment.hash, &bytes);
         installed.map_err(|error| BackupError::InvalidRequest(format!("{}: {error}", path.display())))?;
         on_progress(segment.size_bytes);
     }

@@ -8,10 +8,12 @@
 //! ```
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use fen_ledger::shard::{CHECKPOINT_VERSION, CheckpointHeader};
 use fen_raft::SnapshotPart;
 use fen_store::checkpoint::{HEADER_BYTES_MAX, PAGE_BYTES, PageId};
 use fen_store::segment::SegmentHash;
 use std::io;
+use zerocopy::FromBytes as _;
 
 const MAGIC: &[u8; 8] = b"FENPICT1";
 /// Size of the fixed prefix, which determines the length of the contents list.
@@ -95,6 +97,15 @@ impl SnapshotContents {
         pages.chain(self.segments.iter().map(SnapshotSegmentEntry::build_snapshot_part))
     }
 
+    /// Returns the first segment from `from` onwards that the checkpoint depends on but the list omits. Releases up
+    /// to 0.3.0 omit the segments of an archive that was unavailable when the node started.
+    pub(crate) fn first_omitted_segment(&self, from: u32) -> Option<u32> {
+        let (header, _) = CheckpointHeader::read_from_prefix(&self.header[..]).ok()?;
+        let needed = if header.version == CHECKPOINT_VERSION { header.book.chunk } else { 0 };
+        (from..needed)
+            .find(|number| self.segments.binary_search_by_key(number, |entry| entry.number).is_err())
+    }
+
     /// Returns the segment that contains this offset into the concatenated segments, and the offset within
     /// it.
     pub(super) fn segment_at_offset(&self, mut offset: u64) -> io::Result<(&SnapshotSegmentEntry, u64)> {
@@ -171,6 +182,28 @@ impl SnapshotContents {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use zerocopy::IntoBytes as _;
+
+    #[test]
+    fn omitted_segments_are_detected() {
+        let mut header = CheckpointHeader { version: CHECKPOINT_VERSION, ..CheckpointHeader::default() };
+        header.book.chunk = 3;
+        let first_omitted = |numbers: &[u32], from: u32| {
+            let entry = |number: &u32| SnapshotSegmentEntry {
+                number: *number,
+                hash: SegmentHash::compute(b"a"),
+                size_bytes: 7,
+            };
+            let (header, segments) =
+                (Bytes::copy_from_slice(header.as_bytes()), numbers.iter().map(entry).collect());
+            SnapshotContents { header, segments, pages: Vec::new() }.first_omitted_segment(from)
+        };
+        assert_eq!(first_omitted(&[0, 1, 2], 0), None);
+        assert_eq!(first_omitted(&[], 0), Some(0));
+        assert_eq!(first_omitted(&[0, 2], 0), Some(1));
+        assert_eq!(first_omitted(&[0, 1], 0), Some(2));
+        assert_eq!(first_omitted(&[2], 2), None, "the receiver has the earlier segments");
+    }
 
     #[test]
     fn contents_round_trip_and_wrong_lengths_are_rejected() {

@@ -74,6 +74,11 @@ pub(crate) fn unpack_snapshot(
     content.read(0, &mut listing)?;
     let mut offset = listing.len() as u64;
     let contents = decode_snapshot_contents(Bytes::from(listing))?;
+    if let Some(number) = contents.first_omitted_segment(journal.sealed_chunk_count()) {
+        return Err(invalid_snapshot_error(&format!(
+            "it omits segment {number}; check that the sender's archive is available"
+        )));
+    }
     let mut header = contents.header.to_vec();
     if let Some(copy) = copy {
         shard::replace_snapshot_mark(&mut header, copy.mark())?;
@@ -106,7 +111,7 @@ pub(crate) fn unpack_snapshot(
             }
             let mut segment = vec![0; usize::try_from(*size_bytes).map_err(io::Error::other)?];
             content.read(offset, &mut segment)?;
-            journal.install_segment(*number, hash, &segment).map_err(from_journal_error)?;
+            journal.install_segment_and_merge(*number, hash, &segment).map_err(from_journal_error)?;
         }
         offset += size_bytes;
     }

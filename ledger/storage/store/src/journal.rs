@@ -12,7 +12,7 @@
 //!
 //! Limits: up to [`OPEN_SEGMENTS_MAX`] segments are kept open, each using a file handle and about 10 KB. A
 //! segment that is missing from the directory is looked up in the subdirectory `archive`, which may be a
-//! separate mount.
+//! separate mount. A segment that was missing or unreadable at the start is looked up again on each access.
 //!
 //! Deliberately not included: the tail records, which the book holds, and background threads. The caller
 //! drives sealing and merging.
@@ -23,6 +23,7 @@ mod entries;
 mod files;
 mod find;
 mod query;
+mod reopen;
 mod roots;
 mod sums;
 #[cfg(test)]
@@ -148,6 +149,10 @@ impl Journal {
         }
         journal.publish_snapshot(|current| *current = sealed);
         journal.index_missing_segments()?;
+        // An earlier release or a crash may have left the count behind. A full disk must not prevent opening.
+        if let Some(number) = listing.last_archived_segment {
+            let _best_effort = journal.files.record_archived(number);
+        }
         Ok(journal)
     }
 
@@ -178,7 +183,8 @@ impl Journal {
         first_record(self.sealed_chunk_count())
     }
 
-    /// Returns the hash of every usable segment with its number. These are the leaves of a proof.
+    /// Returns the hash of every usable segment with its number. These are the leaves of a proof. Unusable
+    /// segments are omitted, so the list may have gaps.
     pub fn segment_hashes(&self) -> Vec<(u32, SegmentHash)> {
         let view = self.sealed_snapshot();
         let segment_meta = (0u32..).zip(&view.segments);
@@ -228,13 +234,10 @@ impl Journal {
         Ok(())
     }
 
-    fn segment_meta<'a>(
-        &self,
-        view: &'a SealedSnapshot,
-        number: u32,
-    ) -> Result<&'a Arc<SegmentMeta>, JournalError> {
+    fn segment_meta(&self, view: &SealedSnapshot, number: u32) -> Result<Arc<SegmentMeta>, JournalError> {
         match view.segments.get(u32_to_usize(number)) {
-            Some(segment_meta) => segment_meta.as_ref().map_err(JournalError::clone),
+            Some(Err(error)) if reopen::may_be_transient(error) => self.reload_segment_meta(number, error),
+            Some(segment_meta) => segment_meta.clone(),
             None => Err(JournalError::NotSealed {
                 record_number: first_record(number),
                 first_unsealed: self.first_unsealed_record(),
@@ -373,6 +376,22 @@ impl Journal {
         self.index_missing_segments()
     }
 
+    /// Like [`Journal::install_segment`], for one of many consecutive segments. Each index run holds a file
+    /// handle, so the runs up to this segment are merged whenever a merge is due.
+    pub fn install_segment_and_merge(
+        &self,
+        number: u32,
+        hash: &SegmentHash,
+        bytes: &[u8],
+    ) -> Result<(), JournalError> {
+        self.install_segment(number, hash, bytes)?;
+        let settled = number.saturating_add(1);
+        while next_merge_group(&self.sealed_snapshot().index_runs, settled).is_some() {
+            self.merge_once(settled)?;
+        }
+        Ok(())
+    }
+
     /// Merges eight index runs into one if a merge is due. Otherwise, builds a shared filter for eight runs
     /// that cannot be merged yet. Call it repeatedly while it returns `true`. It may run concurrently with
     /// sealing and reading, and is safe to interrupt at any time.
@@ -454,8 +473,10 @@ impl Journal {
         let view = self.sealed_snapshot();
         let mut unindexed = None;
         let mut new_runs = Vec::new();
+        let mut runs = view.index_runs.iter().map(|run| run.segment_range()).peekable();
         for number in 0..usize_to_u32(view.segments.len()) {
-            if view.index_runs.iter().any(|run| run.segment_range().contains(&number)) {
+            while runs.next_if(|run| *run.end() < number).is_some() {}
+            if runs.peek().is_some_and(|run| run.contains(&number)) {
                 continue;
             }
             match self.entries_of_segment(&view, number) {

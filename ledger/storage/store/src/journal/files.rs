@@ -19,6 +19,8 @@ pub const OPEN_SEGMENTS_MAX: usize = 256;
 const TEMP_SUFFIX: &str = ".draft";
 /// The subdirectory for archived segments.
 const ARCHIVE_DIRECTORY: &str = "archive";
+/// The file that holds the number of the last segment that was moved to the archive, as a little-endian `u32`.
+const LAST_ARCHIVED_FILE_NAME: &str = "last-archived";
 
 /// The journal's directory.
 pub(super) struct JournalFiles {
@@ -27,10 +29,13 @@ pub(super) struct JournalFiles {
 }
 
 /// The contents of the directory.
+#[derive(Default)]
 pub(super) struct JournalListing {
     segments: BTreeMap<u32, Vec<(SegmentHash, PathBuf)>>,
     /// The runs in order of first segment. None is contained in another's range.
     pub(super) index_runs: Vec<RangeInclusive<u32>>,
+    /// The highest segment number in the archive.
+    pub(super) last_archived_segment: Option<u32>,
 }
 
 impl JournalFiles {
@@ -50,12 +55,15 @@ impl JournalFiles {
 
     /// Removes temporary files and runs that a longer run has replaced. Returns the remaining files.
     pub(super) fn clean_up_and_list(&self) -> Result<JournalListing, JournalError> {
-        let mut listing = JournalListing { segments: BTreeMap::new(), index_runs: Vec::new() };
+        let mut listing = JournalListing::default();
         for directory in [self.directory.clone(), self.directory.join(ARCHIVE_DIRECTORY)] {
             for name in self.list_file_names(&directory)? {
                 let path = directory.join(&name);
                 if let Some((number, hash)) = parse_file_name(&name) {
                     listing.add_segment(number, hash, path);
+                    if directory != self.directory {
+                        listing.last_archived_segment = listing.last_archived_segment.max(Some(number));
+                    }
                 } else if let Some(segments) = parse_run_name(&name) {
                     listing.index_runs.push(segments);
                 } else if name.ends_with(TEMP_SUFFIX) {
@@ -75,6 +83,39 @@ impl JournalFiles {
         }
         listing.index_runs = retained;
         Ok(listing)
+    }
+
+    /// Lists only the segments. It removes nothing, so it may run while files are being written.
+    pub(super) fn list_segments(&self) -> Result<JournalListing, JournalError> {
+        let mut listing = JournalListing::default();
+        for directory in [self.directory.clone(), self.directory.join(ARCHIVE_DIRECTORY)] {
+            for name in self.list_file_names(&directory)? {
+                if let Some((number, hash)) = parse_file_name(&name) {
+                    listing.add_segment(number, hash, directory.join(&name));
+                }
+            }
+        }
+        Ok(listing)
+    }
+
+    /// Returns the numbers of the segments that the archive lists.
+    pub(super) fn list_archived_segments(&self) -> Result<Vec<u32>, JournalError> {
+        let names = self.list_file_names(&self.directory.join(ARCHIVE_DIRECTORY))?;
+        Ok(names.iter().filter_map(|name| parse_file_name(name)).map(|(number, _)| number).collect())
+    }
+
+    /// Returns the last segment that is recorded as archived. Segments are archived in order.
+    pub(super) fn last_archived(&self) -> Result<Option<u32>, JournalError> {
+        let bytes = self.read(LAST_ARCHIVED_FILE_NAME)?;
+        Ok(bytes.and_then(|bytes| <[u8; 4]>::try_from(bytes).ok()).map(u32::from_le_bytes))
+    }
+
+    /// Records that a segment is in the archive.
+    pub(super) fn record_archived(&self, number: u32) -> Result<(), JournalError> {
+        if self.last_archived()? < Some(number) {
+            self.write(LAST_ARCHIVED_FILE_NAME, |write| write(&number.to_le_bytes()))?;
+        }
+        Ok(())
     }
 
     pub(super) fn hash_in_file_name(&self, number: u32) -> Option<SegmentHash> {
@@ -272,7 +313,11 @@ impl JournalListing {
         (0u32..).take(count).map(|number| self.segment_meta(files, number)).collect()
     }
 
-    fn segment_meta(&self, files: &JournalFiles, number: u32) -> Result<Arc<SegmentMeta>, JournalError> {
+    pub(super) fn segment_meta(
+        &self,
+        files: &JournalFiles,
+        number: u32,
+    ) -> Result<Arc<SegmentMeta>, JournalError> {
         match self.segments.get(&number).map(Vec::as_slice) {
             Some([(hash, _)]) => {
                 let segment = files.open_segment(number, hash)?;
@@ -323,6 +368,11 @@ impl OpenSegments {
     /// Closes a segment whose file has been replaced.
     pub(super) fn evict(&self, number: u32) {
         lock_ignoring_poison(&self.cache).segments.remove(&number);
+    }
+
+    /// Closes all segments.
+    pub(super) fn clear(&self) {
+        lock_ignoring_poison(&self.cache).segments.clear();
     }
 }
 

@@ -236,7 +236,8 @@ impl Journal {
     /// position. A segment with no references is not read.
     pub fn external_references(&self, number: u32) -> Result<Vec<(u128, u32)>, JournalError> {
         let view = self.sealed_snapshot();
-        let zone = &self.segment_meta(&view, number)?.zone_map;
+        let meta = self.segment_meta(&view, number)?;
+        let zone = &meta.zone_map;
         if zone.field_ranges.as_ref().is_none_or(|fields| fields.user_data_128.max == 0) {
             return Ok(Vec::new());
         }

@@ -1,6 +1,7 @@
 //! Compares the journal with the plain records: every query must return the same as a full scan. `crash`
 //! injects disk faults.
 
+mod archive_outage;
 mod crash;
 mod id_ranges;
 
@@ -460,6 +461,18 @@ fn lost_segment_is_restored_by_sealing_or_from_a_replica() {
     follower.install_segment(0, &first_hash, &first).unwrap();
     follower.install_segment(1, &hash, &bytes).unwrap();
     check_after_crash(&follower, &fixture.chunks, 2);
+}
+
+#[test]
+fn installing_many_segments_merges_their_index_runs() {
+    let (fixture, disk) = (build_fixture(9, 40, TransferIdOrder::Sequential), MemoryDisk::new());
+    let follower = open(&disk);
+    for number in 0..9 {
+        let (hash, bytes) = fixture.journal.read_segment(number).unwrap();
+        follower.install_segment_and_merge(number, &hash, &bytes).unwrap();
+    }
+    assert_eq!(run_files(&disk), ["00000000-00000007.run", "00000008-00000008.run"]);
+    check_after_crash(&follower, &fixture.chunks, 9);
 }
 
 #[test]
