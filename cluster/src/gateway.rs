@@ -21,6 +21,7 @@ mod claim_parties;
 mod clearing;
 mod clearing_check;
 mod cluster;
+mod consents;
 mod console;
 mod cross_shard_transfers;
 mod customer_closing;

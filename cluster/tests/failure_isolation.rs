@@ -213,7 +213,7 @@ impl Customer {
     async fn run_local_requests(&self, cluster: &TestCluster, fails_fast: bool) -> Vec<String> {
         let mut outcomes = Vec::new();
         let mut operations = WriteOperation::ALL.to_vec();
-        operations.retain(|operation| !is_bank_wide(*operation));
+        operations.retain(|operation| !needs_all_shards(*operation));
         operations.sort_by_key(|operation| CLOSING_OPERATIONS.contains(operation));
         let mut requests: Vec<Value> = operations.iter().map(|operation| self.example(*operation)).collect();
         requests.extend(
@@ -229,8 +229,28 @@ impl Customer {
     }
 }
 
-fn is_bank_wide(operation: WriteOperation) -> bool {
-    operation.spec().routing == RoutingKey::AllShards
+fn needs_all_shards(operation: WriteOperation) -> bool {
+    operation.spec().routing == RoutingKey::AllShards || operation == WriteOperation::WithdrawConsent
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn withdrawal_takes_effect_on_healthy_shards_and_names_the_lost_one() {
+    let cluster = TestCluster::bootstrap(3, None).await;
+    let [holder, other] =
+        [HEALTHY_SHARD, 3].map(|shard| ids_homed_on_shard(&cluster, shard, 100).next().unwrap());
+    stop_shard(&cluster, LOST_SHARD).await;
+    let withdrawal = json!({"op": "withdraw_consent", "account_id": holder.to_string(), "consent": "77"});
+    // The second attempt finds the withdrawal on the account's shard, and must not report success either.
+    for node in [0, 1] {
+        assert_eq!(send(&cluster, node, &withdrawal, EXPECTED_FAILURE_TIMEOUT).await, Err(LOST_SHARD));
+    }
+    let hash = "ab".repeat(32);
+    for id in [holder, other] {
+        let decision = json!({"op": "record_decision", "id": id.to_string(), "decision": "refuse", "score": "400",
+            "scale": "points", "ledger": 156, "model": hash, "policy": hash, "features": hash, "hash": hash,
+            "shared": [{"consent": "77", "record": hash}]});
+        assert_eq!(execute_status(&cluster.client, &decision.to_string()).await, "consent_withdrawn");
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

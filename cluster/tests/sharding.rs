@@ -4,6 +4,7 @@
 mod approvals;
 mod cluster_pair;
 mod collections;
+mod decisions;
 mod lending;
 mod random;
 mod receivables;

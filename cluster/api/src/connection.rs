@@ -9,7 +9,7 @@ use crate::{Client, ClientError, CodedError, export, replies, with_error_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::payment_files::BatchOperation;
-use fen_book::{EVENTS_MAX, Reply};
+use fen_book::{Behaviour, EVENTS_MAX, Reply};
 use fen_connection::{
     Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
     RemittanceNodes, RemoteReplyHandle, StoredProduct,
@@ -37,8 +37,8 @@ pub struct ClusterConnection {
     owned_runtime: Option<Arc<Runtime>>,
     clients: Vec<Client>,
     next_client_index: AtomicUsize,
-    /// The cached number of shards, at least one.
-    cached_shard_count: Mutex<Option<usize>>,
+    /// The cached number of shards, at least one, and the cluster's behaviour version.
+    cached_status: Mutex<Option<(usize, Behaviour)>>,
     /// Signals that the previous command has completed. `Some` only if commands are sent sequentially.
     previous_command_done: Option<Mutex<Option<oneshot::Receiver<()>>>>,
 }
@@ -98,14 +98,25 @@ impl ClusterConnection {
         Self::from_parts(runtime, vec![client])
     }
 
+    /// Returns the number of shards and the behaviour version, or `None` if the cluster has not reported them.
+    fn shard_count_and_behaviour(&self) -> Option<(usize, Behaviour)> {
+        let mut cached = self.cached_status.lock().unwrap_or_else(PoisonError::into_inner);
+        if cached.is_none() {
+            let status = self.block_on(self.client().status()).ok()?;
+            let behaviour = Behaviour::new(u16::try_from(status.behaviour).unwrap_or(u16::MAX));
+            *cached = Some((usize::try_from(status.shards_last).unwrap_or(1).max(1), behaviour));
+        }
+        *cached
+    }
+
     fn from_parts(runtime: Handle, clients: Vec<Client>) -> Self {
-        let (next_client_index, cached_shard_count) = (AtomicUsize::new(0), Mutex::new(None));
+        let (next_client_index, cached_status) = (AtomicUsize::new(0), Mutex::new(None));
         Self {
             runtime,
             owned_runtime: None,
             clients,
             next_client_index,
-            cached_shard_count,
+            cached_status,
             previous_command_done: None,
         }
     }
@@ -308,13 +319,12 @@ impl Connection for ClusterConnection {
     }
 
     fn shard_count(&self) -> Option<usize> {
-        let mut cached = self.cached_shard_count.lock().unwrap_or_else(PoisonError::into_inner);
-        let shards = cached.or_else(|| {
-            let status = self.block_on(self.client().status()).ok()?;
-            *cached = Some(usize::try_from(status.shards_last).unwrap_or(1).max(1));
-            *cached
-        });
-        Some(shards.unwrap_or(1))
+        Some(self.shard_count_and_behaviour().map_or(1, |(shards, _)| shards))
+    }
+
+    fn limits_sandboxes_across_shards(&self) -> bool {
+        self.shard_count_and_behaviour()
+            .is_some_and(|(_, behaviour)| behaviour.limits_sandboxes_across_shards())
     }
 
     fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {

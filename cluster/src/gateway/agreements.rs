@@ -1,6 +1,8 @@
 //! Deposit products and account agreements. Like loan products, deposit products go through the cluster
-//! directory so that shards added later have them too. Everything else goes to the account's shard.
+//! directory so that shards added later have them too. Everything else goes to the account's shard. Consent
+//! withdrawals are then copied to all shards; see `consents.rs`.
 
+use super::consents::{check_withdrawal_accounts, split_after_withdrawals};
 use super::locate::{should_locate_by_home_shard, split_at_id_conflicts};
 use super::microfinance::may_involve_other_shards;
 use super::receivables::is_sale;
@@ -114,6 +116,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.directory_supporting_behaviour(Behaviour::V3, call).await?;
+        check_withdrawal_accounts(&operations)?;
         self.check_microfinance_supported(&operations, call).await?;
         if operations.iter().any(|operation| matches!(operation.act, AgreementAction::Collections(_))) {
             self.directory_supporting_behaviour(
@@ -138,7 +141,8 @@ impl Gateway {
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = directory.shards.len() > 1;
         let runs = if is_sharded {
-            split_at_id_conflicts(operations, id_created_by_agreement)
+            let runs = split_at_id_conflicts(operations, id_created_by_agreement);
+            runs.into_iter().flat_map(split_after_withdrawals).collect()
         } else {
             vec![operations]
         };
@@ -164,7 +168,9 @@ impl Gateway {
                 results
                     .push(Box::pin(self.apply_cross_shard_loan_security(directory, operation, call)).await?);
             } else {
-                results.extend(self.apply_authorized_agreements(directory, part.to_vec(), call).await?);
+                let applied = self.apply_authorized_agreements(directory, part.to_vec(), call).await?;
+                Box::pin(self.copy_consent_withdrawals(directory, part, &applied, call)).await?;
+                results.extend(applied);
             }
         }
         Ok(results)

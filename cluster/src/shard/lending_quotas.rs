@@ -1,4 +1,5 @@
 //! A shard's share of the limits that loan products set on their total exposure and number of borrowers.
+//! A credit model's sandbox is shared like a product, under its sandbox id (`fen_book::other_shards`).
 //!
 //! The limits are held in escrow: each shard has a quota, and lends within it without contacting any other. When
 //! a command may exceed the quota, the shard does not apply it, and its leader divides the limits anew

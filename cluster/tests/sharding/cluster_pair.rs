@@ -274,6 +274,18 @@ impl SingleAndShardedClusters {
         }
     }
 
+    /// Adds a shard to the sharded cluster by splitting one, and waits until the split is complete.
+    pub(super) async fn add_shard(&self, number: u32) {
+        let client = &self.sharded_cluster.client;
+        client.add_shard(number, vec![1], 0).await.unwrap();
+        let split = async {
+            while !client.pending_cluster_changes().await.is_ok_and(|steps| steps.is_empty()) {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::time::timeout(Duration::from_mins(3), split).await.expect("the shard split completes");
+    }
+
     pub(super) async fn stop(self) {
         tokio::join!(self.single_shard_cluster.node.stop(), self.sharded_cluster.node.stop());
     }

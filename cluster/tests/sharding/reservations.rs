@@ -5,6 +5,7 @@ use super::cluster_pair::{
 };
 use crate::test_cluster::{BANK, pay, post};
 use fen_book::{AccountId, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_ledger::TurnoverQuery;
 use fen_raft::GroupId;
 
 /// Returns two customers of each of two shards.
@@ -159,6 +160,28 @@ async fn post_with_ambiguous_reservation_id_moves_no_money() {
     let payers = client.lookup_accounts(&[anna, carl]).await.unwrap();
     let paid: Vec<u128> = payers.iter().flatten().map(|payer| payer.debits_posted.get()).collect();
     assert_eq!(paid, [100 + 5, 7 + 20]);
+    clusters.stop().await;
+}
+
+async fn assert_same_turnover(clusters: &SingleAndShardedClusters) {
+    for account_id in customers().map(Some).into_iter().chain([None]) {
+        let query = TurnoverQuery { account_id, ..TurnoverQuery::default() };
+        let single = clusters.single_shard_cluster.client.turnover(&query).await.unwrap();
+        let sharded = clusters.sharded_cluster.client.turnover(&query).await.unwrap();
+        assert_eq!(sharded, single, "{account_id:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn turnover_counts_a_reservation_once_after_a_split() {
+    let [anna, bea, carl, dora] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &customers(), 1_000).await;
+    let reservations = vec![reserve(10, anna, carl, 5), reserve(11, dora, bea, 7), reserve(12, anna, bea, 9)];
+    clusters.expect(Request::Transfers(reservations), &["created"; 3]).await;
+    clusters.add_shard(2).await;
+    assert_same_turnover(&clusters).await;
+    clusters.expect(Request::Transfers(vec![reserve(13, anna, carl, 11)]), &["created"]).await;
+    assert_same_turnover(&clusters).await;
     clusters.stop().await;
 }
 

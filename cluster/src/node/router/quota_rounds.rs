@@ -26,7 +26,7 @@ const LENDING_QUOTA_ROUNDS_MAX: u32 = 6;
 /// The base delay before a retry, after another node's round has superseded this node's.
 const LENDING_QUOTA_ROUND_BACKOFF: Duration = Duration::from_millis(3);
 /// The start of the message for a round that cannot be completed.
-const QUOTA_ROUND_FAILURE: &str = "cannot check the limits of the loan product";
+const QUOTA_ROUND_FAILURE: &str = "cannot check the limits of the loan product or the sandbox";
 
 /// Returns the demands if a response asks for larger quotas.
 fn parse_unmet_quota_demands(response: &[u8]) -> Option<Vec<QuotaDemand>> {

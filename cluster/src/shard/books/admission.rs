@@ -12,6 +12,7 @@ use fen_book::command::kind as book;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
+use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transfer, TransferId};
 use std::io;
 
@@ -102,9 +103,13 @@ impl SlotAdmissionCheck<'_> {
 
     fn admits_agreement(&self, order: &AgreementOperation) -> bool {
         let AgreementAction::Receivable(claim) = &order.act else {
-            // The new shard's copy must not miss a change to a guarantor's account or to a cover policy.
-            let is_splitting =
-                order.act.as_microfinance().is_some() && self.slot_ownership.departing_customers.is_some();
+            // The new shard's copy must not miss a change to a guarantor's account or to a cover policy, nor a
+            // withdrawn consent.
+            let is_consent_copy = matches!(order.act, AgreementAction::WithdrawConsent { .. })
+                && order.account_id == CONSENT_COPY_ACCOUNT
+                && self.ledger.storage.book().behaviour().copies_consent_withdrawals();
+            let is_splitting = (order.act.as_microfinance().is_some() || is_consent_copy)
+                && self.slot_ownership.departing_customers.is_some();
             return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };
         // Look up the receivable's debtor, because a command need not specify it.

@@ -1,4 +1,5 @@
-//! Keeps a shard's loans within its share of each product's limits; see `shard/lending_quotas.rs`.
+//! Keeps a shard's loans within its share of each product's limits, and its approvals within its share of each sandbox;
+//! see `shard/lending_quotas.rs`.
 
 use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
 use crate::shard::kind;
@@ -6,7 +7,8 @@ use crate::shard::lending_quotas::{
     LendingQuotas, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
 };
 use bytes::Bytes;
-use fen_book::agreement::command::AgreementCommand;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::decision::CreditDecision;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::loan::product::ProductId;
@@ -28,6 +30,17 @@ fn decode_loan_events(number: u16, body: &[u8]) -> Vec<LoanOperation> {
         return loans.into_iter().map(|loan| loan.order).collect();
     }
     Vec::new()
+}
+
+fn decode_credit_decisions(body: &[u8]) -> Vec<CreditDecision> {
+    let decision = |order: AgreementOperation| {
+        if let AgreementAction::Decide(decision) = order.act { Some(*decision) } else { None }
+    };
+    match AgreementCommand::decode(body) {
+        Ok(AgreementCommand::Orders(orders)) => orders.into_iter().filter_map(decision).collect(),
+        Ok(AgreementCommand::Lend(loans)) => loans.into_iter().map(|loan| loan.decision).collect(),
+        Ok(AgreementCommand::PutProduct(_)) | Err(_) => Vec::new(),
+    }
 }
 
 impl ShardLedger {
@@ -84,10 +97,37 @@ impl ShardLedger {
         demands.into_values().collect()
     }
 
+    /// Returns, for each sandbox, an upper bound on the usage that a command adds. If its decisions state different limits,
+    /// the demand has the lowest.
+    fn sandbox_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
+        let book = self.storage.book();
+        if number != kind::AGREEMENTS || !book.behaviour().limits_sandboxes_across_shards() {
+            return Vec::new();
+        }
+        let to_signed = |amount: u128| i128::try_from(amount).unwrap_or(i128::MAX);
+        let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
+        for decision in decode_credit_decisions(body) {
+            let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { continue };
+            if book.decisions().get(decision.id).is_some() {
+                continue;
+            }
+            let product = decision.sandbox_id();
+            let limits = [Some(to_signed(sandbox.amount.get())), Some(i128::from(sandbox.approvals))];
+            let demand =
+                demands.entry(product).or_insert(QuotaDemand { product, limits, added_usage_max: [0; 2] });
+            demand.limits = [demand.limits[0].min(limits[0]), demand.limits[1].min(limits[1])];
+            let [amount, count] = demand.added_usage_max;
+            demand.added_usage_max =
+                [amount.saturating_add(to_signed(decision.approved_amount().get())), count + 1];
+        }
+        demands.into_values().collect()
+    }
+
     /// Restricts the book to this shard's quotas for one command, and returns the products concerned. If a quota
     /// may not suffice, returns the command's response instead.
     pub(super) fn enforce_quotas(&mut self, number: u16, body: &[u8]) -> Result<Vec<ProductId>, Bytes> {
-        let (demands, book) = (self.quota_demands(number, body), self.storage.book());
+        let (mut demands, book) = (self.quota_demands(number, body), self.storage.book());
+        demands.extend(self.sandbox_demands(number, body));
         let is_unmet = |demand: &&QuotaDemand| {
             !self.lending_quotas.covers_demand(demand, book.product_usage(demand.product))
         };

@@ -7,6 +7,10 @@
 //! counted. The payee's record or leg and its post are excluded, as is a reservation that only carried the
 //! transfer, meaning one that the cluster itself ended. A customer's own reservation counts as reserved.
 //!
+//! A shard split voids a reservation between the two sides and replaces it with a reservation against clearing
+//! and a leg. Only the original is counted. A customer's history identifies the replacement by that void. A
+//! clearing account's history does so by the leg, which in any other case is on another shard.
+//!
 //! **Invariants.** Only amounts that were counted are subtracted, so no result is negative. The cost is
 //! proportional to the clearing accounts' entries in the period. Tested in `cluster/tests/cross_shard.rs`.
 
@@ -65,13 +69,20 @@ type TurnoverGroupKey = (Option<BusinessDate>, u32, u16);
 struct TurnoverExclusions<'a> {
     request: &'a TurnoverQuery,
     excluded_turnover: BTreeMap<TurnoverGroupKey, Turnover>,
-    /// Reservations against clearing whose post or void has not been seen yet.
-    open_reservations: BTreeMap<TransferId, (TurnoverGroupKey, Amount)>,
+    /// Reservations against clearing whose post or void has not been seen yet, by the id of their leg.
+    open_reservations: BTreeMap<TransferId, (TransferId, TurnoverGroupKey, Amount)>,
+    /// The ids that the legs would have if a split had replaced the voided reservations.
+    replacement_legs: BTreeSet<TransferId>,
 }
 
 impl<'a> TurnoverExclusions<'a> {
     fn new(request: &'a TurnoverQuery) -> Self {
-        Self { request, excluded_turnover: BTreeMap::new(), open_reservations: BTreeMap::new() }
+        Self {
+            request,
+            excluded_turnover: BTreeMap::new(),
+            open_reservations: BTreeMap::new(),
+            replacement_legs: BTreeSet::new(),
+        }
     }
 
     fn scan_account(
@@ -112,16 +123,31 @@ impl<'a> TurnoverExclusions<'a> {
                 line.reserved_count += u64::from(flow.pending.count);
                 line.reserved.add(Amount::new(flow.pending.amount));
             }
+            if let Some((_, key, amount)) = self.open_reservations.remove(&record.id) {
+                self.exclude_reservation(key, amount);
+            }
+            if self.replacement_legs.remove(&record.id) {
+                self.exclude_reservation(key, record.amount);
+            }
         } else if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
             // This is the one record that is counted.
         } else if record.flags.contains(TransferFlags::PENDING) {
             if is_clearing(record.credit_account_id) {
-                self.open_reservations.insert(record.id, (key, record.amount));
+                let leg = step_id(record.id, Step::Leg);
+                if self.replacement_legs.remove(&leg) {
+                    self.exclude_reservation(key, record.amount);
+                } else {
+                    self.open_reservations.insert(leg, (record.id, key, record.amount));
+                }
             }
-        } else {
-            let reserved = self.open_reservations.remove(&record.pending_id);
+        } else if record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER)
+            && !is_clearing(record.credit_account_id)
+        {
+            self.replacement_legs.insert(step_id(step_id(record.pending_id, Step::Hold), Step::Leg));
+        } else if is_clearing(record.credit_account_id) {
+            let reserved = self.open_reservations.remove(&step_id(record.pending_id, Step::Leg));
             let is_internal = record.id == step_id(record.pending_id, Step::Settle);
-            if let Some((key, amount)) = reserved.filter(|_| is_internal) {
+            if let Some((_, key, amount)) = reserved.filter(|_| is_internal) {
                 self.exclude_reservation(key, amount);
             }
         }
@@ -135,10 +161,10 @@ impl<'a> TurnoverExclusions<'a> {
 
     fn subtract_from(mut self, past: &impl HistorySource, turnovers: &mut Turnovers) -> LedgerResult<()> {
         // These reservations were ended after the period, or are still open.
-        let open: Vec<_> = std::mem::take(&mut self.open_reservations).into_iter().collect();
+        let open: Vec<_> = std::mem::take(&mut self.open_reservations).into_values().collect();
         for batch in open.chunks(LOOKUP_BATCH_SIZE) {
-            let ids: Vec<TransferId> = batch.iter().map(|(id, _)| step_id(*id, Step::Settle)).collect();
-            for ((_, (key, amount)), end) in batch.iter().zip(history::lookup(past, &ids)?) {
+            let ids: Vec<TransferId> = batch.iter().map(|(id, _, _)| step_id(*id, Step::Settle)).collect();
+            for ((_, key, amount), end) in batch.iter().zip(history::lookup(past, &ids)?) {
                 if end.is_some() {
                     self.exclude_reservation(*key, *amount);
                 }

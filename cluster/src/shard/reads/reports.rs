@@ -8,8 +8,11 @@ use crate::peer_request::local_responses::{respond, respond_with_json};
 use crate::peer_request::to_wire_documents;
 use bytes::Bytes;
 use fen_api::{ErrorCause, feed, records, reports, statements, wire};
+use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::clearing::{is_clearing, to_submitted_transfer};
 use fen_book::home::{Home, home};
+use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
+use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, TransferFlags, TransferId};
 use fen_json::report::Report;
 use fen_ledger::reports::TrialBalance;
@@ -194,8 +197,17 @@ impl ShardReader<'_> {
     }
 }
 
-/// Reports each cross-shard payment only on the payer's shard, from payer to payee.
+/// Returns whether a record is a shard's copy of a consent withdrawal.
+fn is_consent_copy(record: &NonMoneyRecord) -> bool {
+    record.about == CONSENT_COPY_ACCOUNT.get()
+        && matches!(record.decode_command(), Ok(NonMoneyCommand::Agreements(AgreementCommand::Orders(orders)))
+            if orders.iter().all(|order| matches!(order.act, AgreementAction::WithdrawConsent { .. })))
+}
+
+/// Reports each cross-shard payment only on the payer's shard, from payer to payee, and each consent withdrawal only on
+/// its account's shard.
 fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
+    page.changes.retain(|(_, change)| !matches!(change, Change::Applied(record) if is_consent_copy(record)));
     page.changes.retain_mut(|(_, change)| {
         let Change::Transfer(record) = change else { return true };
         let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);

@@ -73,6 +73,12 @@ pub trait Connection: Send + Sync {
     /// Returns the number of shards that process commands in parallel, or `None` for an embedded ledger.
     fn shard_count(&self) -> Option<usize>;
 
+    /// Returns whether a cluster applies a credit model's sandbox limits to the sum of its shards. Otherwise each
+    /// shard applies them to its own approvals.
+    fn limits_sandboxes_across_shards(&self) -> bool {
+        false
+    }
+
     /// Returns the number of commands received from all clients, if known. Long-running jobs use it to yield
     /// to other traffic.
     fn received_command_count(&self) -> u64 {

@@ -48,7 +48,7 @@ impl<'b> DecisionService<'b> {
         if case.id.is_none() {
             return Some(("id", "is missing: it ensures that a case is decided only once"));
         }
-        // Consent withdrawals are stored on the customer's shard.
+        // Only the customer's shard has their opt-out, and the withdrawals from before behaviour version 6.
         let is_sharded = || recorder.connection.shard_count().is_some_and(|shards| shards > 1);
         if case.account.is_none() && !case.consented_records.is_empty() && is_sharded() {
             return Some((

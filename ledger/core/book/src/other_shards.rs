@@ -1,14 +1,21 @@
 //! The `Book` methods through which a cluster supplies facts about other shards with a command, so that the book returns the
 //! status that a single ledger would. The facts are derived from the log and are never part of a snapshot.
+//!
+//! Shards share a model's sandbox limits in the same way as a loan product's limits. The
+//! [sandbox id](crate::decision::CreditDecision::sandbox_id) takes the place of the product id, and the quantities are the
+//! amount and the number of approvals.
 
 use crate::book::Book;
 use crate::loan::product::ProductId;
-use crate::quantity::TransferId;
+use crate::quantity::{AccountId, TransferId};
 use std::collections::BTreeSet;
 
 /// The quantities that a loan product limits across all borrowers: the outstanding principal in minor units, and
 /// the number of borrowers.
 pub type ProductUsage = [i128; 2];
+
+/// The account named by the copies of a consent withdrawal that a cluster sends to all shards. No account can have this id.
+pub const CONSENT_COPY_ACCOUNT: AccountId = AccountId::MAX;
 
 impl Book {
     /// Declares the next command's posts of cross-shard reservations whose payee's account is closed.
@@ -16,17 +23,21 @@ impl Book {
         self.posts_to_closed_payees = posts;
     }
 
-    /// Sets the part of a product's limits that other shards hold. It applies until it is set again.
+    /// Sets the part of a product's or a sandbox's limits that other shards hold. It applies until it is set again.
     pub fn set_remote_product_usage(&mut self, product: ProductId, usage: ProductUsage) {
+        self.credit_decisions.set_remote_sandbox_usage(product, usage);
         if let Some(versions) = self.loans.products.get_mut(&product) {
             versions.other_shards_limit_usage = usage;
         }
     }
 
-    /// Returns what this book has lent under a product.
+    /// Returns what this book has lent under a product, or approved in a sandbox.
     pub fn product_usage(&self, product: ProductId) -> ProductUsage {
         let versions = self.loans.products.get(&product);
-        versions.map_or([0; 2], |versions| [versions.exposure.get(), i128::from(versions.borrower_count)])
+        versions.map_or_else(
+            || self.credit_decisions.sandbox_usage(product),
+            |versions| [versions.exposure.get(), i128::from(versions.borrower_count)],
+        )
     }
 
     /// Returns a product's limits on the quantities of [`ProductUsage`].

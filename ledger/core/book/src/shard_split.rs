@@ -18,7 +18,7 @@ use crate::loan::money::Money;
 use crate::loan::product::ProductId;
 use crate::loan::register::to_usize;
 use crate::loan::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
-use crate::quantity::AccountSlot;
+use crate::quantity::{AccountId, AccountSlot};
 use fen_deposits::{AccrualCalculator, Accrued};
 use std::collections::BTreeMap;
 
@@ -28,6 +28,17 @@ impl Book {
     pub fn set_visible_and_owned_slots(&mut self, visible: &Slots, deciding: &Slots) {
         self.accounts.served_hash_slots = Some(Box::new(*visible));
         self.pendings.set_owned_slots(deciding);
+    }
+
+    /// Returns whether this book posts the interest, charges and sweep of an account's deposit.
+    ///
+    /// Every shard has a copy of a deposit on one of the bank's own accounts. It belongs to the same shard as the
+    /// account's debts, and only that shard's part of the balance earns interest.
+    pub(crate) fn serves_deposit_of(&self, account_id: AccountId) -> bool {
+        if home(account_id) == Home::Everywhere && self.behaviour().runs_bank_deposits_on_one_shard() {
+            return self.serves_claims_of(account_id);
+        }
+        self.accounts.serves(account_id)
     }
 
     /// Returns whether an account has a hold, or a spending rule that transfers its remainder. Both depend on the
@@ -82,6 +93,9 @@ impl Book {
     /// Separates the loans of the moving customers from all others, in a single pass.
     pub fn split_loans(&mut self, moving: &Slots, side: ShardSplitSide) {
         self.credit_decisions.apply_shard_split(moving, side);
+        if side == ShardSplitSide::Child && self.behaviour().limits_sandboxes_across_shards() {
+            self.credit_decisions.reset_approval_totals();
+        }
         let Self { loans, accounts, .. } = self;
         let today = loans.today();
         let mut moved: BTreeMap<ProductId, ProductUnbilledInterest> = BTreeMap::new();
@@ -135,8 +149,8 @@ impl Book {
         );
     }
 
-    /// Separates the deposits of the moving customers from all others. Their accrued interest moves with
-    /// them.
+    /// Separates the deposits of the moving customers from all others. Their accrued interest and their
+    /// sweeps move with them.
     pub(crate) fn split_deposits(&mut self, moving: &Slots, side: ShardSplitSide) {
         let today = self.loans.today();
         let mut moved: BTreeMap<u32, Accrued> = BTreeMap::new();
@@ -170,5 +184,9 @@ impl Book {
         }
         self.deposits.reset_accruals();
         self.deposits.accruals.posted_by_group = retained;
+        if self.behaviour().discards_sweeps_of_other_shards() {
+            let is_parent = side == ShardSplitSide::Parent;
+            self.discard_sweeps_of_other_shards(|_, source| moving.contains_account(source) == is_parent);
+        }
     }
 }

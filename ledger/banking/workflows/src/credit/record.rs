@@ -263,9 +263,12 @@ impl DecisionRecorder<'_> {
                 })
                 .collect(),
             sandbox: policy.trial_limits.map(|sandbox| {
-                // Each shard counts the approvals of its own customers against an equal share of the sandbox.
-                let shards =
-                    u32::try_from(self.connection.shard_count().unwrap_or(1).max(1)).unwrap_or(u32::MAX);
+                // Before behaviour version 6, each shard counts only its own approvals, so it gets an equal share.
+                let shards = self
+                    .connection
+                    .shard_count()
+                    .filter(|_| !self.connection.limits_sandboxes_across_shards());
+                let shards = u32::try_from(shards.unwrap_or(1).max(1)).unwrap_or(u32::MAX);
                 ModelTrialLimits {
                     approvals: sandbox.approval_count_max / shards,
                     amount: Amount::new(sandbox.total_amount_max.get() / u128::from(shards)),

@@ -7,7 +7,6 @@ use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::decision::order::CreditDecision;
-use crate::decision::register::is_within_sandbox_limits;
 use crate::outcome::TimestampedStatus;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp};
@@ -93,7 +92,7 @@ impl Book {
         if !self.credit_decisions.has_capacity(decision) {
             return Err(Status::TooManyModels);
         }
-        if !is_within_sandbox_limits(self.credit_decisions.model_for_decision(decision), decision, day) {
+        if !self.credit_decisions.is_within_sandbox_limits(decision, day) {
             return Err(Status::ExceedsSandbox);
         }
         Ok(())

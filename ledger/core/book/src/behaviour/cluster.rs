@@ -117,4 +117,15 @@ rules! {
     discards_logs_of_moved_replicas since V6;
     /// A ledger's first loan without a date opens the UTC day of the clock on every shard, not 1970-01-01.
     dates_first_loan_by_clock since V6;
+    /// The withdrawal of a consent is copied to every shard.
+    copies_consent_withdrawals since V6;
+    /// A model's sandbox limits apply to the sum of all shards.
+    limits_sandboxes_across_shards since V6;
+
+    /// After a split, only the first shard posts the interest, charges and sweeps of the bank's own accounts.
+    runs_bank_deposits_on_one_shard since V6;
+    /// A shard discards its copies of the sweeps that another shard has taken over.
+    discards_sweeps_of_other_shards since V6;
+    /// A posted reservation whose parties a split has separated can be value-dated by the reservation's id.
+    value_dates_reservations_across_splits since V6;
 }

@@ -4,6 +4,7 @@ use super::Hash;
 use super::score::{Score, ScoreScale};
 use crate::quantity::{Amount, LedgerCode};
 use fen_terms::{Day, Percent, named};
+use sha2::{Digest, Sha256};
 
 named! {
     /// The outcome of a credit decision.
@@ -98,11 +99,29 @@ impl CreditDecision {
         self.outcome == DecisionOutcome::Approve
     }
 
+    /// Returns the id under which the shards of a cluster share the sandbox limits of the decision's model. See
+    /// [`other_shards`](crate::other_shards).
+    pub fn sandbox_id(&self) -> u128 {
+        derive_sandbox_id(&self.model, self.ledger)
+    }
+
     /// Returns the amount that an approval counts against [`ModelTrialLimits`]: the requested amount, or the limit if
     /// none was specified.
     pub fn approved_amount(&self) -> Amount {
         if self.amount.is_zero() { self.limit } else { self.amount }
     }
+}
+
+/// Derives [`CreditDecision::sandbox_id`].
+pub(super) fn derive_sandbox_id(model: &Hash, ledger: LedgerCode) -> u128 {
+    let mut hasher = Sha256::new();
+    hasher.update(b"fen sandbox 1");
+    hasher.update(model);
+    hasher.update(ledger.get().to_le_bytes());
+    let digest: [u8; 32] = hasher.finalize().into();
+    let mut first = [0; 16];
+    first.copy_from_slice(&digest[..16]);
+    u128::from_le_bytes(first)
 }
 
 // The names of earlier releases.

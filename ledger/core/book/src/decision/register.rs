@@ -5,7 +5,7 @@
 //! changes. Every index is derived from the records. Old decisions leave memory (see
 //! [`retirement`](crate::retirement)); withdrawn consents never do.
 
-use super::order::{CreditDecision, DecisionCause, DecisionOutcome};
+use super::order::{CreditDecision, DecisionCause, DecisionOutcome, derive_sandbox_id};
 use super::score::{Score, ScoreScale};
 use super::{Hash, MODELS_OR_POLICIES_MAX};
 use crate::behaviour::Behaviour;
@@ -13,7 +13,7 @@ use crate::codec::{FieldReader, FieldWriter};
 use crate::error::RestoreError;
 use crate::home::{ShardSplitSide, Slots};
 use crate::pages::{TieredTable, per_page};
-use crate::quantity::{AccountId, Amount, LedgerCode, Timestamp};
+use crate::quantity::{AccountId, LedgerCode, Timestamp};
 use crate::retirement::first_hashed_page;
 use crate::tables::{Table, TablePage};
 use fen_terms::Day;
@@ -64,6 +64,8 @@ pub(crate) struct RegisteredModel {
     /// The number and total amount of all the model's approvals to date.
     pub(crate) approval_count: u64,
     pub(crate) approved_amount: u128,
+    /// See [`CreditDecision::sandbox_id`].
+    sandbox_id: u128,
 }
 
 /// A decision as returned by a lookup.
@@ -106,6 +108,8 @@ pub struct Decisions {
     policy_indices: BTreeMap<Hash, u32>,
     by_decision_id: BTreeMap<u128, u32>,
     withdrawals_by_consent_id: BTreeMap<u128, u32>,
+    /// The amount and number of approvals that other shards hold of each sandbox, during one command.
+    remote_sandbox_usage: BTreeMap<u128, [i128; 2]>,
 }
 
 fn to_usize(number: u32) -> usize {
@@ -236,6 +240,45 @@ impl Decisions {
         self.models.get(to_usize(*position))
     }
 
+    /// Returns the amount and number of the approvals that this book counts against a sandbox.
+    pub(crate) fn sandbox_usage(&self, sandbox_id: u128) -> [i128; 2] {
+        self.models.iter().find(|model| model.sandbox_id == sandbox_id).map_or([0; 2], |model| {
+            [i128::try_from(model.approved_amount).unwrap_or(i128::MAX), i128::from(model.approval_count)]
+        })
+    }
+
+    /// Sets the amount and number of approvals that other shards hold of a sandbox.
+    pub(crate) fn set_remote_sandbox_usage(&mut self, sandbox_id: u128, usage: [i128; 2]) {
+        if usage == [0; 2] {
+            self.remote_sandbox_usage.remove(&sandbox_id);
+        } else {
+            self.remote_sandbox_usage.insert(sandbox_id, usage);
+        }
+    }
+
+    /// Returns whether a decision fits its model's trial limits, given the model's earlier approvals.
+    pub(crate) fn is_within_sandbox_limits(&self, decision: &CreditDecision, today: i32) -> bool {
+        let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
+        let (approvals, approved) = self
+            .model_for_decision(decision)
+            .map_or((0, 0), |registered| (registered.approval_count, registered.approved_amount));
+        let remote = self.remote_sandbox_usage.get(&decision.sandbox_id()).copied().unwrap_or_default();
+        let [remote_amount, remote_approvals] = remote.map(|used| u128::try_from(used).unwrap_or_default());
+        let total = approved
+            .checked_add(remote_amount)
+            .and_then(|sum| sum.checked_add(decision.approved_amount().get()));
+        u128::from(approvals).saturating_add(remote_approvals) < u128::from(sandbox.approvals)
+            && total.is_some_and(|sum| sum <= sandbox.amount.get())
+            && sandbox.last_day.is_none_or(|last| today <= last.number())
+    }
+
+    /// Resets every model's approval totals in a new shard's copy, because the parent shard counts them.
+    pub(crate) fn reset_approval_totals(&mut self) {
+        for model in &mut self.models {
+            (model.approval_count, model.approved_amount) = (0, 0);
+        }
+    }
+
     /// Returns whether there is capacity for the decision's model and policy.
     pub(crate) fn has_capacity(&self, decision: &CreditDecision) -> bool {
         (self.model_for_decision(decision).is_some() || self.models.len() < MODELS_OR_POLICIES_MAX)
@@ -266,6 +309,7 @@ impl Decisions {
                 scale: decision.scale,
                 approval_count: 0,
                 approved_amount: 0,
+                sandbox_id: decision.sandbox_id(),
             });
             self.model_indices.insert(model_key, position);
             position
@@ -323,7 +367,8 @@ impl Decisions {
         }
     }
 
-    /// Applies a shard split. Decisions move between shards with their customers.
+    /// Applies a shard split. Decisions move between shards with their customers. Withdrawn consents stay in force
+    /// on both sides.
     pub(crate) fn apply_shard_split(&mut self, moving: &Slots, side: ShardSplitSide) {
         for position in 0..self.records.len() {
             let record = self.records.read(position);
@@ -387,6 +432,7 @@ impl Decisions {
                     scale,
                     approval_count,
                     approved_amount,
+                    sandbox_id: derive_sandbox_id(&hash, ledger),
                 });
                 decisions.model_indices.insert((hash, ledger), position);
             }
@@ -428,19 +474,4 @@ impl Decisions {
         sink(&self.to_bytes());
         self.records.visit_content_bytes(first_hashed_page(behaviour), sink);
     }
-}
-
-/// Returns whether a decision fits its model's trial limits, given the model's earlier approvals.
-pub(crate) fn is_within_sandbox_limits(
-    registered: Option<&RegisteredModel>,
-    decision: &CreditDecision,
-    today: i32,
-) -> bool {
-    let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { return true };
-    let (approvals, approved) =
-        registered.map_or((0, 0), |registered| (registered.approval_count, registered.approved_amount));
-    let amount: Amount = decision.approved_amount();
-    approvals < u64::from(sandbox.approvals)
-        && approved.checked_add(amount.get()).is_some_and(|sum| sum <= sandbox.amount.get())
-        && sandbox.last_day.is_none_or(|last| today <= last.number())
 }
