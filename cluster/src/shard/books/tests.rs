@@ -5,6 +5,7 @@
 
 mod bank_accounts;
 mod clearing;
+mod deposits;
 mod discounts;
 mod operations;
 

@@ -5,7 +5,7 @@
 //! so that any difference is visible.
 
 use fen_book::agreement::command::Correction;
-use fen_book::clearing::{POSTING_STEPS, step_id};
+use fen_book::clearing::posting_step_ids;
 use fen_book::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use fen_book::reversal::returned_payment;
 use fen_book::{AccountId, Balances, BusinessDate, TransferId};
@@ -130,8 +130,7 @@ fn load_deposit_history(
     // If payer and payee are on different shards, the account's history has the id of one step of the
     // payment.
     let value_date_override = value_date_override.into_iter().flat_map(|(transfer_id, on)| {
-        let steps = POSTING_STEPS.map(|step| step_id(transfer_id, step).get());
-        core::iter::once(transfer_id.get()).chain(steps).map(move |id| (id, on))
+        core::iter::once(transfer_id).chain(posting_step_ids(transfer_id)).map(move |id| (id.get(), on))
     });
     let value_dates: BTreeMap<u128, Day> = value_dates.chain(value_date_override).collect();
     let (movements, mut reversals) =

@@ -138,6 +138,12 @@ impl Book {
         if activates(Behaviour::counts_free_payments_by_month) && self.deposits.has_deposits() {
             self.deposits.migrate_pooled_payment_counts();
         }
+        if activates(Behaviour::runs_bank_deposits_on_one_shard) {
+            self.remove_unserved_deposits_from_accruals();
+        }
+        if activates(Behaviour::discards_sweeps_of_other_shards) {
+            self.discard_sweeps_of_other_shards(|book, source| !book.serves_deposit_of(source));
+        }
     }
 
     /// Returns the timestamp of the last applied event.

@@ -94,6 +94,13 @@ pub enum Step {
 /// The steps that change a customer's posted balance.
 pub const POSTING_STEPS: [Step; 3] = [Step::Leg, Step::Settle, Step::LegEnd];
 
+/// Returns the ids under which a transfer's steps can change a customer's posted balance: first its own
+/// [`POSTING_STEPS`], then those of the reservation that replaces it in a shard split.
+pub fn posting_step_ids(transfer: TransferId) -> impl Iterator<Item = TransferId> {
+    let reservations = [transfer, step_id(transfer, Step::Hold)];
+    reservations.into_iter().flat_map(|id| POSTING_STEPS.map(|step| step_id(id, step)))
+}
+
 /// Derives the id of a transfer's step.
 pub fn step_id(transfer: TransferId, step: Step) -> TransferId {
     let number = match step {

@@ -6,7 +6,7 @@
 
 use super::lending::DecidedLoan;
 use super::status::AgreementStatus;
-use crate::clearing::{POSTING_STEPS, step_id};
+use crate::clearing::posting_step_ids;
 use crate::codec::{FieldReader, FieldWriter};
 use crate::collections::CollectionCaseOperation;
 use crate::customer::CustomerRecord;
@@ -373,8 +373,7 @@ impl AgreementCommand {
             let AgreementAction::ValueTransfer { transfer_id, .. } = &operation.act else { return None };
             Some(*transfer_id)
         });
-        let steps = value_dated.flat_map(|id| POSTING_STEPS.map(|step| step_id(id, step)));
-        let steps: Vec<TransferId> = steps.collect();
+        let steps: Vec<TransferId> = value_dated.flat_map(posting_step_ids).collect();
         let referenced = operations.iter().filter_map(|operation| match &operation.act {
             AgreementAction::ValueTransfer { transfer_id, .. } => Some(*transfer_id),
             AgreementAction::Receivable(operation) => operation.act.sale_id().map(TransferId::new),

@@ -46,6 +46,18 @@ impl Book {
         accruals.enqueue(index);
     }
 
+    /// Removes the deposits that another shard serves from the accrual totals. The next day-end reverses the
+    /// interest that this shard has accrued for them.
+    pub(crate) fn remove_unserved_deposits_from_accruals(&mut self) {
+        for index in (0_u32..).take(self.deposits.records.len()) {
+            if self.deposits.accruals.is_in_accrual_totals(index)
+                && !self.serves_deposit_of(self.accounts.get_copy(self.deposits.record(index).account).id)
+            {
+                self.remove_deposit_from_accruals(index);
+            }
+        }
+    }
+
     /// Advances the accrual totals to the start of a day.
     fn advance_deposit_accruals(&mut self, next_day: Day) {
         let today = next_day.plus_days(-1).unwrap_or(next_day);
@@ -95,7 +107,7 @@ impl Book {
             let owner = self.accounts.get(self.deposits.record(index).account).id;
             if accruals.is_in_accrual_totals(index)
                 || !self.deposits.earns_interest_on(index, today)
-                || !self.accounts.serves(owner)
+                || !self.serves_deposit_of(owner)
             {
                 continue;
             }

@@ -229,8 +229,8 @@ impl Book {
             prefetched = prefetched.saturating_sub(1);
             count = count.saturating_add(1);
             let owner = self.accounts.get(self.deposits.record(index).account).id;
-            if !self.accounts.serves(owner) {
-                // Skip a deposit whose account has moved to another shard.
+            if !self.serves_deposit_of(owner) {
+                // Skip the copy of a deposit that another shard serves.
                 continue;
             }
             self.loans.business_date = Some(yesterday.max(self.loans.today()));

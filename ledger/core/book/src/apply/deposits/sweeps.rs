@@ -8,6 +8,7 @@ use crate::command_batch::{InternalTransferBatch, run};
 use crate::customer::{CustomerState, available_balance, saturating_signed_amount};
 use crate::day_end_item::DayEndItem;
 use crate::deposit::sweep::{SWEEP_CODE, Sweep, SweepEntry};
+use crate::home::{Home, home};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp};
 use crate::status::CreateTransferStatus;
@@ -62,6 +63,21 @@ impl Book {
     /// Removes the sweep of a deposit that no longer earns interest.
     pub(super) fn remove_sweep(&mut self, deposit_index: u32) {
         self.deposits.sweeps.remove(deposit_index);
+    }
+
+    /// Discards the sweeps whose source account `is_elsewhere`. Ending such a sweep does not reach this shard,
+    /// so the copy would prevent its target from ever having a sweep of its own.
+    ///
+    /// A sweep to one of the bank's own accounts stays: if its source is also one, it keeps that source from
+    /// becoming a target on any shard.
+    pub(crate) fn discard_sweeps_of_other_shards(&mut self, is_elsewhere: impl Fn(&Self, AccountId) -> bool) {
+        for index in (0_u32..).take(self.deposits.records.len()) {
+            if self.deposits.sweeps.get(index).is_some_and(|sweep| home(sweep.to) != Home::Everywhere)
+                && is_elsewhere(self, self.accounts.get_copy(self.deposits.record(index).account).id)
+            {
+                self.deposits.sweeps.remove(index);
+            }
+        }
     }
 
     /// Sweeps accounts before a day starts, up to the given budget. Returns the number of accounts examined.
@@ -125,7 +141,7 @@ impl Book {
             .map(|deposit_index| self.deposits.record(deposit_index).account);
         let [source, other] = slots.map(|slot| *self.accounts.get(slot));
         // The sweep is suspended, or its deposit is on another shard.
-        if !self.accounts.serves(source.id) || !self.accounts.serves(other.id) {
+        if !self.serves_deposit_of(source.id) || !self.accounts.serves(other.id) {
             return false;
         }
         let available = available_balance(&source);

@@ -23,7 +23,7 @@ use crate::agreement::command::{AgreementOperation, Correction};
 use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::is_bank_generated_id;
 use crate::book::Book;
-use crate::clearing::{POSTING_STEPS, step_id};
+use crate::clearing::{POSTING_STEPS, posting_step_ids};
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
 use crate::deposit::register::{day_from_number, holder_balance};
 use crate::prefetch::Prefetch;
@@ -94,9 +94,15 @@ impl Book {
         // If payer and payee are on different shards, the record that changed this account's balance may be one of
         // the payment's steps, which have their own ids.
         let finds_steps = self.behaviour().value_dates_cross_shard_payments();
-        let steps = if finds_steps { &POSTING_STEPS[..] } else { &[] };
+        let steps_max = if self.behaviour().value_dates_reservations_across_splits() {
+            usize::MAX
+        } else if finds_steps {
+            POSTING_STEPS.len()
+        } else {
+            0
+        };
         let voids = if finds_steps { TransferFlags::VOID_PENDING_TRANSFER } else { TransferFlags::NONE };
-        let ids = core::iter::once(transfer_id).chain(steps.iter().map(|step| step_id(transfer_id, *step)));
+        let ids = core::iter::once(transfer_id).chain(posting_step_ids(transfer_id).take(steps_max));
         let mut transfer_record =
             ids.filter_map(|id| self.journal_tail.find(id).or_else(|| prefetch.find_record(id)));
         let transfer_record = transfer_record.find(|transfer_record| {
