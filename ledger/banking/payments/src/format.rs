@@ -50,6 +50,7 @@ mod tests {
     use crate::reason::Reason;
     use crate::rules::PaymentFileRules;
     use crate::texts;
+    use fen_book::payment_files::BatchAcceptanceMode;
     use fen_book::{CreateTransferStatus, Timestamp};
 
     const SAMPLE_CSV: &str = "id,act,debit_account,credit_account,loan_id,amount,currency,on,periods,daily_rate,first_due_on\n\
@@ -71,7 +72,7 @@ mod tests {
         while source.next_element().unwrap().is_some() {}
         source.finish().unwrap();
         std::fs::write(&written, payer_texts).unwrap();
-        texts::build_text_index(dir.path(), FileIds::new("bank", "M-1")).unwrap();
+        texts::build_text_index(dir.path(), FileIds::new("bank", "M-1"), BatchAcceptanceMode::Items).unwrap();
 
         let outcomes = dir.path().join("outcomes");
         let mut spool = OutcomeFile::open(&outcomes).unwrap();

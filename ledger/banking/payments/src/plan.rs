@@ -3,6 +3,7 @@
 use crate::ids::FileIds;
 use crate::item::{ItemOperation, PaymentItem};
 use crate::rules::{PastDatePolicy, PaymentFileRules};
+use fen_book::clearing::{Step, step_id};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, Code, LedgerCode, Transfer, TransferFlags,
@@ -15,6 +16,11 @@ const HOLD_ID_LABEL: &str = "hold";
 
 /// The label from which, together with the item's id, the id of an unnamed loan is derived.
 pub(crate) const LOAN_ID_LABEL: &str = "loan";
+
+/// Returns the id under which the payee's shard posts an item that was reserved across shards.
+pub(crate) fn leg_post_id(item_id: u128) -> u128 {
+    step_id(TransferId::new(FileIds::derive_id(item_id, HOLD_ID_LABEL)), Step::LegEnd).get()
+}
 
 /// Context shared by all items of a file on one day.
 #[derive(Clone, Copy, Debug)]

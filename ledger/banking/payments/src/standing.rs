@@ -229,7 +229,7 @@ fn register_file_for_day(
     let mut texts = |item: &PaymentItem| -> Option<PayerTexts> {
         Some(remittance_store.remittance_for_instruction(item.id_in_file()?)?.payer_texts)
     };
-    file_store.open_stored(&file)?.rewrite_remittance_texts(&mut texts)?;
+    file_store.open_stored(&file)?.rewrite_remittance_texts(file.acceptance, &mut texts)?;
     let reply = books.registry(&BatchOperation::Enter(Box::new(file)))?;
     let status = reply.outcome.status;
     if matches!(status, BatchStatus::Created | BatchStatus::Exists) {

@@ -11,6 +11,9 @@
 //! offset. Memory use is therefore independent of file size. A lookup takes a few short reads, or a single
 //! read if a statement lists consecutive payments of one file.
 //!
+//! If a file is executed as reservations, a payee on another shard is credited under a derived id. The index has that
+//! id too. Both entries refer to the same record, so one erasure covers both statements.
+//!
 //! On a cluster every node stores the same bytes, so a statement is identical wherever it is requested: see
 //! `texts/nodes.rs`.
 
@@ -36,6 +39,8 @@ use crate::ids::FileIds;
 use crate::item::{
     FileElement, ItemOperation, Party, PayerTexts, PaymentDetails, PaymentFileFormat, PaymentItem,
 };
+use crate::plan::leg_post_id;
+use fen_book::payment_files::BatchAcceptanceMode;
 use std::io::{self, BufReader, BufWriter, Read, Write};
 use std::path::Path;
 
@@ -252,7 +257,11 @@ fn upper_half(id: u128) -> u64 {
 }
 
 /// Builds the index of a completed store, once the file's key is known.
-pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Result<()> {
+pub(crate) fn build_text_index(
+    directory: &Path,
+    file_ids: FileIds,
+    acceptance: BatchAcceptanceMode,
+) -> io::Result<()> {
     let [texts, index] = FILE_NAMES.map(|name| directory.join(name));
     let texts = encrypted::open(&texts)?;
     let index = StorePartWriter::create(&index)?;
@@ -265,7 +274,7 @@ pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Resul
         let is_end = !try_read_exact(&mut texts, &mut header)?;
         while run.len() >= ENTRIES_PER_SORTED_RUN || (is_end && !run.is_empty()) {
             run.sort_unstable();
-            // An item has at most three entries. Any excess starts the next run.
+            // An item has at most four entries. Any excess starts the next run.
             let overflow = run.split_off(run.len().min(ENTRIES_PER_SORTED_RUN));
             for (key, offset) in std::mem::replace(&mut run, overflow) {
                 out.write_all(&key.to_le_bytes())?;
@@ -278,7 +287,11 @@ pub(crate) fn build_text_index(directory: &Path, file_ids: FileIds) -> io::Resul
         bytes.resize(decode_record_length(header)?, 0);
         texts.read_exact(&mut bytes)?;
         if let Some(RemittanceRecord::Item(item)) = decode_record(&bytes) {
-            run.push((upper_half(item.id(file_ids)), offset));
+            let id = item.id(file_ids);
+            run.push((upper_half(id), offset));
+            if acceptance == BatchAcceptanceMode::Held {
+                run.push((upper_half(leg_post_id(id)), offset));
+            }
             run.extend(
                 item.disambiguator.is_some().then(|| (upper_half(item.first_payment_id(file_ids)), offset)),
             );
@@ -350,7 +363,7 @@ mod tests {
         let repayment = PaymentItem { operation: ItemOperation::Repay, loan_id: 77, ..item(count) };
         writer.append(&FileElement::Item(repayment.clone()), PaymentFileFormat::CreditTransfer(9)).unwrap();
         writer.finish().unwrap();
-        build_text_index(directory.path(), file_ids).unwrap();
+        build_text_index(directory.path(), file_ids, BatchAcceptanceMode::Items).unwrap();
         let mut store = FileRemittanceStore::open(directory.path(), file_ids).unwrap();
         for number in [0, 1, 2, 70, count - 1, 5] {
             let found = store.find_texts(file_ids.item_id(&item(number), 0)).unwrap().unwrap();

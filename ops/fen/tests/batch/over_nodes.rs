@@ -154,6 +154,59 @@ fn assert_payer_texts_are_replicated(nodes: &Nodes, endpoints: &str, today: &str
 }
 
 #[test]
+fn atomic_file_shows_its_texts_to_payees_on_every_shard_until_erased() {
+    const PAYER_IBAN: &str = "DE89370400440532013000";
+    let (nodes, endpoints) = bootstrap();
+    let payer = fen_payments::values::account_id_from_iban(PAYER_IBAN).unwrap().to_string();
+    let open = json!({"op": "create_accounts", "events": [{"id": payer, "ledger": 156, "code": 2}]});
+    assert_eq!(exec_line(&endpoints, &open)["results"][0]["status"], "created");
+    let mut file = format!("{}\n", json!({"message_id": "INVOICES", "all_or_nothing": true}));
+    for number in 1..=20 {
+        let item = json!({"id": format!("E-{number}"), "act": "transfer", "debit_account": PAYER_IBAN,
+            "credit_account": customer(number).to_string(), "amount": "5.00", "currency": "CNY",
+            "remittance": format!("Invoice {number}"), "debtor_name": "Acme"});
+        writeln!(file, "{item}").unwrap();
+    }
+    std::fs::write(nodes.directory().join("invoices.ndjson"), file).unwrap();
+    let output = batch(&nodes, &endpoints, "batches", &["submit", "invoices.ndjson", "--by", "anna"]);
+    assert_eq!(output[0]["taken"], 20);
+
+    let statement = |account: &str, files: &str| {
+        let arguments = ["batch", "statement", account, "--from", "2020-01-01", "--to", "2099-01-01"];
+        nodes.run_ok(&[&arguments[..], &["--endpoint", &endpoints, "--files", files]].concat())
+    };
+    let payer_statement = statement(&payer, "batches");
+    assert_eq!(payer_statement.matches("<Ustrd>Invoice ").count(), 20);
+    let mut remote_payee = None;
+    for number in 1..=20 {
+        let output = statement(&customer(number).to_string(), "nowhere");
+        for part in [
+            format!("<EndToEndId>E-{number}</EndToEndId>"),
+            format!("<Ustrd>Invoice {number}</Ustrd>"),
+            format!("<IBAN>{PAYER_IBAN}</IBAN>"),
+            "<Nm>Acme</Nm>".to_owned(),
+        ] {
+            assert!(output.contains(&part), "{part} is missing in {output}");
+        }
+        let reference = output.lines().find(|line| line.contains("<AcctSvcrRef>")).unwrap();
+        if !payer_statement.contains(reference) {
+            remote_payee = Some(number);
+        }
+    }
+
+    let number = remote_payee.expect("a payee is on the other shard");
+    let (account, item) = (customer(number).to_string(), format!("E-{number}"));
+    assert!(statement(&account, "batches").contains("Acme"));
+    batch(&nodes, &endpoints, "batches", &["erase", "INVOICES", "--item", &item]);
+    for files in ["batches", "nowhere"] {
+        let output = statement(&account, files);
+        for part in ["Acme", "Invoice", PAYER_IBAN] {
+            assert!(!output.contains(part), "{part} remains in {output}");
+        }
+    }
+}
+
+#[test]
 fn atomic_files_loans_and_collections_work_across_shards() {
     let (nodes, endpoints) = bootstrap();
     let write_file =

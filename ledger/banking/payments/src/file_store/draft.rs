@@ -50,7 +50,8 @@ pub(super) fn write_staging_directory(
             &mut |_| {},
         )?;
     }
-    texts::build_text_index(draft, names).map_err(io_error_at(&texts_path))?;
+    texts::build_text_index(draft, names, inspected.registry_record.acceptance)
+        .map_err(io_error_at(&texts_path))?;
     let (shared, duplicates) = (encode_hashes(shared), encode_hashes(twice));
     let [_, disbursements, repayments] = inspected.validation_summary.action_counts;
     let loans = (disbursements + repayments > 0).then_some((texts::HAS_LOANS_MARKER_FILE, &b""[..]));

@@ -18,7 +18,7 @@ use crate::reason::{FileError, Reason};
 use crate::run::{FileRun, RunError, RunResult, run};
 use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
 use crate::texts::{self, RecordWriter, RemittanceNodes};
-use fen_book::payment_files::{BatchEntry, BatchFile, BatchProgress};
+use fen_book::payment_files::{BatchAcceptanceMode, BatchEntry, BatchFile, BatchProgress};
 use fen_book::{AccountId, LedgerCode};
 use fen_terms::Day;
 use std::collections::HashSet;
@@ -178,12 +178,13 @@ impl StoredFile {
     /// Returns an error if the file cannot be read or an I/O operation fails.
     pub(crate) fn rewrite_remittance_texts(
         &self,
+        acceptance: BatchAcceptanceMode,
         texts: &mut dyn FnMut(&PaymentItem) -> Option<PayerTexts>,
     ) -> Result<(), FileStoreError> {
         self.write_texts(self.open_items()?.as_mut(), &mut |item| {
             item.payer_texts = texts(item).map(Box::new);
         })?;
-        texts::build_text_index(&self.directory, self.ids).map_err(io_error_at(&self.directory))
+        texts::build_text_index(&self.directory, self.ids, acceptance).map_err(io_error_at(&self.directory))
     }
 
     /// Writes the payer texts from `source` after applying `change`. Does not write their index.

@@ -6,7 +6,8 @@
 use crate::ids;
 use crate::iso::writer::XmlWriter;
 use crate::texts::RemittanceInfo;
-use crate::values::format_id;
+use crate::values::{account_id_from_iban, format_id};
+use fen_book::clearing::is_clearing;
 use fen_ledger::{AccountId, BusinessDate, StatementLine, loan_posting};
 use fen_terms::Day;
 use std::io::{self, Write};
@@ -81,6 +82,13 @@ fn write_counterparty<W: Write>(
     };
     let [party_element, account_element] = names;
     let name = party.map_or("", |party| &party.name);
+    let account_name = party.map_or("", |party| &party.account);
+    // The records of a cross-shard reservation have a clearing account in place of the counterparty's account.
+    let account = if is_clearing(account) {
+        account_id_from_iban(account_name).map_or(account, AccountId::new)
+    } else {
+        account
+    };
     let payment = texts.map(|texts| &texts.details);
     let ultimate_debtor = payment.map_or("", |payment| &payment.ultimate_debtor);
     let creditor_id = payment.filter(|_| !is_credit).map_or("", |payment| &payment.creditor_id);
@@ -91,7 +99,7 @@ fn write_counterparty<W: Write>(
     }
     related_party(writer, party_element, name, creditor_id)?;
     writer.open(account_element)?;
-    account_id(writer, account, party.map_or("", |party| &party.account))?;
+    account_id(writer, account, account_name)?;
     writer.close()?;
     if is_credit {
         related_party(writer, "UltmtDbtr", ultimate_debtor, "")?;
@@ -124,7 +132,7 @@ fn related_party<W: Write>(
 
 /// Writes an account's `Id`: its IBAN if the payment specified it that way, otherwise its ledger id.
 pub(super) fn account_id<W: Write>(writer: &mut XmlWriter<W>, id: AccountId, name: &str) -> io::Result<()> {
-    if crate::values::account_id_from_iban(name) == Ok(id.get()) {
+    if account_id_from_iban(name) == Ok(id.get()) {
         writer.write_nested_text(&["Id", "IBAN"], name)
     } else {
         writer.write_nested_text(&["Id", "Othr", "Id"], &format_id(id.get()))

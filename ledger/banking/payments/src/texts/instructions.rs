@@ -12,6 +12,7 @@ use crate::encrypted::{self, StorePartWriter};
 use crate::ids::FileIds;
 use crate::item::{FileElement, PaymentFileFormat};
 use data_encoding::HEXLOWER;
+use fen_book::payment_files::BatchAcceptanceMode;
 use sha2::{Digest as _, Sha256};
 use std::fs::{self, File};
 use std::io;
@@ -90,7 +91,7 @@ impl InstructionTextWriter {
         let hash_prefix =
             content.iter().take(8).fold(0, |hash_prefix: u128, byte| hash_prefix << 8 | u128::from(*byte));
         let key = u128::from(instruction_key_prefix()) << 64 | hash_prefix;
-        build_text_index(draft, FileIds::from_key(key))?;
+        build_text_index(draft, FileIds::from_key(key), BatchAcceptanceMode::Items)?;
         let directory = self.root_dir.join(format!("{key:032x}-{}", HEXLOWER.encode(&content[..4])));
         if directory.exists() {
             fs::remove_dir_all(&directory)?;

@@ -6,6 +6,8 @@ use super::store::FileRemittanceStore;
 use super::{HAS_LOANS_MARKER_FILE, RemittanceInfo, RemittanceNodes, upper_half};
 use crate::ids::FileIds;
 use crate::item::PaymentItem;
+use fen_book::TransferFlags;
+use fen_book::clearing::is_clearing;
 use fen_ledger::{StatementLine, loan_posting};
 use fen_terms::Day;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -63,8 +65,14 @@ impl RemittanceStore {
             return self.remittance_for_loan_posting(line);
         }
         let (key, id) = (transfer.user_data_128, transfer.id.get());
-        (key != 0 && self.file_has_remittance_texts(key))
-            .then(|| self.with_text_store(key, |store| store.find_texts(id)))?
+        if key == 0 || !self.file_has_remittance_texts(key) {
+            return None;
+        }
+        let is_leg_post = transfer.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
+            && is_clearing(transfer.debit_account_id);
+        self.with_text_store(key, |store| {
+            if is_leg_post { store.find_texts_for_leg_post(id) } else { store.find_texts(id) }
+        })
     }
 
     /// Returns the texts of a loan posting. An event's first posting has the event's id, which identifies the

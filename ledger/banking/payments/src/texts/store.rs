@@ -8,6 +8,7 @@ use super::{
 use crate::encrypted;
 use crate::ids::FileIds;
 use crate::item::Party;
+use crate::plan::leg_post_id;
 use crate::run::is_collection_attempt;
 use fen_encryption::FileContentReader;
 use fen_terms::Day;
@@ -80,6 +81,18 @@ impl FileRemittanceStore {
             Some(item) => self.merge_block_texts(item).map(Some),
             None => Ok(None),
         }
+    }
+
+    /// Looks up a payment's texts by the id under which the payee's shard posted its reservation.
+    pub(super) fn find_texts_for_leg_post(&mut self, post_id: u128) -> io::Result<Option<RemittanceInfo>> {
+        for offset in self.record_offsets(upper_half(post_id))? {
+            if let Some((RemittanceRecord::Item(item), _)) = self.read(offset)?
+                && leg_post_id(item.id(self.file_ids)) == post_id
+            {
+                return self.merge_block_texts(item).map(Some);
+            }
+        }
+        Ok(None)
     }
 
     /// Looks up the texts of a loan repayment that was collected in parts or after its requested date. The
