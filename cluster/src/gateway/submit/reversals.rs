@@ -15,9 +15,8 @@ use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::cross_shard_transfer::steps;
 use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
-use fen_book::clearing::is_clearing;
 use fen_book::reversal::reversed_payment_id;
-use fen_book::{Behaviour, Transfer, TransferFlags};
+use fen_book::{Behaviour, Transfer};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use zerocopy::IntoBytes;
@@ -73,9 +72,7 @@ impl Gateway {
         for ((index, reversal), entry) in reversals.into_iter().zip(payments.found) {
             let Some(message) = entry.transfer else { continue };
             let payment = records::decode_transfer(&message).map_err(ServeError::malformed)?;
-            if is_reversible_cross_shard_post(&payment)
-                && payment.debit_account_id == reversal.credit_account_id
-            {
+            if steps::reverses_cross_shard_post(&reversal, &payment) {
                 marked.push((index, steps::with_reversed_reservation(&reversal, &payment)));
             }
         }
@@ -95,11 +92,4 @@ fn cross_shard_reversals(sub_batch: &[u8]) -> ReversalsByTarget {
         }
     }
     reversals
-}
-
-fn is_reversible_cross_shard_post(record: &Transfer) -> bool {
-    record.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
-        && !record.ended_pending_id().is_zero()
-        && is_clearing(record.credit_account_id)
-        && reversed_payment_id(record).is_none()
 }

@@ -22,6 +22,7 @@ use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
 use fen_book::clearing::{SHARD_NUMBER_MAX, is_clearing};
 use fen_book::receivables::SALE_CODE;
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{
     AccountId, Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId,
 };
@@ -147,6 +148,16 @@ fn source_of_clearing_account(account: AccountId) -> u64 {
 #[inline]
 fn reversed_reservation_source(marked: &Transfer) -> u64 {
     (marked.timestamp.get() >> RESERVATION_SOURCE_SHIFT) & u64::from(SHARD_NUMBER_MAX)
+}
+
+/// Returns whether the record that a reversal names is the reversible post of a cross-shard reservation, and the
+/// reversal credits its payer. Such a reversal needs [`with_reversed_reservation`].
+pub(crate) fn reverses_cross_shard_post(reversal: &Transfer, record: &Transfer) -> bool {
+    record.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
+        && !record.ended_pending_id().is_zero()
+        && is_clearing(record.credit_account_id)
+        && reversed_payment_id(record).is_none()
+        && record.debit_account_id == reversal.credit_account_id
 }
 
 /// Adds the cross-shard reservation that `post` ended to a reversal of that post, which is marked as cross-shard and

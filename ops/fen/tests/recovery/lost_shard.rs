@@ -2,6 +2,7 @@
 
 use super::{CLUSTER_ID, copy_tree, edit_config, stderr};
 use crate::nodes::{Nodes, wait_until};
+use fen_payments::ids::derive_reversal_id;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::PathBuf;
@@ -130,6 +131,18 @@ impl ShardedBank {
         fs::remove_dir_all(self.archived_log()).unwrap();
         fs::rename(self.nodes.directory().join(copy), self.archived_log()).unwrap();
     }
+
+    /// Replaces node 3 with node 4, and stops that node for the recovery.
+    async fn replace_lost_node(&mut self) {
+        self.add(4);
+        self.succeed("cluster replace-node --lost 3 node-4.toml --detach");
+        wait_until("node 4 is a voter of the healthy groups", async || {
+            let status = self.status();
+            (0..2).all(|group| status["groups"][group]["voters"] == json!([1, 2, 4]))
+        })
+        .await;
+        self.nodes.kill(4);
+    }
 }
 
 #[tokio::test]
@@ -167,14 +180,7 @@ async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account
     bank.pay(3..4, (CASH_ACCOUNT, payer), 5_000);
     bank.pay(4..5, (payer, payee), 4_000);
     bank.lose_archived_tail("second");
-    bank.add(4);
-    bank.succeed("cluster replace-node --lost 3 node-4.toml --detach");
-    wait_until("node 4 is a voter of the healthy groups", async || {
-        let status = bank.status();
-        (0..2).all(|group| status["groups"][group]["voters"] == json!([1, 2, 4]))
-    })
-    .await;
-    bank.nodes.kill(4);
+    bank.replace_lost_node().await;
     let recover = "cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss";
     assert!(bank.rejected(recover).contains("--suspense"));
     assert!(bank.rejected(&format!("{recover} --suspense {payee}")).contains("is not on shard 2"));
@@ -196,4 +202,36 @@ async fn a_shard_is_rebuilt_from_its_checkpoint_and_then_with_a_suspense_account
     bank.pay(3..4, (CASH_ACCOUNT, payer), 5_000);
     bank.pay(5..6, (payer, suspense), 4_000);
     assert_eq!([payer, payee, suspense].map(|account| bank.balance(account)), [1_100, 5_200, 0]);
+}
+
+/// Only a verified reversal can debit a blocked customer. The same check decides whether a takings loan refunds its share.
+#[tokio::test]
+async fn the_reversal_of_a_posted_reservation_is_recovered_as_a_reversal() {
+    let mut bank = ShardedBank::new();
+    let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
+    let (payer, payee) = (healthy[0].as_str(), lost[0].as_str());
+    bank.succeed(&format!("account open {payer} --currency JPY --bank"));
+    bank.succeed(&format!("account open {payee} --currency JPY"));
+    let block = json!({"op": "set_customer", "account_id": payee, "state": "blocked", "ledger": 392});
+    assert!(bank.exec(&format!("{block}\n")).contains("\"created\""));
+
+    bank.back_up("first").await;
+    for event in [
+        json!({"id": 10, "debit_account_id": payer, "credit_account_id": payee, "amount": 70, "ledger": 392, "code": 1,
+            "flags": ["pending"]}),
+        json!({"id": 11, "pending_id": 10, "amount": 70, "flags": ["post_pending_transfer"]}),
+        json!({"id": derive_reversal_id(11).to_string(), "user_data_128": "11", "debit_account_id": payee,
+            "credit_account_id": payer, "amount": 70, "ledger": 392, "code": 1}),
+    ] {
+        let response = bank.exec(&format!("{}\n", json!({"op": "create_transfers", "events": [event]})));
+        assert!(response.contains("\"created\""), "{response}");
+    }
+    bank.lose_archived_tail("first");
+    bank.replace_lost_node().await;
+    let recovered = bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
+    assert_eq!(recovered["suspended"], json!([]));
+    bank.nodes.start(4);
+    bank.await_health().await;
+    bank.succeed("verify");
+    assert_eq!([payer, payee].map(|account| bank.balance(account)), [0, 0]);
 }

@@ -221,8 +221,8 @@ impl ReconciliationAttempt<'_> {
                     Err(rejected_step_error("end", end.transfer_id))
                 }
             }
-            LostShardStep::SentTransfer { target, transfer, amount } => {
-                self.replay_outgoing_transfer(target, &transfer, amount)
+            LostShardStep::SentTransfer { target, transfer, amount, reversed_post } => {
+                self.replay_outgoing_transfer(target, &transfer, amount, reversed_post.as_ref())
             }
             LostShardStep::PostedOrVoidedReservation(end) => self.end_reservation(end),
         }
@@ -272,6 +272,7 @@ impl ReconciliationAttempt<'_> {
         target: u32,
         transfer: &Transfer,
         amount: Amount,
+        reversed_post: Option<&Transfer>,
     ) -> io::Result<()> {
         if self.has_record(transfer.id)?
             || self.shard_ledger.cross_shard_transfers().get(transfer.id).is_some()
@@ -289,10 +290,12 @@ impl ReconciliationAttempt<'_> {
             flags: requested.flags.without(TransferFlags::CLOSING_DEBIT),
             ..requested
         });
-        let response = self.apply(
-            kind::RESERVE_ON_SOURCE,
-            Bytes::copy_from_slice(steps::mark_cross_shard(&event, target).as_bytes()),
-        )?;
+        let mut marked = steps::mark_cross_shard(&event, target);
+        // A suspense account need not be the payee of the reversed reservation, so it makes an ordinary payment.
+        if let Some(post) = reversed_post.filter(|_| suspense_substitution.is_none()) {
+            marked = steps::with_reversed_reservation(&marked, post);
+        }
+        let response = self.apply(kind::RESERVE_ON_SOURCE, Bytes::copy_from_slice(marked.as_bytes()))?;
         let result = steps::decode_step_results(&response).and_then(|results| results.first().copied());
         let (result, disposition) = result.ok_or_else(|| rejected_step_error("out", transfer.id))?;
         let status =

@@ -17,6 +17,7 @@ use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::{Home, home};
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
 use fen_raft::{EntryBatch, GroupId, LogPosition, ResponseRecipient, StateMachine as _};
 use std::io;
@@ -30,8 +31,9 @@ pub(super) enum LostShardStep {
     ReceivedTransfer { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
     /// The lost shard posted or voided the leg of another shard's reservation.
     PostedOrVoidedIncomingLeg { pair: (u32, u32), end: LegEnd },
-    /// The lost shard sent a transfer, of which the target shard accepted `amount`.
-    SentTransfer { target: u32, transfer: Transfer, amount: Amount },
+    /// The lost shard sent a transfer, of which the target shard accepted `amount`. If the transfer reverses a posted
+    /// cross-shard reservation, `reversed_post` is the target shard's record of that post.
+    SentTransfer { target: u32, transfer: Transfer, amount: Amount, reversed_post: Option<Transfer> },
     /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
     PostedOrVoidedReservation(LegEnd),
 }
@@ -51,6 +53,13 @@ fn decode_unaligned_records<T: FromBytes>(bytes: &[u8]) -> Vec<T> {
 
 fn is_accepted(decision: &LegDecision) -> bool {
     decision.status() == Some(CreateTransferStatus::Created)
+}
+
+/// Returns the post of a cross-shard reservation that an incoming transfer reverses, if any.
+fn find_reversed_post(books: &ShardLedger, transfer: &Transfer) -> io::Result<Option<Transfer>> {
+    let Some(payment) = reversed_payment_id(transfer) else { return Ok(None) };
+    let record = books.shard().find_record(payment).map_err(io::Error::other)?;
+    Ok(record.filter(|record| steps::reverses_cross_shard_post(transfer, record)))
 }
 
 impl<'a> LostShardStepCollector<'a> {
@@ -99,9 +108,11 @@ impl<'a> LostShardStepCollector<'a> {
                     .zip(decode_unaligned_records::<LegDecision>(&response))
                 {
                     if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
+                        let (amount, reversed_post) =
+                            (decision.amount, find_reversed_post(machine.books(), &transfer)?);
                         self.steps.push((
                             time,
-                            LostShardStep::SentTransfer { target, transfer, amount: decision.amount },
+                            LostShardStep::SentTransfer { target, transfer, amount, reversed_post },
                         ));
                     }
                 }
