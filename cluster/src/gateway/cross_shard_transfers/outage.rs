@@ -20,8 +20,8 @@ use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps;
 use bytes::Bytes;
 use fen_api::{records, wire};
-use fen_book::clearing::{SHARD_NUMBER_MAX, Step, is_clearing, step_id};
-use fen_book::{AccountId, EVENTS_MAX, Transfer, TransferFlags};
+use fen_book::clearing::{Step, step_id, target_of_clearing_account};
+use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -158,31 +158,8 @@ async fn look_up_reservation_targets(
         let found =
             part.found.into_iter().filter_map(|entry| records::decode_transfer(&entry.transfer?).ok());
         let reservations = found.filter(|record| record.flags.contains(TransferFlags::PENDING));
-        targets
-            .extend(reservations.filter_map(|record| target_of_clearing_account(record.credit_account_id)));
+        let shards = reservations.filter_map(|record| target_of_clearing_account(record.credit_account_id));
+        targets.extend(shards.map(GroupId));
     }
     targets
-}
-
-/// Returns the target shard in the id of a clearing account, or `None` for any other account. [`fen_book::clearing`]
-/// defines the layout, which never changes.
-fn target_of_clearing_account(account: AccountId) -> Option<GroupId> {
-    let target = u32::try_from((account.get() >> 8) & u128::from(SHARD_NUMBER_MAX)).ok()?;
-    is_clearing(account).then_some(GroupId(target))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use fen_book::LedgerCode;
-    use fen_book::clearing::clearing_account;
-
-    #[test]
-    fn clearing_account_identifies_its_target_shard() {
-        for (source, target) in [(1, 2), (SHARD_NUMBER_MAX, 1), (1, SHARD_NUMBER_MAX)] {
-            let account = clearing_account(source, target, LedgerCode::new(156)).unwrap();
-            assert_eq!(target_of_clearing_account(account), Some(GroupId(target)));
-        }
-        assert_eq!(target_of_clearing_account(AccountId::new(0x0010_02ff)), None);
-    }
 }
