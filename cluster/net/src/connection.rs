@@ -19,14 +19,18 @@ pub(crate) fn split_buffered<S: AsyncRead + AsyncWrite>(stream: S) -> (BufReader
     (BufReader::with_capacity(READ_BUFFER_BYTES, reader), writer)
 }
 
-/// Writes queued frames until the queue is closed. All frames that are already queued are sent in one flush.
+/// Writes `first`, and then queued frames until the queue is closed. All frames that are already queued are sent in one
+/// flush.
 pub(crate) async fn write_queued_frames<W: AsyncWrite + Unpin>(
     stream: W,
     stream_kind: StreamKind,
+    mut first: Option<Frame>,
     queue: &mut Receiver<Frame>,
 ) -> Result<(), NetError> {
     let mut writer = CoalescingFrameWriter::new(stream, stream_kind);
-    while let Some(frame) = queue.recv().await {
+    loop {
+        let next = if first.is_some() { first.take() } else { queue.recv().await };
+        let Some(frame) = next else { return Ok(()) };
         let (mut frames, mut bytes) = (1_usize, frame.body.size_bytes());
         writer.write(&frame).await?;
         while let Ok(frame) = queue.try_recv() {
@@ -37,5 +41,4 @@ pub(crate) async fn write_queued_frames<W: AsyncWrite + Unpin>(
         metrics::counter!("fen_peer_sent_bytes_total").increment((frames * HEADER_BYTES + bytes) as u64);
         writer.flush().await?;
     }
-    Ok(())
 }

@@ -411,23 +411,7 @@ impl Dialler {
         frames: &mut mpsc::Receiver<Frame>,
     ) -> String {
         let (mut read_half, write_half) = split_buffered(pipe);
-        let (queue, mut queued) = mpsc::channel(QUEUE_FRAMES_MAX);
-        let feed = async {
-            let mut next = Some(first);
-            while let Some(frame) = next {
-                if queue.send(frame).await.is_err() {
-                    return "the writer ended".to_owned();
-                }
-                next = frames.recv().await;
-            }
-            "all senders were dropped".to_owned()
-        };
-        let write = async {
-            match write_queued_frames(write_half, self.hello.stream_kind, &mut queued).await {
-                Ok(()) => "the write queue was closed".to_owned(),
-                Err(error) => error.to_string(),
-            }
-        };
+        let write = write_queued_frames(write_half, self.hello.stream_kind, Some(first), frames);
         let read = async {
             loop {
                 match frame::read(&mut read_half, self.hello.stream_kind).await {
@@ -441,7 +425,13 @@ impl Dialler {
                 }
             }
         };
-        let failure_reason = tokio::select! { end_reason = feed => return end_reason, end_reason = write => end_reason, end_reason = read => end_reason };
+        let failure_reason = tokio::select! {
+            written = write => match written {
+                Ok(()) => return "all senders were dropped".to_owned(),
+                Err(error) => error.to_string(),
+            },
+            end_reason = read => end_reason,
+        };
         self.peer_versions.record_disconnect(self.hello.to);
         failure_reason
     }

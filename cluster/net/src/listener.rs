@@ -224,7 +224,7 @@ async fn exchange_frames(
         }
         Ok(())
     };
-    tokio::select! { result = read => result, result = write_queued_frames(writer, stream_kind, &mut queued) => result }
+    tokio::select! { result = read => result, result = write_queued_frames(writer, stream_kind, None, &mut queued) => result }
 }
 
 /// Performs the TLS handshake, if TLS is enabled, and returns the stream and the peer's identity.

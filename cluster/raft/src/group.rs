@@ -139,6 +139,16 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.status()
     }
 
+    /// Returns the current term if this replica is the leader. Cheaper than [`Self::status`].
+    pub fn leader_term(&self) -> Option<u64> {
+        self.replica.leader_term()
+    }
+
+    /// Waits until [`Self::leader_term`] differs from `known`.
+    pub async fn wait_for_leader_term_change(&self, known: Option<u64>) {
+        self.replica.wait_for_leader_term_change(known).await;
+    }
+
     /// Waits until the group's status satisfies the predicate.
     pub async fn wait_for_status(
         &self,

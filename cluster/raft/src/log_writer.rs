@@ -451,7 +451,9 @@ impl LogWorker {
                 let mut encoder = BytesWriter::default();
                 {
                     let state = tail.lock_state();
-                    state.peer_log_progress.write(encoder.optional_log_id(at.map(LogPosition::log_id).as_ref()));
+                    state
+                        .peer_log_progress
+                        .write(encoder.optional_log_id(at.map(LogPosition::log_id).as_ref()));
                     if let Some(discarded) = state.last_discarded {
                         encoder.optional_log_id(Some(&discarded.log_id()));
                     }
@@ -495,9 +497,16 @@ impl LogWorker {
         self.stage_metadata(group, VOTE_METADATA_KEY, encoder).await
     }
 
-    async fn stage_metadata(&mut self, group: GroupId, key: u16, mut body: BytesWriter) -> Result<(), WalError> {
+    async fn stage_metadata(
+        &mut self,
+        group: GroupId,
+        key: u16,
+        mut body: BytesWriter,
+    ) -> Result<(), WalError> {
         let (group, body) = (wal::GroupId::new(group.0), body.finish());
-        self.stage_control_record(&WalControl::PersistBlob { group, blob_id: key, body: &body }).await.map(drop)
+        self.stage_control_record(&WalControl::PersistBlob { group, blob_id: key, body: &body })
+            .await
+            .map(drop)
     }
 
     async fn stage_entry(&mut self, group: GroupId, entry: &RaftEntry) -> Result<FramePosition, WalError> {

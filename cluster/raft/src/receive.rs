@@ -74,7 +74,7 @@ pub async fn forward_to_leader(
 /// Registry of a node's groups, used to route frames from peers.
 #[derive(Clone)]
 pub struct GroupRegistry {
-    replicas: Arc<RwLock<HashMap<GroupId, Replica>>>,
+    replicas: Arc<RwLock<HashMap<GroupId, Arc<Replica>>>>,
     forward_handler: Arc<dyn ForwardHandler>,
     forwarded_request_permits: Arc<Semaphore>,
     slow_request_memory_kib: Arc<Semaphore>,
@@ -96,7 +96,7 @@ impl GroupRegistry {
     /// Makes a group reachable by peers.
     pub fn add<M: StateMachine>(&self, group: ReplicationGroup<M>) {
         let mut replicas = self.replicas.write().unwrap_or_else(PoisonError::into_inner);
-        replicas.insert(group.id(), group.into_replica());
+        replicas.insert(group.id(), Arc::new(group.into_replica()));
     }
 
     /// Makes a group unreachable by peers.
@@ -115,7 +115,7 @@ impl GroupRegistry {
         Ok(idle.iter().filter(|idle| !in_sync(idle)).map(|idle| idle.group).collect())
     }
 
-    fn replica(&self, group: u32) -> Option<Replica> {
+    fn replica(&self, group: u32) -> Option<Arc<Replica>> {
         self.replicas.read().unwrap_or_else(PoisonError::into_inner).get(&GroupId(group)).cloned()
     }
 }
@@ -216,7 +216,7 @@ impl PeerSession {
         Ok(())
     }
 
-    fn replica(&self, group: u32) -> io::Result<Replica> {
+    fn replica(&self, group: u32) -> io::Result<Arc<Replica>> {
         let unknown =
             || io::Error::new(io::ErrorKind::NotFound, format!("group {group} is not on this node"));
         let replica = self.group_registry.replica(group).ok_or_else(unknown)?;
@@ -227,7 +227,7 @@ impl PeerSession {
         Ok(replica)
     }
 
-    async fn append(&mut self, replica: Replica, message: Bytes, reply: ReplyTarget) -> io::Result<()> {
+    async fn append(&mut self, replica: Arc<Replica>, message: Bytes, reply: ReplyTarget) -> io::Result<()> {
         let request = codec::decode_append_request(message)?;
         replica.check_leader_log(&request, self.announces_durable_commits)?;
         let id = reply.request_id;
@@ -249,7 +249,7 @@ impl PeerSession {
 
     fn begin_state_snapshot(
         &mut self,
-        replica: Replica,
+        replica: Arc<Replica>,
         header: Bytes,
         reply: ReplyTarget,
     ) -> io::Result<()> {
@@ -300,7 +300,7 @@ impl PeerSession {
 
 /// An incoming snapshot transfer: receives the part list, then the missing parts, and installs the snapshot.
 struct SnapshotReceiver {
-    replica: Replica,
+    replica: Arc<Replica>,
     inbox: SnapshotInbox,
     reply_target: ReplyTarget,
     frames: mpsc::Receiver<(FrameKind, Bytes)>,

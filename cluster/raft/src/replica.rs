@@ -30,6 +30,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{
     ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError,
 };
+use openraft::metrics::RaftServerMetrics;
 use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use std::collections::BTreeMap;
 use std::io;
@@ -258,6 +259,21 @@ impl Replica {
         GroupStatus { stop_reason: self.halt_reason.get().cloned().or(status.stop_reason), ..status }
     }
 
+    pub(crate) fn leader_term(&self) -> Option<u64> {
+        term_if_leader(&self.raft.server_metrics().borrow_watched())
+    }
+
+    pub(crate) fn wait_for_leader_term_change(&self, known: Option<u64>) -> BoxFuture<'_, ()> {
+        let mut server = self.raft.server_metrics();
+        Box::pin(async move {
+            while term_if_leader(&server.borrow_and_update()) == known {
+                if server.changed().await.is_err() {
+                    return std::future::pending().await;
+                }
+            }
+        })
+    }
+
     pub(crate) fn wait_for_status<'a>(
         &'a self,
         timeout: Duration,
@@ -391,6 +407,10 @@ fn build_raft_config(context: &GroupContext<'_>) -> Result<Config, GroupError> {
         ..config
     };
     config.validate().map_err(|error| GroupError::Rejected(error.to_string()))
+}
+
+fn term_if_leader(server: &RaftServerMetrics<RaftTypes>) -> Option<u64> {
+    (server.state == ServerState::Leader).then_some(server.vote.leader_id.term)
 }
 
 fn status_from_metrics(metrics: &RaftMetrics<RaftTypes>) -> GroupStatus {

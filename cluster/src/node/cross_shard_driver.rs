@@ -39,8 +39,10 @@ use streams::{CrossShardStreamKey, CrossShardStreams};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
-/// Poll interval in the absence of notifications.
+/// The leader's poll interval in the absence of notifications, while transfers are open.
 const CROSS_SHARD_POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The poll interval at all other times.
+const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// The result of one of the driver's tasks.
 enum DriverTaskResult {
@@ -62,7 +64,8 @@ pub(crate) struct CrossShardDriver {
 
 /// The driver's work during one term. Dropping it cancels the requests in flight.
 struct CrossShardDriverTermState {
-    raft_term: u64,
+    /// The Raft term, or `None` on a follower.
+    leader_term: Option<u64>,
     /// The sequence number up to which the table of open transfers has been scanned.
     last_scanned_sequence: u64,
     last_scan_at: Option<Instant>,
@@ -96,7 +99,7 @@ impl CrossShardDriver {
                 tracker,
                 step_sender,
                 config,
-                term_state: CrossShardDriverTermState::new(0, config),
+                term_state: CrossShardDriverTermState::new(None, config),
             }
             .run(),
         );
@@ -105,10 +108,10 @@ impl CrossShardDriver {
     async fn run(mut self) {
         while self.router.is_current_proposer(&self.proposer) {
             self.wait().await;
-            let status = self.proposer.group().status();
-            let is_active = status.is_leader && self.router.read_only_reason().is_none();
-            if !is_active || status.term != self.term_state.raft_term {
-                self.term_state = CrossShardDriverTermState::new(status.term, self.config);
+            let leader_term = self.proposer.group().leader_term();
+            let is_active = leader_term.is_some() && self.router.read_only_reason().is_none();
+            if !is_active || leader_term != self.term_state.leader_term {
+                self.term_state = CrossShardDriverTermState::new(leader_term, self.config);
             }
             let now = Instant::now();
             self.proposer.set_credit_batching_delay_ms(
@@ -129,10 +132,17 @@ impl CrossShardDriver {
     }
 
     /// Waits until a task completes, it is time to record responses or to start the next round, or, outside a
-    /// pause of the normal streams, a transfer becomes ready for its next step.
+    /// pause of the normal streams, a transfer becomes ready for its next step. A follower waits for its election.
     async fn wait(&mut self) {
+        if self.term_state.leader_term.is_none() {
+            let elected = self.proposer.group().wait_for_leader_term_change(None);
+            let _timed_out = tokio::time::timeout(IDLE_POLL_INTERVAL, elected).await;
+            return;
+        }
+        let is_idle = self.tracker.open_transfer_count() == 0;
+        let poll_interval = if is_idle { IDLE_POLL_INTERVAL } else { CROSS_SHARD_POLL_INTERVAL };
         let paused_until = self.term_state.normal_priority_streams.paused_until();
-        let next_round = paused_until.unwrap_or_else(|| Instant::now() + CROSS_SHARD_POLL_INTERVAL);
+        let next_round = paused_until.unwrap_or_else(|| Instant::now() + poll_interval);
         let record_at = self.term_state.log_responses_at.filter(|_| !self.term_state.is_logging_responses);
         let wake_at = [record_at, self.term_state.bulk_priority_streams.paused_until()]
             .into_iter()
@@ -232,9 +242,9 @@ impl CrossShardDriver {
 }
 
 impl CrossShardDriverTermState {
-    fn new(raft_term: u64, config: CrossShardConfig) -> Self {
+    fn new(leader_term: Option<u64>, config: CrossShardConfig) -> Self {
         Self {
-            raft_term,
+            leader_term,
             last_scanned_sequence: 0,
             last_scan_at: None,
             highest_split_partner_shard: 0,
@@ -274,7 +284,7 @@ impl CrossShardDriverTermState {
             }
             // The task's stream is unknown, so start again from the table.
             Err(error) => {
-                *self = Self::new(self.raft_term, config);
+                *self = Self::new(self.leader_term, config);
                 Err(ServeError::internal(error))
             }
         };

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// Interval at which a node checks whether its disk is full.
+/// Interval at which a node with a full disk looks for leaderships to transfer.
 const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// Time allowed for a leadership transfer before another replica is tried.
 const LEADERSHIP_TRANSFER_INTERVAL: Duration = Duration::from_secs(1);
@@ -33,6 +33,7 @@ pub(crate) async fn yield_leadership_when_disk_full(router: ShardRouter, disk_sp
         tokio::time::sleep(DISK_FULL_POLL_INTERVAL).await;
         if !disk_space.has_waiters() {
             transferred_at.clear();
+            disk_space.wait_until_full().await;
             continue;
         }
         let (mut has_transferred, mut peer_space) = (false, PeerDiskSpace::new());

@@ -28,7 +28,8 @@ fn test_worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<SharedLogTail>) {
     let tail = Arc::new(SharedLogTail::new(LogTailState::default(), 1));
     let log_tails_by_group = Arc::new(Mutex::new(HashMap::from([(TEST_GROUP, tail.clone())])));
     let (command_queue, failure_sender) = (JobReceiver::never(), watch::channel(None).0);
-    let usage = LogUsage { current_segment: SegmentNumber::FIRST, segment_bytes: 32 << 10, retained_bytes: 0 };
+    let usage =
+        LogUsage { current_segment: SegmentNumber::FIRST, segment_bytes: 32 << 10, retained_bytes: 0 };
     let worker = LogWorker {
         executor: Executor::Threads,
         wal,
@@ -105,7 +106,9 @@ async fn append(writer: &LogWriter, group: GroupId, term: u64, indexes: std::ops
     tail.append(&entries);
     let (sender, written) = tokio::sync::oneshot::channel();
     let completion = CompletionNotifier::CallerChannel(sender);
-    assert!(writer.command_sender.send(LogCommand::AppendEntries { group, entries, tail, completion }).is_ok());
+    assert!(
+        writer.command_sender.send(LogCommand::AppendEntries { group, entries, tail, completion }).is_ok()
+    );
     written.await.unwrap().unwrap();
 }
 
@@ -129,7 +132,10 @@ async fn purge_keeps_segments_of_a_purge_that_is_not_written() {
     }
     writer.group_log(other).purge_unless_retained(LogPosition { term: 1, index: 0 }).await.unwrap();
     wait_until_idle(&writer).await;
-    assert_eq!(stored_indexes(&open_writer(&Arc::new(disk.durable_copy())), TEST_GROUP), (None, (0..30).collect()));
+    assert_eq!(
+        stored_indexes(&open_writer(&Arc::new(disk.durable_copy())), TEST_GROUP),
+        (None, (0..30).collect())
+    );
 }
 
 #[tokio::test]
@@ -144,7 +150,10 @@ async fn log_opens_after_the_start_of_a_truncated_range_was_reused() {
     append(&writer, TEST_GROUP, 2, 3..5).await;
     log.purge_unless_retained(kept).await.unwrap();
     wait_until_idle(&writer).await;
-    assert_eq!(stored_indexes(&open_writer(&Arc::new(disk.durable_copy())), TEST_GROUP), (Some(2), vec![3, 4]));
+    assert_eq!(
+        stored_indexes(&open_writer(&Arc::new(disk.durable_copy())), TEST_GROUP),
+        (Some(2), vec![3, 4])
+    );
 }
 
 #[tokio::test]
@@ -170,8 +179,12 @@ async fn discarded_log_frees_segments_and_is_not_a_stale_disk() {
     assert_eq!(stored_indexes(&reopened, TEST_GROUP), (Some(2), Vec::new()));
     assert_eq!(reopened.group_log(TEST_GROUP).tail().vote(), Some(vote));
     let is_stale = |last_acked_index| {
-        let observed =
-            fen_net::ObservedLogState { group: TEST_GROUP.0, last_acked_term: 1, last_acked_index, voted_term: 1 };
+        let observed = fen_net::ObservedLogState {
+            group: TEST_GROUP.0,
+            last_acked_term: 1,
+            last_acked_index,
+            voted_term: 1,
+        };
         reopened.witness().describe_missing_log_state(&observed).is_some()
     };
     assert_eq!([4, 5].map(is_stale), [false, true]);

@@ -4,8 +4,9 @@
 //! their writes.
 
 use std::fmt::Display;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::task::{Poll, Waker};
 use std::time::Duration;
 
 /// The interval between retries on a full disk.
@@ -17,6 +18,8 @@ pub const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 pub struct DiskSpace {
     is_closing: Arc<AtomicBool>,
     waiting_writer_count: Arc<AtomicUsize>,
+    /// The tasks in [`Self::wait_until_full`].
+    observers: Arc<Mutex<Vec<Waker>>>,
 }
 
 /// A guard that counts one blocked writer until it is dropped.
@@ -25,7 +28,7 @@ pub struct WaitGuard(Arc<AtomicUsize>);
 impl DiskSpace {
     /// Returns a handle to the same disk that is closed independently.
     pub fn clone_with_own_close_flag(&self) -> Self {
-        Self { is_closing: Arc::default(), waiting_writer_count: self.waiting_writer_count.clone() }
+        Self { is_closing: Arc::default(), ..self.clone() }
     }
 
     /// Stops all current and future waiting on this handle.
@@ -46,7 +49,22 @@ impl DiskSpace {
     /// Registers a blocked writer until the returned guard is dropped.
     pub fn wait(&self) -> WaitGuard {
         self.waiting_writer_count.fetch_add(1, Ordering::Relaxed);
+        self.observers.lock().unwrap_or_else(PoisonError::into_inner).drain(..).for_each(Waker::wake);
         WaitGuard(self.waiting_writer_count.clone())
+    }
+
+    /// Completes once a writer is waiting for disk space.
+    pub fn wait_until_full(&self) -> impl Future<Output = ()> {
+        std::future::poll_fn(|context| {
+            let mut observers = self.observers.lock().unwrap_or_else(PoisonError::into_inner);
+            if self.has_waiters() {
+                return Poll::Ready(());
+            }
+            if !observers.iter().any(|waker| waker.will_wake(context.waker())) {
+                observers.push(context.waker().clone());
+            }
+            Poll::Pending
+        })
     }
 
     /// Retries a call while it fails because the disk is full. Returns `None` if the handle is closed in the
