@@ -96,13 +96,13 @@ async fn read_page_with_retry<F: Future<Output = ShardFeedPage>>(
     let is_retryable = |error: &ServeError| {
         matches!(error, ServeError::Busy) || (is_following && error.is_outcome_unknown())
     };
-    let backoff = RetryBackoff::start();
+    let backoff = RetryBackoff::start_with_minimum(FEED_RETRY_DELAY_MIN);
     loop {
         let page = read().await;
         if !page.as_ref().is_err_and(is_retryable) {
             return page;
         }
-        tokio::time::sleep(backoff.next_delay().max(FEED_RETRY_DELAY_MIN)).await;
+        tokio::time::sleep(backoff.next_delay()).await;
     }
 }
 

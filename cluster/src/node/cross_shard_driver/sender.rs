@@ -218,7 +218,7 @@ impl CrossShardStepSender {
     ) -> Result<Option<Bytes>, ServeError> {
         let (group, request) =
             (self.destination_group(destination), PeerRequest::SubmitCommand(command.clone()));
-        let backoff = RetryBackoff::start();
+        let backoff = RetryBackoff::start_with_minimum(STEP_RETRY_DELAY_MIN);
         loop {
             if self.router.directory().is_known_to_fail(group, command) {
                 return Ok(None);
@@ -246,7 +246,7 @@ impl CrossShardStepSender {
             if !self.proposer.group().status().is_leader {
                 return Err(error);
             }
-            tokio::time::sleep(backoff.next_delay().max(STEP_RETRY_DELAY_MIN)).await;
+            tokio::time::sleep(backoff.next_delay()).await;
         }
     }
 

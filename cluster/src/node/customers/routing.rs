@@ -49,7 +49,7 @@ fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, S
 
 /// Waits before a retry and returns `true` if the result is `Busy` and there is time left.
 async fn wait_if_retryable(is_busy: bool, backoff: &RetryBackoff, deadline: Instant) -> bool {
-    let delay = backoff.next_delay().max(RETRY_DELAY_MIN);
+    let delay = backoff.next_delay();
     let retries = is_busy && Instant::now() + delay < deadline;
     if retries {
         sleep(delay).await;
@@ -124,7 +124,7 @@ impl NodeContext {
         if let CustomerRequest::Change(changes) = request {
             return self.change_customers(id, changes, deadline).await;
         }
-        let backoff = RetryBackoff::start();
+        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
             let result = self.route_customer_request(id, request.clone(), deadline).await;
             if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
@@ -334,7 +334,7 @@ impl NodeContext {
             let CustomerReply::Found(found) = reply else { return Err(protocol::malformed_message_error()) };
             return Ok(CustomerMatches { found, missing_shards: Vec::new() });
         }
-        let backoff = RetryBackoff::start();
+        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
             let result = self.search_shards(&self.shard_router.directory(), (&text, limit), deadline).await;
             if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
@@ -379,7 +379,7 @@ impl NodeContext {
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
         let mut pending = self.validate_and_merge_changes(changes, deadline).await?;
-        let backoff = RetryBackoff::start();
+        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         while !pending.is_empty() {
             let (directory, mut by_shard) =
                 (self.shard_router.directory(), BTreeMap::<u32, CustomerDetailChanges>::new());
@@ -452,7 +452,7 @@ impl NodeContext {
                 "the cluster was upgraded during the backup: run it again",
             )
         })?;
-        let backoff = RetryBackoff::start();
+        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
             let directory = self.shard_router.directory();
             let group = require_shard_of_slot(&directory, all_slots()[from])?;
@@ -494,7 +494,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn customer_requests_back_off_until_their_deadline() {
-        let (backoff, deadline) = (RetryBackoff::start(), Instant::now() + Duration::from_secs(10));
+        let (backoff, deadline) =
+            (RetryBackoff::start_with_minimum(RETRY_DELAY_MIN), Instant::now() + Duration::from_secs(10));
         assert!(!wait_if_retryable(false, &backoff, deadline).await);
         let mut retries = 0_u32;
         while wait_if_retryable(true, &backoff, deadline).await {

@@ -16,16 +16,22 @@ const WAITED_TIME_DIVISOR: u32 = 8;
 /// The retry schedule of one request. See the module documentation.
 pub(crate) struct RetryBackoff {
     started_at: Instant,
+    delay_min: Duration,
 }
 
 impl RetryBackoff {
     pub(crate) fn start() -> Self {
-        Self { started_at: Instant::now() }
+        Self::start_with_minimum(RETRY_DELAY_MIN)
+    }
+
+    /// Starts a schedule whose delays are at least `delay_min`.
+    pub(crate) fn start_with_minimum(delay_min: Duration) -> Self {
+        Self { started_at: Instant::now(), delay_min }
     }
 
     /// Returns the delay before the next attempt.
     pub(crate) fn next_delay(&self) -> Duration {
         let waited = self.started_at.elapsed().saturating_sub(FAST_RETRY_PERIOD);
-        (waited / WAITED_TIME_DIVISOR).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX)
+        (waited / WAITED_TIME_DIVISOR).min(RETRY_DELAY_MAX).max(self.delay_min)
     }
 }
