@@ -156,6 +156,8 @@ impl RemittanceTextStore {
         let existing = none_if_not_found(self.disk.open(&upload_path))?;
         let file = match existing {
             Some(file) => file,
+            // Erased ranges refer to the stored layout, which another release's upload may not have.
+            None if self.open(key)?.is_some() && !self.erased_ranges(key)?.is_empty() => return Ok(()),
             // The last chunk may be resent after a lost response.
             None if self
                 .open(key)?
@@ -323,6 +325,8 @@ mod tests {
         };
         store.erase(&part).unwrap();
         assert_eq!(read(0, 9).content, b"\0\0\0\0Li");
+        store.write_chunk(&sample_chunk(0, b"Ms. AnnaLi", 10)).unwrap();
+        assert_eq!(read(0, 10).content, b"\0\0\0\0Li", "another layout does not undo the erasure");
         assert!(store.erase(&wire::RemittanceTextQuery { offset: 4, ..part }).is_err());
         let name = "00000000000000000000000000000007";
         let names = [format!("{name}.erased-0-4"), format!("{name}.loans")];
