@@ -237,7 +237,10 @@ impl ShardStarter {
             }
             Ok(outdated) => {
                 self.environment.executor.run_blocking(move || drop(outdated)).await?;
-                tracing::info!(shard = id.0, "shard ledger is missing or outdated; copying it from another replica");
+                tracing::info!(
+                    shard = id.0,
+                    "shard ledger is missing or outdated; copying it from another replica"
+                );
                 let from = self.snapshot_fetcher().restore_state(id, open_dir()?, purged).await?;
                 tracing::info!(shard = id.0, %from, "shard ledger copied");
             }
@@ -260,7 +263,7 @@ impl ShardStarter {
         if !self.ensure_parent_ledger_copy(shard, directory).await? {
             return Ok(ShardStartOutcome::InitialStateNotReady);
         }
-        let machine = self.open_state_machine(id).await?;
+        let machine = Box::pin(self.open_state_machine(id)).await?;
         let journal = machine.shard().journal().clone();
         let repairer = repair::build_segment_repairer(
             self.router.clone(),

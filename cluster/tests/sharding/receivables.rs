@@ -3,7 +3,6 @@
 use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on_shard};
 use crate::test_cluster::{BANK, CNY, pay};
 use fen_book::{Account, AccountFlags, AccountId, Code};
-use std::time::Duration;
 
 async fn run(clusters: &mut SingleAndShardedClusters, line: String) {
     clusters.expect(Request::Json(line), &["created"]).await;
@@ -58,18 +57,6 @@ async fn underfunded_debtor_pays_holders_as_on_a_single_shard() {
     clusters.finish().await;
 }
 
-/// Splits the first shard of the sharded cluster.
-async fn add_shard(clusters: &SingleAndShardedClusters, group: u32) {
-    let client = &clusters.sharded_cluster.client;
-    client.add_shard(group, vec![1], 1).await.unwrap();
-    let split = async {
-        while !client.pending_cluster_changes().await.is_ok_and(|steps| steps.is_empty()) {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_mins(2), split).await.unwrap();
-}
-
 /// Asserts that an account has this balance on both clusters.
 async fn assert_balance(clusters: &SingleAndShardedClusters, id: AccountId, balance: u128) {
     for cluster in [&clusters.single_shard_cluster, &clusters.sharded_cluster] {
@@ -105,7 +92,7 @@ async fn cross_shard_remainder_is_paid_once_and_leaves_held_funds() {
     run(&mut clusters, format!(r#"{{"op":"hold","account_id":"{payer}","reference":5,"amount":"600"}}"#))
         .await;
     run(&mut clusters, rule_request(payer, payee)).await;
-    add_shard(&clusters, 2).await;
+    clusters.add_shard(2).await;
     run(&mut clusters, day_end("2026-05-06")).await;
     assert_balance(&clusters, payer, 600).await;
     assert_balance(&clusters, payee, 1_400).await;
@@ -120,7 +107,7 @@ async fn bank_account_pays_its_remainder_to_another_shard() {
     open_account(&mut clusters, fund, AccountFlags::NONE).await;
     clusters.expect(Request::Transfers(vec![pay(30, BANK, fund, 70)]), &["created"]).await;
     run(&mut clusters, rule_request(fund, payee)).await;
-    add_shard(&clusters, 2).await;
+    clusters.add_shard(2).await;
     run(&mut clusters, day_end("2026-05-06")).await;
     assert_balance(&clusters, fund, 0).await;
     assert_balance(&clusters, payee, 1_070).await;
@@ -140,8 +127,8 @@ async fn bank_debts_are_paid_and_reported_once_after_splits() {
         run(&mut clusters, confirm_receivable_request(id, BANK, holder, 500, "2026-05-03")).await;
         run(&mut clusters, confirm_receivable_request(id + 10, limited, holder, 200, "2026-05-03")).await;
     }
-    add_shard(&clusters, 2).await;
-    add_shard(&clusters, 3).await;
+    clusters.add_shard(2).await;
+    clusters.add_shard(3).await;
     run(&mut clusters, day_end("2026-05-06")).await;
     assert_balance(&clusters, limited, 0).await;
     for (id, holder) in (40..).zip(holders) {

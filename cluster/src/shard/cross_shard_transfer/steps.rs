@@ -20,12 +20,10 @@
 use crate::shard::error::CommandRecordsError;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
-use fen_book::clearing::{SHARD_NUMBER_MAX, is_clearing};
+use fen_book::clearing::{SHARD_NUMBER_MAX, is_clearing, source_of_clearing_account};
 use fen_book::receivables::SALE_CODE;
 use fen_book::reversal::reversed_payment_id;
-use fen_book::{
-    AccountId, Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId,
-};
+use fen_book::{Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The command kind numbers.
@@ -138,13 +136,6 @@ pub fn payee_code_of(marked: &Transfer) -> Option<Code> {
 /// The bit offset of the reversed reservation's source shard in the timestamp field of a marked transfer.
 const RESERVATION_SOURCE_SHIFT: u32 = 49;
 
-/// Returns the source shard in the id of a clearing account, or zero for any other account. [`fen_book::clearing`]
-/// defines the layout, which never changes.
-fn source_of_clearing_account(account: AccountId) -> u64 {
-    let source = u64::try_from((account.get() >> 20) & u128::from(SHARD_NUMBER_MAX)).ok();
-    source.filter(|_| is_clearing(account)).unwrap_or(0)
-}
-
 #[inline]
 fn reversed_reservation_source(marked: &Transfer) -> u64 {
     (marked.timestamp.get() >> RESERVATION_SOURCE_SHIFT) & u64::from(SHARD_NUMBER_MAX)
@@ -164,7 +155,7 @@ pub(crate) fn reverses_cross_shard_post(reversal: &Transfer, record: &Transfer) 
 /// has no pending id. An id is unique only within a shard, so the mark includes the reservation's source shard. Since
 /// behaviour version 6.
 pub(crate) fn with_reversed_reservation(marked: &Transfer, post: &Transfer) -> Transfer {
-    let source = source_of_clearing_account(post.credit_account_id);
+    let source = source_of_clearing_account(post.credit_account_id).map_or(0, u64::from);
     assert_ne!(source, 0, "the post must credit a clearing account");
     let timestamp = Timestamp::new(marked.timestamp.get() | (source << RESERVATION_SOURCE_SHIFT));
     Transfer { pending_id: post.pending_id, timestamp, ..*marked }
@@ -179,7 +170,8 @@ pub(crate) fn reversed_reservation_of(marked: &Transfer) -> Option<TransferId> {
 
 /// Returns whether a leg came from the source shard of the reservation that [`with_reversed_reservation`] added.
 pub(crate) fn is_from_reservation_source(marked: &Transfer, leg: &Transfer) -> bool {
-    source_of_clearing_account(leg.debit_account_id) == reversed_reservation_source(marked)
+    source_of_clearing_account(leg.debit_account_id).map_or(0, u64::from)
+        == reversed_reservation_source(marked)
 }
 
 /// Returns the original transfer and its target shard, if it is marked as cross-shard.

@@ -75,6 +75,12 @@ pub fn is_clearing(account: AccountId) -> bool {
     clearing_account(part(20), part(8), ledger) == Some(account)
 }
 
+/// Returns the number of a clearing account's source shard, or `None` for any other account.
+pub fn source_of_clearing_account(account: AccountId) -> Option<u32> {
+    let source = u32::try_from((account.get() >> 20) & u128::from(SHARD_NUMBER_MAX)).ok()?;
+    is_clearing(account).then_some(source)
+}
+
 /// Returns the number of a clearing account's target shard, or `None` for any other account.
 pub fn target_of_clearing_account(account: AccountId) -> Option<u32> {
     let target = u32::try_from((account.get() >> 8) & u128::from(SHARD_NUMBER_MAX)).ok()?;
@@ -241,9 +247,10 @@ mod tests {
     }
 
     #[test]
-    fn clearing_account_identifies_its_target_shard() {
+    fn clearing_account_identifies_its_shards() {
         for (source, target) in [(1, 2), (SHARD_NUMBER_MAX, 1), (1, SHARD_NUMBER_MAX)] {
             let account = clearing_account(source, target, LedgerCode::new(156)).unwrap();
+            assert_eq!(source_of_clearing_account(account), Some(source));
             assert_eq!(target_of_clearing_account(account), Some(target));
         }
         assert_eq!(target_of_clearing_account(AccountId::new(0x0010_02ff)), None);
