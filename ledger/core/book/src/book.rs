@@ -144,6 +144,9 @@ impl Book {
         if activates(Behaviour::discards_sweeps_of_other_shards) {
             self.discard_sweeps_of_other_shards(|book, source| !book.serves_deposit_of(source));
         }
+        if activates(Behaviour::counts_queued_remainders) {
+            self.discard_copied_bank_account_remainders();
+        }
     }
 
     /// Returns the timestamp of the last applied event.

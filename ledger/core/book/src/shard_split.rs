@@ -90,6 +90,31 @@ impl Book {
         }
     }
 
+    /// Leaves the remainder of a bank account without a debit limit to the first shard. A split before behaviour
+    /// version 6 copies the balance of such an account with its rule, so every shard would pay the same funds.
+    pub(crate) fn discard_copied_bank_account_remainders(&mut self) {
+        for slot in (0..u32::try_from(self.accounts.len()).unwrap_or(u32::MAX)).map(AccountSlot::new) {
+            if self.account_restrictions.get(slot).is_some() && self.has_copied_bank_balance(slot) {
+                self.account_restrictions.update_restrictions(slot, |restrictions| {
+                    if let Some(rule) = &mut restrictions.rule {
+                        rule.rest_to = None;
+                    }
+                });
+            }
+        }
+        let mut queued = core::mem::take(&mut self.account_restrictions.cross_shard_remainders);
+        queued.retain(|_, payment| !self.has_copied_bank_balance(payment.from));
+        self.account_restrictions.cross_shard_remainders = queued;
+    }
+
+    /// Returns whether this is a new shard's part of a bank account that a split before version 6 does not drain.
+    fn has_copied_bank_balance(&self, slot: AccountSlot) -> bool {
+        let account = self.accounts.get_copy(slot);
+        home(account.id) == Home::Everywhere
+            && !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+            && !self.serves_claims_of(account.id)
+    }
+
     /// Separates the loans of the moving customers from all others, in a single pass.
     pub fn split_loans(&mut self, moving: &Slots, side: ShardSplitSide) {
         self.credit_decisions.apply_shard_split(moving, side);
