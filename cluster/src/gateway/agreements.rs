@@ -172,6 +172,12 @@ impl Gateway {
                 Box::pin(self.copy_consent_withdrawals(directory, part, &applied, call)).await?;
                 results.extend(applied);
             }
+            // A shard that was added meanwhile may have inherited the restriction, so the caller must retry.
+            if part.iter().any(lifts_bank_account_restriction)
+                && self.node_context.shard_router.directory().shards.len() != directory.shards.len()
+            {
+                return Err(ServeError::Busy);
+            }
         }
         Ok(results)
     }

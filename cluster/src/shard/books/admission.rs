@@ -103,13 +103,17 @@ impl SlotAdmissionCheck<'_> {
 
     fn admits_agreement(&self, order: &AgreementOperation) -> bool {
         let AgreementAction::Receivable(claim) = &order.act else {
-            // The new shard's copy must not miss a change to a guarantor's account or to a cover policy, nor a
-            // withdrawn consent.
+            // The new shard's copy must not miss a change to a guarantor's account or to a cover policy, a
+            // withdrawn consent, or a change to the agreements of one of the bank's own accounts.
+            let behaviour = self.ledger.storage.book().behaviour();
+            let is_on_bank_account = home(order.account_id) == Home::Everywhere
+                && behaviour.divides_restrictions_of_bank_accounts();
             let is_consent_copy = matches!(order.act, AgreementAction::WithdrawConsent { .. })
                 && order.account_id == CONSENT_COPY_ACCOUNT
-                && self.ledger.storage.book().behaviour().copies_consent_withdrawals();
-            let is_splitting = (order.act.as_microfinance().is_some() || is_consent_copy)
-                && self.slot_ownership.departing_customers.is_some();
+                && behaviour.copies_consent_withdrawals();
+            let is_splitting =
+                (order.act.as_microfinance().is_some() || is_consent_copy || is_on_bank_account)
+                    && self.slot_ownership.departing_customers.is_some();
             return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };
         // Look up the receivable's debtor, because a command need not specify it.

@@ -28,12 +28,16 @@ fn open_bank_account(bank: &mut TestBank, number: u128, flags: AccountFlags) -> 
     id
 }
 
-fn apply_on_all_shards(bank: &mut TestBank, account: AccountId, fields: &str) {
+fn agreement_command(account: AccountId, fields: &str) -> Vec<u8> {
     let json = format!(r#"{{{fields},"account_id":"{account}"}}"#);
     let ExecCommand::Agreements(_, orders) = parse_command(&fen_json::parse(&json).unwrap()).unwrap() else {
         panic!("not an agreement command: {json}")
     };
-    let body = AgreementCommand::Orders(orders).encode();
+    AgreementCommand::Orders(orders).encode()
+}
+
+fn apply_on_all_shards(bank: &mut TestBank, account: AccountId, fields: &str) {
+    let body = agreement_command(account, fields);
     for shard in 0..bank.shards.len() {
         bank.apply(shard, book_kind::AGREEMENTS, &body);
     }
@@ -135,5 +139,59 @@ fn balances_that_overflow_a_clearing_account_do_not_stop_a_split() {
             assert_eq!(bank.submit_transfer(sample_transfer(id, account, moves, 1)), Status::ExceedsCredits);
         }
         assert_eq!(bank.submit_transfer(sample_transfer(700, stays, moves, 1)), Status::Created);
+    }
+}
+
+#[test]
+fn remainder_is_paid_once_after_a_split_under_version_5() {
+    let [stays, _] = customers();
+    for (payee, upgrade_after) in [(stays, "2026-05-01"), (stays, "2026-05-04"), (BANK_ACCOUNT, "2026-05-01")]
+    {
+        let [unsplit, split] = [false, true].map(|is_sharded| {
+            let mut bank = test_bank(Behaviour::V5);
+            let fund = open_bank_account(&mut bank, 10, AccountFlags::NONE);
+            assert_eq!(bank.submit_transfer(sample_transfer(500, BANK_ACCOUNT, fund, 70)), Status::Created);
+            bank.apply_loan_command(None, r#"{"op":"day_end","through":"2026-04-30"}"#);
+            let rule = format!(r#""op":"set_rule","until":"2026-05-02","rest_to":"{payee}""#);
+            apply_on_all_shards(&mut bank, fund, &rule);
+            if is_sharded {
+                bank.split_shard(|_| ());
+            }
+            bank.apply_loan_command(None, &format!(r#"{{"op":"day_end","through":"{upgrade_after}"}}"#));
+            for shard in 0..bank.shards.len() {
+                bank.apply(shard, kind::ACTIVATE_BEHAVIOUR, &Behaviour::NEWEST.get().to_le_bytes());
+            }
+            bank.apply_loan_command(None, r#"{"op":"day_end","through":"2026-05-06"}"#);
+            for books in &bank.shards {
+                assert_eq!(books.shard().book().spending_rule_remainder_payments(10), Vec::<Transfer>::new());
+            }
+            [fund, payee].map(|account| bank.sum_balances_across_shards(account))
+        });
+        assert_eq!(unsplit[0], [0, 70, 0, 70]);
+        assert_eq!(split, unsplit, "{payee} {upgrade_after}");
+    }
+}
+
+#[test]
+fn bank_account_restriction_is_not_lifted_during_a_split() {
+    let [_, moves] = customers();
+    let rule = r#""op":"set_rule","payment_max":"10""#;
+    for (restriction, lift) in [(FULL_HOLD, RELEASE), (rule, r#""op":"end_rule""#)] {
+        let [mut unsplit, mut split] = [test_bank(Behaviour::NEWEST), test_bank(Behaviour::NEWEST)];
+        for bank in [&mut unsplit, &mut split] {
+            apply_on_all_shards(bank, NO_OVERDRAFT_BANK_ACCOUNT, restriction);
+        }
+        let command = agreement_command(NO_OVERDRAFT_BANK_ACCOUNT, lift);
+        split.split_shard(|bank| {
+            let response = bank.apply(0, book_kind::AGREEMENTS, &command);
+            assert_eq!(&response[..], WRONG_SHARD_RESPONSE, "{lift}");
+        });
+        for bank in [&mut unsplit, &mut split] {
+            apply_on_all_shards(bank, NO_OVERDRAFT_BANK_ACCOUNT, lift);
+            for event in [sample_transfer(500, moves, NO_OVERDRAFT_BANK_ACCOUNT, 50), payout(501, moves, 50)]
+            {
+                assert_eq!(bank.submit_transfer(event), Status::Created, "{lift}");
+            }
+        }
     }
 }
