@@ -112,6 +112,25 @@ async fn other_event_with_the_id_of_a_reversal_is_not_exempt() {
     clusters.stop().await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn repeated_id_does_not_bypass_the_check_of_a_reversal() {
+    let [anna, _, carl, dora, emil] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    let with_repeated_id =
+        |event: Transfer| Request::Transfers(vec![event, Transfer { code: Code::new(77), ..event }]);
+    for (id, third_party) in [(10, dora), (11, emil)] {
+        reserve_and_post(&mut clusters, id, anna, carl).await;
+        let batch = with_repeated_id(reversal_event(id, third_party, anna, 10));
+        assert_eq!(clusters.sharded_cluster.send(&batch).await.unwrap(), ["payee_not_allowed"; 2]);
+    }
+    // A retry gets the first outcome.
+    reserve_and_post(&mut clusters, 12, anna, carl).await;
+    let genuine = reversal_event(12, carl, anna, 10);
+    clusters.expect(transfer(genuine), &["created"]).await;
+    assert_eq!(clusters.sharded_cluster.send(&with_repeated_id(genuine)).await.unwrap()[0], "exists");
+    clusters.stop().await;
+}
+
 /// Several shards accept the same id twice, so this has no counterpart on one shard.
 #[tokio::test(flavor = "multi_thread")]
 async fn reservation_with_the_same_id_on_another_shard_exempts_nothing() {

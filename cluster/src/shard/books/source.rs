@@ -63,10 +63,24 @@ impl ShardLedger {
         let mut records: Vec<Transfer> = Vec::with_capacity(events.len());
         let mut payees = BTreeMap::new();
         let mut reversals = BTreeMap::new();
+        let mut conflicts: Option<BTreeSet<TransferId>> = None;
         let mut clearing = ClearingAccounts::default();
         let (mut has_outgoing, mut needs_code) = (false, false);
         for index in 0..events.len() {
-            let (step, record) = self.plan_source_step(events, index, &created_in_batch, trust)?;
+            let (mut step, mut record) = self.plan_source_step(events, index, &created_in_batch, trust)?;
+            if steps::reversed_reservation_of(&events[index]).is_some()
+                && matches!(step, SourceShardAction::PayToOtherShard(_))
+                && self.storage.book().behaviour().verifies_cross_shard_reversals()
+            {
+                // The book finds a mark by id, so a different event with the same id would be exempt too. Without its
+                // mark, the reversal would reach the payer's shard unverified.
+                let id = events[index].id;
+                if !conflicts.get_or_insert_with(|| conflicting_ids(events)).contains(&id) {
+                    reversals.insert(id, events[index]);
+                } else if self.is_unused_id(id)? {
+                    (step, record) = (SourceShardAction::Reject(Status::PayeeNotAllowed), None);
+                }
+            }
             if let (
                 SourceShardAction::PayToOtherShard(_) | SourceShardAction::ReserveOnBothShards(_),
                 Some(hold),
@@ -82,11 +96,6 @@ impl ShardLedger {
                         (steps::payee_code_of(&events[index]), events[index].credit_account_id);
                     payees.insert(hold.id, RemotePayee { account, code });
                 }
-            }
-            if steps::reversed_reservation_of(&events[index]).is_some()
-                && matches!(step, SourceShardAction::PayToOtherShard(_))
-            {
-                reversals.insert(events[index].id, events[index]);
             }
             needs_code |= matches!(step, SourceShardAction::NeedsPayeeAccountCode);
             steps.push(step);
@@ -107,8 +116,8 @@ impl ShardLedger {
         if !payees.is_empty() {
             self.storage.set_remote_payees(payees);
         }
-        if !reversals.is_empty() && self.storage.book().behaviour().verifies_cross_shard_reversals() {
-            self.mark_reversals_of_posted_legs(events, reversals)?;
+        if !reversals.is_empty() {
+            self.mark_reversals_of_posted_legs(reversals)?;
         }
         if has_outgoing {
             self.storage.allow_cross_shard_steps();
@@ -125,17 +134,7 @@ impl ShardLedger {
 
     /// Marks the reversals of posted cross-shard reservations with the local records that the book compares them to.
     #[cold]
-    fn mark_reversals_of_posted_legs(
-        &mut self,
-        events: &[Transfer],
-        mut reversals: BTreeMap<TransferId, Transfer>,
-    ) -> io::Result<()> {
-        // The book finds a mark by id, so a different event with the same id would be exempt too.
-        for event in events {
-            if reversals.get(&event.id).is_some_and(|reversal| reversal != event) {
-                reversals.remove(&event.id);
-            }
-        }
+    fn mark_reversals_of_posted_legs(&mut self, reversals: BTreeMap<TransferId, Transfer>) -> io::Result<()> {
         let mut marks = BTreeMap::new();
         for (id, reversal) in reversals {
             if let Some(post) = self.post_of_reversed_leg(&reversal)? {
@@ -144,6 +143,11 @@ impl ShardLedger {
         }
         self.storage.set_cross_shard_payment_steps(marks);
         Ok(())
+    }
+
+    /// Returns whether no transfer has this id. Otherwise the book posts nothing and reports the earlier outcome.
+    fn is_unused_id(&self, id: TransferId) -> io::Result<bool> {
+        Ok(self.storage.book().pendings().get(id).is_none() && self.find_transfer_record(id)?.is_none())
     }
 
     /// Returns the id of the record that ended the leg of a reversed reservation. Returns [`NO_TRANSFER`], which makes
@@ -637,6 +641,19 @@ fn without_journal_flags(event: &Transfer) -> Transfer {
     }
     let unknown = TransferFlags::from_bits(1 << 12);
     Transfer { flags: event.flags.without(TransferFlags::CROSS_SHARD).with(unknown), ..*event }
+}
+
+/// Returns the ids that different events of a batch share.
+#[cold]
+fn conflicting_ids(events: &[Transfer]) -> BTreeSet<TransferId> {
+    let mut first_by_id: BTreeMap<TransferId, &Transfer> = BTreeMap::new();
+    let mut ids = BTreeSet::new();
+    for event in events {
+        if *first_by_id.entry(event.id).or_insert(event) != event {
+            ids.insert(event.id);
+        }
+    }
+    ids
 }
 
 /// Returns whether a cross-shard transfer can be reserved at all. One that a book would reject regardless of
