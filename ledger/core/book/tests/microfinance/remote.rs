@@ -3,11 +3,14 @@
 use super::bank::{Bank, CASH, product, square_loans_example_terms};
 use super::security::{disburse_ordinary, loan_event, set_cover_policy_action};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanAction;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
-use fen_book::{AccountId, Amount, BusinessDate, Command, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    AccountId, Amount, BusinessDate, Command, LedgerCode, Reply, Transfer, TransferFlags, TransferId,
+};
 
 // Even accounts are in the first book, odd ones in the second.
 const ANNA: u128 = 2;
@@ -478,4 +481,46 @@ fn repayment_called_before_a_split_is_refunded_once() {
     books.post_loan_event(LoanAction::Reverse { event_id });
     books.deliver_all_messages();
     assert_eq!(books.balance_and_held_amount(BO), (5_000_000, 400_000));
+}
+
+fn set_customer_state(bank: &mut Bank, account: u128, state: CustomerState) {
+    let record = CustomerRecord {
+        state,
+        level: 1,
+        ledger: LedgerCode::new(156),
+        day_max: None,
+        year_max: None,
+        balance_max: None,
+        owed_max: None,
+        shares_facts: true,
+        reference: 0,
+    };
+    let (account_id, act) = (AccountId::new(account), AgreementAction::SetCustomer(Box::new(record)));
+    let order = AgreementOperation { account_id, effective_on: BusinessDate::default(), act };
+    let command = AgreementCommand::Orders(vec![order]).encode();
+    let Reply::Agreements(outcomes) = bank.apply(&Command::Agreements(&command)) else {
+        panic!("unexpected reply")
+    };
+    assert_eq!(outcomes[0].status.name(), "created");
+}
+
+#[test]
+fn payer_who_was_closed_at_a_split_is_refunded_after_reopening() {
+    for is_split in [false, true] {
+        let mut books = ShardedTestBooks::new(1);
+        let [event_id, _] = [215_000, 20_000].map(|amount| books.post_loan_event(repayment_by_bo(amount)));
+        books.bank_of_account(BO).pay(BO, CASH, 4_765_000);
+        set_customer_state(books.bank_of_account(BO), BO, CustomerState::Closed);
+        if is_split {
+            books.separate_anna_from_bo();
+        }
+        set_customer_state(books.bank_of_account(BO), BO, CustomerState::Active);
+        books.post_loan_event(LoanAction::Reverse { event_id });
+        books.post_loan_event(LoanAction::Chargeback {
+            account_id: AccountId::new(BO),
+            amount: Amount::new(5_000),
+        });
+        books.deliver_all_messages();
+        assert_eq!(books.balance_and_held_amount(BO).0, 220_000);
+    }
 }

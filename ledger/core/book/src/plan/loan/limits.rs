@@ -36,6 +36,13 @@ impl LoanPlanner<'_> {
         self.initiator == Originator::Bank && self.loans.behaviour.converts_claims_regardless_of_limits()
     }
 
+    /// Returns whether an account's customer is closed. The record that a split left behind is outdated and ignored.
+    pub(super) fn is_customer_closed(&self, account: AccountId) -> bool {
+        let is_copy =
+            self.loans.behaviour.refunds_loan_payments_across_shards() && !self.accounts.serves(account);
+        !is_copy && self.account_restrictions.customers.is_closed(account)
+    }
+
     /// Rejects new activity for a closed customer, who may neither owe more nor be paid. Recoveries on
     /// written-off debt are still accepted. A credit line can be opened only for a customer who could receive a
     /// disbursement.
@@ -59,7 +66,7 @@ impl LoanPlanner<'_> {
         let borrower = self.loans.register.slot_of(operation.loan_id);
         let borrower = borrower.map(|slot| self.accounts.get(self.loans.register.account_slot(slot)).id);
         let is_closed =
-            borrower.into_iter().chain([specified_account]).any(|account| customers.is_closed(account));
+            borrower.into_iter().chain([specified_account]).any(|account| self.is_customer_closed(account));
         if is_closed { Err(Status::CustomerMayNotBorrow) } else { Ok(()) }
     }
 

@@ -311,7 +311,7 @@ impl LoanPlanner<'_> {
         let account = specified_or_loan_account(reversed.act.account(), loan.account_id);
         let is_closed = [loan.account_id, account]
             .into_iter()
-            .any(|id| self.account_restrictions.customers.is_closed(id));
+            .any(|id| self.is_customer_closed(id));
         if is_closed && self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Err(Status::CustomerMayNotBorrow);
         }
