@@ -108,7 +108,8 @@ impl ShardLedger {
         let mut demands: BTreeMap<ProductId, QuotaDemand> = BTreeMap::new();
         for decision in decode_credit_decisions(body) {
             let Some(sandbox) = decision.sandbox.filter(|_| decision.is_approval()) else { continue };
-            if book.decisions().get(decision.id).is_some() {
+            // Models and policies are never removed, so the book rejects a decision that has no capacity here.
+            if book.decisions().get(decision.id).is_some() || !book.decisions().has_capacity(&decision) {
                 continue;
             }
             let product = decision.sandbox_id();

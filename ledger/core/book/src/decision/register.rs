@@ -280,7 +280,7 @@ impl Decisions {
     }
 
     /// Returns whether there is capacity for the decision's model and policy.
-    pub(crate) fn has_capacity(&self, decision: &CreditDecision) -> bool {
+    pub fn has_capacity(&self, decision: &CreditDecision) -> bool {
         (self.model_for_decision(decision).is_some() || self.models.len() < MODELS_OR_POLICIES_MAX)
             && (self.policy_indices.contains_key(&decision.policy)
                 || self.policies.len() < MODELS_OR_POLICIES_MAX)
