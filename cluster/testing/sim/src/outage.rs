@@ -161,7 +161,10 @@ async fn read_after_recovery(seed: u64) -> Result<(), String> {
     for index in &stopped_hosts {
         cluster.sim_cluster.start(*index).await;
     }
-    pay(&gateway, 2, &accounts).await?;
+    // The stopped nodes may have held the quorum of other shards too, and the read covers them all.
+    for (id, shard_accounts) in (2..).zip(&cluster.accounts_by_shard) {
+        pay(&gateway, id, shard_accounts).await?;
+    }
     for host in &cluster.sim_cluster.hosts {
         host.job_latency.stall_state_machines(SLOW_READ_TIME);
     }
