@@ -5,6 +5,7 @@
 //! so it is not published. A registry entry batch is [`FILE_REGISTRY_TAG`] followed by the book's own command
 //! encoding, whereas a directory change is JSON.
 
+mod file;
 mod followed;
 
 use super::change::DirectoryChange;
@@ -13,6 +14,7 @@ use super::{DIRECTORY_FORMAT_VERSION, Directory, NodeEntry, Standby};
 use crate::error::ErrorDetail;
 use crate::log_time::LogTime;
 use crate::shard::books::grants::encode_forbidden_response;
+use crate::shard::snapshot::install::is_disk_full;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::day_sums::DailyTotals;
@@ -25,12 +27,15 @@ use fen_raft::{
     SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::disk::{Disk, MemoryDisk};
+use fen_store::disk_space::RETRY_INTERVAL;
+use file::DirectoryFile;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use tokio::sync::watch;
+use tokio::time::Instant;
 
 /// The subdirectory of a node's data directory that holds this state.
 pub(crate) const DIRECTORY_STATE_DIR: &str = "directory";
@@ -115,8 +120,9 @@ pub struct DirectoryMachine {
     log_time: LogTime,
     directory_publisher: watch::Sender<Arc<Directory>>,
     snapshot_meta: SnapshotMetadata,
-    disk: Arc<dyn Disk>,
-    path: PathBuf,
+    file: DirectoryFile,
+    /// A checkpoint that waits for disk space, and the time of its next attempt.
+    unwritten_checkpoint: Option<(SnapshotMetadata, Bytes, Instant)>,
 }
 
 /// The on-disk representation.
@@ -147,8 +153,7 @@ impl DirectoryMachine {
         disk: Arc<dyn Disk>,
         directory: &Path,
     ) -> io::Result<(Self, watch::Receiver<Arc<Directory>>)> {
-        disk.create_dir(directory)?;
-        let path = directory.join("directory.json");
+        let file = DirectoryFile::open(disk, directory)?;
         let (directory_publisher, changes) = watch::channel(Arc::default());
         let mut machine = Self {
             cluster_directory: Directory::default(),
@@ -160,10 +165,10 @@ impl DirectoryMachine {
             log_time: LogTime::default(),
             directory_publisher,
             snapshot_meta: SnapshotMetadata::default(),
-            disk,
-            path,
+            file,
+            unwritten_checkpoint: None,
         };
-        if let Some(bytes) = machine.read()? {
+        if let Some(bytes) = machine.file.read()? {
             machine.load(&bytes)?;
         }
         Ok((machine, changes))
@@ -175,17 +180,6 @@ impl DirectoryMachine {
         log_time.observe(self.latest_applied_log_time);
         self.log_time = log_time;
         self
-    }
-
-    fn read(&self) -> io::Result<Option<Vec<u8>>> {
-        let file = match self.disk.open(&self.path) {
-            Ok(file) => file,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-            Err(error) => return Err(error),
-        };
-        let mut bytes = vec![0; usize::try_from(file.size()?).map_err(io::Error::other)?];
-        file.read_at(&mut bytes, 0)?;
-        Ok(Some(bytes))
     }
 
     fn load(&mut self, bytes: &[u8]) -> io::Result<()> {
@@ -218,20 +212,6 @@ impl DirectoryMachine {
             log_time: self.latest_applied_log_time,
         };
         serde_json::to_vec(&stored).expect("the directory is plain data")
-    }
-
-    fn write(&self, bytes: &[u8]) -> io::Result<()> {
-        let temporary_path = self.path.with_extension("draft");
-        if let Err(error) = self.disk.remove(&temporary_path)
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            return Err(error);
-        }
-        let file = self.disk.create(&temporary_path)?;
-        file.write_at(bytes, 0)?;
-        file.sync()?;
-        self.disk.rename(&temporary_path, &self.path)?;
-        self.disk.sync_dir(self.path.parent().unwrap_or(Path::new("")))
     }
 
     /// Serialises the complete state for a backup, including the position at which the log continues. The
@@ -371,7 +351,7 @@ impl DirectoryBackup {
         let snapshot_meta = SnapshotMetadata::bootstrap(members)?;
         let (mut machine, _changes) = DirectoryMachine::open(disk, Path::new(DIRECTORY_STATE_DIR))?;
         machine.load(&serde_json::to_vec(&self.0)?)?;
-        machine.write(&machine.encode_state(&snapshot_meta))
+        machine.file.write(&machine.encode_state(&snapshot_meta))
     }
 }
 
@@ -444,17 +424,31 @@ impl StateMachine for DirectoryMachine {
     }
 
     fn checkpoint(&mut self, snapshot_meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
-        let bytes = self.encode_state(&snapshot_meta);
-        self.write(&bytes)?;
-        self.snapshot_meta = snapshot_meta.clone();
-        Ok(CheckpointProgress::Complete(StateSnapshot {
-            meta: snapshot_meta,
-            content: Arc::new(Bytes::from(bytes)),
-        }))
+        let bytes = Bytes::from(self.encode_state(&snapshot_meta));
+        self.unwritten_checkpoint = Some((snapshot_meta, bytes, Instant::now()));
+        self.step_checkpoint()
+    }
+
+    fn step_checkpoint(&mut self) -> io::Result<CheckpointProgress> {
+        let Some((meta, bytes, _)) = self.unwritten_checkpoint.take_if(|(.., at)| *at <= Instant::now())
+        else {
+            return Ok(CheckpointProgress::AwaitingBackgroundWork);
+        };
+        match self.file.write(&bytes) {
+            Err(error) if is_disk_full(error.kind()) => {
+                self.unwritten_checkpoint = Some((meta, bytes, Instant::now() + RETRY_INTERVAL));
+                Ok(CheckpointProgress::AwaitingBackgroundWork)
+            }
+            written => {
+                written?;
+                self.snapshot_meta = meta.clone();
+                Ok(CheckpointProgress::Complete(StateSnapshot { meta, content: Arc::new(bytes) }))
+            }
+        }
     }
 
     fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
-        let bytes = self.read()?;
+        let bytes = self.file.read()?;
         Ok(bytes.map(|bytes| StateSnapshot {
             meta: self.snapshot_meta.clone(),
             content: Arc::new(Bytes::from(bytes)),
@@ -464,8 +458,9 @@ impl StateMachine for DirectoryMachine {
     fn install(&mut self, state_snapshot: StateSnapshot) -> io::Result<()> {
         let mut bytes = vec![0; usize::try_from(state_snapshot.content.size()?).map_err(io::Error::other)?];
         state_snapshot.content.read(0, &mut bytes)?;
+        self.unwritten_checkpoint = None;
         self.load(&bytes)?;
-        self.write(&bytes)
+        self.file.write(&bytes)
     }
 }
 
@@ -544,6 +539,21 @@ mod tests {
         let (reopened, changes) = DirectoryMachine::open(disk, Path::new("d")).unwrap();
         assert_eq!((reopened.meta(), changes.borrow().clone()), (snapshot_meta, directory));
         assert_eq!((reopened.payment_file_registry(), reopened.last_registry_timestamp), (&stored, 91));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn checkpoint_waits_for_disk_space() {
+        let disk = Arc::new(MemoryDisk::new());
+        let (mut machine, _changes) = DirectoryMachine::open(disk.clone(), Path::new("d")).unwrap();
+        let position = Some(LogPosition { term: 1, index: 1 });
+        let snapshot_meta = SnapshotMetadata { position, ..SnapshotMetadata::default() };
+        disk.set_capacity(Some(0));
+        let progress = machine.checkpoint(snapshot_meta.clone()).unwrap();
+        assert!(matches!(progress, CheckpointProgress::AwaitingBackgroundWork));
+        disk.set_capacity(None);
+        tokio::time::advance(RETRY_INTERVAL).await;
+        assert!(matches!(machine.step_checkpoint().unwrap(), CheckpointProgress::Complete(_)));
+        assert_eq!(DirectoryMachine::open(disk, Path::new("d")).unwrap().0.meta(), snapshot_meta);
     }
 
     /// Returns enforced grants in which a submitter may move 3.00 a day without approval.
