@@ -294,7 +294,12 @@ impl LogArchiver {
             if !state.archive_matches_local_log {
                 return Ok(());
             }
-            self.write_files(state, group).await?;
+            let written = self.write_files(state, group).await;
+            if status.is_leader && matches!(written, Err(ArchiverError::Gap(_))) {
+                // Another replica may have the missing entries, and can write them only once their file is complete.
+                drop(tokio::time::timeout(IDLE_ENTRY_TIMEOUT, self.propose_idle_entry(group.id())).await);
+            }
+            written?;
         }
         // The last archived entry stays in the log, so that the next writer can compare it.
         if let Some(released) = state.archived_position.next_log_index.checked_sub(2) {

@@ -8,13 +8,16 @@
 //! - has an index that is a multiple of [`ENTRIES_PER_ARCHIVE_BLOCK`], so that all replicas share these boundaries
 //!   wherever archiving started.
 //!
-//! An inactive log gets one idle entry per window, which only advances time. Idle entries alone never
-//! complete a file.
+//! An inactive log gets one idle entry per window, which only advances time. A file of idle entries alone ends before a
+//! multiple of [`IDLE_ENTRIES_PER_FILE`], because unarchived entries keep the node's shared log from being reused.
+//! Earlier releases lack this rule, which is harmless: readers accept overlapping files.
 
 /// The maximum file size, except for a file with a single large entry.
 pub(super) const ARCHIVE_FILE_BYTES_MAX: u64 = 32 << 20;
 /// Files end at every index that is a multiple of this.
 pub(super) const ENTRIES_PER_ARCHIVE_BLOCK: u64 = 4_096;
+/// Files of idle entries end at every index that is a multiple of this.
+const IDLE_ENTRIES_PER_FILE: u64 = 4;
 
 /// The properties of an entry that determine file boundaries.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +43,7 @@ pub(super) fn next_file_entry_count(
         let is_later = entry.timestamp != 0
             && active_window.is_some_and(|active_window| entry.timestamp / window != active_window);
         let is_full = entry.log_index.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK)
+            || (active_window.is_none() && entry.log_index.is_multiple_of(IDLE_ENTRIES_PER_FILE))
             || bytes + entry.size_bytes > ARCHIVE_FILE_BYTES_MAX;
         if count > 0 && (is_later || is_full) {
             return Some(count);
@@ -82,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn archive_file_ends_at_time_window_unless_it_has_only_idle_entries() {
+    fn archive_file_ends_at_time_window_or_after_a_few_idle_entries() {
         let busy = |timestamp| (timestamp, false);
         let idle = |timestamp| (timestamp, true);
         assert_eq!(
@@ -94,12 +98,14 @@ mod tests {
                 1,
                 &[busy(1), idle(11), idle(21), busy(35), idle(41)]
             )),
-            [1, 2]
+            [1, 2, 4]
         );
         assert_eq!(
             complete_file_start_indexes(&sample_log_entries(1, &[idle(1), idle(11), idle(21)])),
             [0; 0]
         );
+        let inactive: Vec<(u64, bool)> = (0..9).map(|window| idle(window * 10 + 1)).collect();
+        assert_eq!(complete_file_start_indexes(&sample_log_entries(1, &inactive)), [1, 4]);
         // An entry without a timestamp, such as a new leader's first, does not end a file.
         assert_eq!(
             complete_file_start_indexes(&sample_log_entries(1, &[busy(1), idle(0), busy(2), idle(11)])),
