@@ -783,6 +783,9 @@ type Deposit struct {
 	ValueDates []ValueDate `json:"value_dates"`
 
 	NextPostingOn *Date `json:"next_posting_on,omitempty"`
+
+	// Whether the sweep moves no money, because a shard split has separated its two accounts.
+	SweepSuspended *bool `json:"sweep_suspended,omitempty"`
 }
 
 // An account's charges.

@@ -1729,6 +1729,8 @@ export interface Deposit {
   terms: Record<string, unknown>;
   value_dates: ValueDate[];
   next_posting_on: IsoDate | null;
+  /** Whether the sweep moves no money, because a shard split has separated its two accounts. */
+  sweep_suspended?: boolean;
 }
 
 /** An account's charges. */

@@ -49,7 +49,7 @@ export const SHAPES: Record<string, Record<string, string>> = {
   DayEndStatus: { business_date: "date", last_closed: "date", last_closed_at: "bigint" },
   DayJournal: { lines: "JournalLine[]" },
   Decision: { id: "bigint", account_id: "bigint", timestamp: "bigint", decided_on: "date", decision: "text", cause: "text", score: "decimal", model: "text", policy: "text", features: "text", hash: "text" },
-  Deposit: { account_id: "bigint", product_id: "bigint", product_version: "integer", opened_on: "date", matures_on: "date", closed_on: "date", renews: "boolean", earning: "bigint", interest: "bigint", tax: "bigint", accrued: "bigint", dormant_since: "date", sweep: "Sweep", terms: "any{}", value_dates: "ValueDate[]", next_posting_on: "date" },
+  Deposit: { account_id: "bigint", product_id: "bigint", product_version: "integer", opened_on: "date", matures_on: "date", closed_on: "date", renews: "boolean", earning: "bigint", interest: "bigint", tax: "bigint", accrued: "bigint", dormant_since: "date", sweep: "Sweep", terms: "any{}", value_dates: "ValueDate[]", next_posting_on: "date", sweep_suspended: "boolean" },
   DepositCharges: { free_payments: "integer", may_overdraw: "boolean", monthly: "bigint", opening: "bigint", overdraft_day: "bigint", overdraft_month_max: "bigint", payment: "bigint" },
   DepositProduct: { product_id: "bigint", version: "integer", ledger: "integer", terms: "any{}" },
   DepositTerm: { matures_on: "date", months: "integer" },

@@ -1728,6 +1728,8 @@ class Deposit:
     """The interest terms, with the field names of `fen interest`."""
     value_dates: list[ValueDate]
     next_posting_on: datetime.date | None
+    sweep_suspended: bool | None = None
+    """Whether the sweep moves no money, because a shard split has separated its two accounts."""
 
 
 @dataclass(kw_only=True)

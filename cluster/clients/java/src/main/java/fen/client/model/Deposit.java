@@ -18,6 +18,8 @@ import java.util.Map;
  * @param sweep May be null.
  * @param terms The interest terms, with the field names of <code>fen interest</code>.
  * @param nextPostingOn May be null.
+ * @param sweepSuspended Whether the sweep moves no money, because a shard split has separated its two accounts. May be
+ *     null.
  */
 public record Deposit(
         @Wire("account_id") BigInteger accountId,
@@ -35,5 +37,6 @@ public record Deposit(
         Sweep sweep,
         Map<String, Object> terms,
         @Wire("value_dates") List<ValueDate> valueDates,
-        @Wire("next_posting_on") LocalDate nextPostingOn) {
+        @Wire("next_posting_on") LocalDate nextPostingOn,
+        @Wire("sweep_suspended") Boolean sweepSuspended) {
 }
