@@ -238,8 +238,11 @@ async fn withdrawal_takes_effect_on_healthy_shards_and_names_the_lost_one() {
     let cluster = TestCluster::bootstrap(3, None).await;
     let [holder, other] =
         [HEALTHY_SHARD, 3].map(|shard| ids_homed_on_shard(&cluster, shard, 100).next().unwrap());
+    let withdraw =
+        |consent| json!({"op": "withdraw_consent", "account_id": holder.to_string(), "consent": consent});
+    assert_eq!(execute_status(&cluster.client, &withdraw("76").to_string()).await, "created");
     stop_shard(&cluster, LOST_SHARD).await;
-    let withdrawal = json!({"op": "withdraw_consent", "account_id": holder.to_string(), "consent": "77"});
+    let withdrawal = withdraw("77");
     // The second attempt finds the withdrawal on the account's shard, and must not report success either.
     for node in [0, 1] {
         assert_eq!(send(&cluster, node, &withdrawal, EXPECTED_FAILURE_TIMEOUT).await, Err(LOST_SHARD));

@@ -172,8 +172,10 @@ impl Gateway {
                 Box::pin(self.copy_consent_withdrawals(directory, part, &applied, call)).await?;
                 results.extend(applied);
             }
-            // A shard that was added meanwhile may have inherited the restriction, so the caller must retry.
-            if part.iter().any(lifts_bank_account_restriction)
+            // A shard that was added meanwhile may have missed the change, so the caller must retry.
+            if part
+                .iter()
+                .any(|operation| operation.act.is_bank_wide() || lifts_bank_account_restriction(operation))
                 && self.node_context.shard_router.directory().shards.len() != directory.shards.len()
             {
                 return Err(ServeError::Busy);

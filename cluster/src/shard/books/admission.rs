@@ -104,15 +104,15 @@ impl SlotAdmissionCheck<'_> {
     fn admits_agreement(&self, order: &AgreementOperation) -> bool {
         let AgreementAction::Receivable(claim) = &order.act else {
             // The new shard's copy must not miss a change to a guarantor's account or to a cover policy, a
-            // withdrawn consent, or a change to the agreements of one of the bank's own accounts.
+            // withdrawn consent, or a change that applies to the whole bank or to one of its own accounts.
             let behaviour = self.ledger.storage.book().behaviour();
-            let is_on_bank_account = home(order.account_id) == Home::Everywhere
+            let is_for_all_shards = (order.act.is_bank_wide() || home(order.account_id) == Home::Everywhere)
                 && behaviour.divides_restrictions_of_bank_accounts();
             let is_consent_copy = matches!(order.act, AgreementAction::WithdrawConsent { .. })
                 && order.account_id == CONSENT_COPY_ACCOUNT
                 && behaviour.copies_consent_withdrawals();
             let is_splitting =
-                (order.act.as_microfinance().is_some() || is_consent_copy || is_on_bank_account)
+                (order.act.as_microfinance().is_some() || is_consent_copy || is_for_all_shards)
                     && self.slot_ownership.departing_customers.is_some();
             return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };

@@ -37,6 +37,7 @@ use fen_book::customer::CustomerRecord;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
 use fen_book::loan::product::ProductId;
+use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::pendings::Pending;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::ReceivableAction;
@@ -257,6 +258,7 @@ impl ShardLedger {
             Command::Agreements(command) => match AgreementCommand::decode(command) {
                 // Gateways never accept a settlement or a security message from a client.
                 Ok(AgreementCommand::Orders(orders)) if orders.iter().all(is_receivable_settlement) => None,
+                Ok(AgreementCommand::Orders(orders)) if self.are_consent_copies(&orders) => None,
                 Ok(AgreementCommand::Orders(orders)) => Some(
                     self.authorize_with_check(callers, |authoriser| authoriser.authorise_agreements(&orders)),
                 ),
@@ -277,6 +279,17 @@ impl ShardLedger {
             | Command::Unreadable { .. }
             | Command::Pulse => None,
         })
+    }
+
+    /// Returns whether the cluster itself sent these operations, to copy withdrawals that another shard has authorised.
+    fn are_consent_copies(&self, operations: &[AgreementOperation]) -> bool {
+        let is_copy = |operation: &AgreementOperation| {
+            matches!(operation.act, AgreementAction::WithdrawConsent { .. })
+                && operation.account_id == CONSENT_COPY_ACCOUNT
+        };
+        self.storage.book().behaviour().copies_consent_withdrawals()
+            && self.current_caller.name.is_empty()
+            && operations.iter().all(is_copy)
     }
 
     fn authorize_with_check(
