@@ -237,6 +237,11 @@ impl HandshakeContext {
         self.active_behaviour_version.fetch_max(behaviour, Ordering::Relaxed);
     }
 
+    /// Returns the cluster's active behaviour version, as far as this node knows it.
+    pub fn active_behaviour(&self) -> u16 {
+        self.active_behaviour_version.load(Ordering::Relaxed)
+    }
+
     /// Checks that a peer is compatible with this node and returns the protocol version to use.
     pub(crate) fn negotiate_protocol(&self, peer: ReleaseVersions) -> Result<u16, NetError> {
         let protocol = self.supported_versions.protocol_version_max.min(peer.protocol_version_max);
@@ -249,7 +254,7 @@ impl HandshakeContext {
                 self.supported_versions.protocol_version_max
             )));
         }
-        let active_behaviour = self.active_behaviour_version.load(Ordering::Relaxed);
+        let active_behaviour = self.active_behaviour();
         if peer.behaviour_version_max < active_behaviour {
             return Err(NetError::Rejected(format!(
                 "the cluster runs behaviour version {active_behaviour}, but the caller supports at \

@@ -2,9 +2,13 @@
 //!
 //! **Limit.** Entries that are not committed, or that the log archive still needs, are not purged.
 
+use crate::adapter::StateMachineAdapter;
+use crate::log::GroupLog;
 use crate::log_usage::LogUsage;
-use crate::replica::Replica;
-use crate::types::LogPosition;
+use crate::types::{LogPosition, RaftTypes};
+use fen_book::Behaviour;
+use fen_net::HandshakeContext;
+use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use std::io;
 use std::time::Duration;
@@ -15,16 +19,20 @@ const STEP_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Runs on every replica until its group stops.
 pub(crate) async fn purge_pinning_entries(
-    replica: Replica,
+    raft: Raft<RaftTypes, StateMachineAdapter>,
+    log: GroupLog,
+    versions: HandshakeContext,
     mut usage: watch::Receiver<LogUsage>,
     replay_bytes_max: u64,
 ) {
-    let mut server = replica.raft.server_metrics();
+    let mut server = raft.server_metrics();
     loop {
         let oldest_allowed = usage.borrow_and_update().oldest_allowed_segment(replay_bytes_max);
-        let last_pinning = replica.log.tail().lock_state().last_index_before_segment(oldest_allowed);
+        let is_enabled = Behaviour::new(versions.active_behaviour()).frees_pinned_log_segments();
+        let last_pinning = log.tail().lock_state().last_index_before_segment(oldest_allowed);
         if let Some(through) = last_pinning
-            && advance_purge(&replica, through).await.is_err()
+            && is_enabled
+            && advance_purge(&raft, &log, through).await.is_err()
         {
             // The group or the log has stopped, and reports the cause itself.
             return;
@@ -42,7 +50,11 @@ pub(crate) async fn purge_pinning_entries(
 }
 
 /// Takes the next step towards purging the entries up to `through`.
-async fn advance_purge(Replica { raft, log, .. }: &Replica, through: u64) -> io::Result<()> {
+async fn advance_purge(
+    raft: &Raft<RaftTypes, StateMachineAdapter>,
+    log: &GroupLog,
+    through: u64,
+) -> io::Result<()> {
     let [purged, snapshot, applied] = {
         let metrics = raft.metrics();
         let metrics = metrics.borrow_watched();

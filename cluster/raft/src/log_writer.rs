@@ -181,14 +181,11 @@ impl LogWriter {
         Ok((tail.purged_and_last_positions().0, entries?))
     }
 
-    /// Returns the index up to which a group's log is purged. Its state machine must have applied at least
+    /// Returns the index up to which a group's log is purged, if at all. Its state machine must have applied at least
     /// that far.
-    pub fn last_purged_index(&self, group: GroupId) -> u64 {
+    pub fn last_purged_index(&self, group: GroupId) -> Option<u64> {
         let groups = self.log_tails_by_group.lock().unwrap_or_else(PoisonError::into_inner);
-        groups
-            .get(&group)
-            .and_then(|tail| tail.purged_and_last_positions().0)
-            .map_or(0, |position| position.index)
+        groups.get(&group).and_then(|tail| tail.purged_and_last_positions().0).map(|position| position.index)
     }
 
     /// Watches the extent of the log, which changes with each new segment.

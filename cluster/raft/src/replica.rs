@@ -121,8 +121,13 @@ impl Replica {
                 halt_reason: Arc::default(),
             };
             task::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
-            let usage = context.log_writer.watch_usage();
-            task::spawn(purge_pinning_entries(replica.clone(), usage, context.replay_bytes_max));
+            task::spawn(purge_pinning_entries(
+                replica.raft.clone(),
+                replica.log.clone(),
+                context.peer_connections.handshake_context().clone(),
+                context.log_writer.watch_usage(),
+                context.replay_bytes_max,
+            ));
             Ok(replica)
         })
     }

@@ -44,7 +44,7 @@ pub(super) async fn discard_pinning_logs(
 ) -> Result<(), NodeError> {
     let (directory, mut groups) = (router.directory(), log_writer.pinning_groups(replay_bytes_max));
     groups.retain(|group| has_departed(router, &directory, *group));
-    if groups.is_empty() || !Behaviour::new(directory.behaviour_version).discards_logs_of_moved_replicas() {
+    if groups.is_empty() || !Behaviour::new(directory.behaviour_version).frees_pinned_log_segments() {
         return Ok(());
     }
     // The local copy may be outdated, and a replica that counts towards a quorum must keep its entries.

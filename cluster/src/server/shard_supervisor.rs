@@ -232,7 +232,7 @@ impl ShardStarter {
         let open_dir = || ShardDir::open(self.environment.disk.clone(), shard_dir(id.0));
         let purged = self.log_writer.last_purged_index(id);
         match self.environment.executor.run_blocking(open.clone()).await? {
-            Ok(machine) if machine.meta().position.map_or(0, |position| position.index) >= purged => {
+            Ok(machine) if machine.meta().position.map(|position| position.index) >= purged => {
                 return Ok(machine);
             }
             Ok(outdated) => {
@@ -241,12 +241,13 @@ impl ShardStarter {
                     shard = id.0,
                     "shard ledger is missing or outdated; copying it from another replica"
                 );
-                let from = self.snapshot_fetcher().restore_state(id, open_dir()?, purged).await?;
+                let from =
+                    self.snapshot_fetcher().restore_state(id, open_dir()?, purged.unwrap_or(0)).await?;
                 tracing::info!(shard = id.0, %from, "shard ledger copied");
             }
             Err(error) if CorruptionError::is_corruption(&error) => {
                 tracing::error!(shard = id.0, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
-                let from = self.snapshot_fetcher().repair_state(id, open_dir()?, purged).await?;
+                let from = self.snapshot_fetcher().repair_state(id, open_dir()?, purged.unwrap_or(0)).await?;
                 tracing::warn!(shard = id.0, %from, "shard ledger repaired");
             }
             Err(error) => return Err(error.into()),

@@ -113,8 +113,8 @@ rules! {
 
     /// The cluster directory's leader balances replicas and leaders, and a split can be cancelled.
     balances_replicas since V6;
-    /// A node discards the log of a replica that has moved away. Earlier releases would take its disk for a stale copy.
-    discards_logs_of_moved_replicas since V6;
+    /// A node frees the log segments that quiet or moved replicas pin. Earlier releases may fail to start from such a log.
+    frees_pinned_log_segments since V6;
     /// A ledger's first loan without a date opens the UTC day of the clock on every shard, not 1970-01-01.
     dates_first_loan_by_clock since V6;
     /// The withdrawal of a consent is copied to every shard.

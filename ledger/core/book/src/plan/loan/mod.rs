@@ -309,9 +309,7 @@ impl LoanPlanner<'_> {
             return Err(Status::EventAlreadyReversed);
         }
         let account = specified_or_loan_account(reversed.act.account(), loan.account_id);
-        let is_closed = [loan.account_id, account]
-            .into_iter()
-            .any(|id| self.is_customer_closed(id));
+        let is_closed = [loan.account_id, account].into_iter().any(|id| self.is_customer_closed(id));
         if is_closed && self.loans.behaviour.rejects_loan_events_of_closed_customers() {
             return Err(Status::CustomerMayNotBorrow);
         }
