@@ -412,8 +412,9 @@ impl Gateway {
             // A rejection takes precedence over success, and `created` over `exists`.
             let worst =
                 shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {
-                    // After a split, only some shards may have a bank account's hold or rule.
-                    "hold_not_found" | "rule_not_found" => 0,
+                    // After a split, only some shards may have a bank account's hold or rule. On a retry, some may
+                    // already have reopened a period.
+                    "hold_not_found" | "rule_not_found" | "period_is_not_closed" => 0,
                     "exists" => 1,
                     "created" => 2,
                     _rejection => 3,
