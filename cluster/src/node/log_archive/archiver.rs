@@ -12,7 +12,7 @@ use super::boundaries::{EntryBoundaryInfo, next_file_entry_count};
 use super::chain::entry_digest;
 use super::continuity::{self, ArchiveContinuity, ArchiveEnd};
 use super::interval;
-use super::merging::merge_completed_block_or_bucket;
+use super::merging::{completes_block, completes_bucket, merge_completed_block_or_bucket};
 use super::{ArchivePosition, LogArchiveCatalogue, group_dir, range_file_path, to_archive_entry};
 use crate::clock::ProposalClock;
 use crate::config::ArchiveConfig;
@@ -25,7 +25,7 @@ use crate::shard::kind::PULSE;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
-use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, ReplicationGroup, StateMachine};
+use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, ReplicationGroup, StateMachine, task};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
 use std::collections::BTreeMap;
@@ -519,9 +519,9 @@ impl LogArchiver {
             disk.create_dir(&bucket)
                 .map_err(|source| ArchiveError::Io { file: bucket.display().to_string(), source })?;
             files::write_file_atomically(&*disk, &path, &bytes, writer)?;
-            // A failed merge is harmless: the entries are archived either way.
-            if let Err(error) = merge_completed_block_or_bucket(&*disk, owner, &range, writer) {
-                tracing::warn!(group = group.0, fault = %error, "cannot merge log archive files");
+            // The catalogue lists the files of full buckets, so their merge must precede the next file.
+            if completes_bucket(&range) {
+                merge_or_warn(&*disk, owner, &range, writer);
             }
             if is_new_bucket {
                 LogArchiveCatalogue::open(&*disk, owner)?.write(&*disk, owner, writer)?;
@@ -530,6 +530,12 @@ impl LogArchiver {
         };
         let range = self.run_blocking(write).await?;
         metrics::counter!("fen_archive_bytes_total").increment(range.file_bytes);
+        if completes_block(&range) && !completes_bucket(&range) {
+            // In object storage a merge can take minutes, and all groups wait for each round.
+            let (disk, executor) = (self.disk.clone(), self.executor.clone());
+            let merge = move || merge_or_warn(&*disk, owner, &range, writer);
+            task::spawn(async move { drop(executor.run_blocking(merge).await) });
+        }
         Ok(range)
     }
 
@@ -552,6 +558,13 @@ impl LogArchiver {
             let pulse = PeerRequest::SubmitCommand(PackedCommand { kind: PULSE, body: Bytes::new() });
             drop(proposer.serve(pulse).await);
         }
+    }
+}
+
+/// A failed merge is harmless: the entries are archived either way.
+fn merge_or_warn(disk: &dyn Disk, owner: LogOwner, last: &LogRange, writer: u64) {
+    if let Err(error) = merge_completed_block_or_bucket(disk, owner, last, writer) {
+        tracing::warn!(group = owner.group, fault = %error, "cannot merge log archive files");
     }
 }
 

@@ -18,6 +18,14 @@ use fen_store::log_archive::{
     self as files, ArchiveError, ArchivedLogEntry, LogOwner, LogRange, range_directory,
 };
 
+pub(super) fn completes_block(file: &LogRange) -> bool {
+    (file.last_index + 1).is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK)
+}
+
+pub(super) fn completes_bucket(file: &LogRange) -> bool {
+    range_directory(file.last_index + 1) != range_directory(file.first_index)
+}
+
 /// Merges the block or bucket that the last file completes.
 pub(super) fn merge_completed_block_or_bucket(
     disk: &dyn Disk,
@@ -25,13 +33,11 @@ pub(super) fn merge_completed_block_or_bucket(
     last: &LogRange,
     writer: u64,
 ) -> Result<(), ArchiveError> {
-    let next = last.last_index + 1;
-    if !next.is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK) {
+    if !completes_block(last) {
         return Ok(());
     }
-    let bucket = range_directory(last.first_index);
-    let is_full = range_directory(next) != bucket;
-    let first = if is_full { 0 } else { next - ENTRIES_PER_ARCHIVE_BLOCK };
+    let (next, bucket) = (last.last_index + 1, range_directory(last.first_index));
+    let first = if completes_bucket(last) { 0 } else { next - ENTRIES_PER_ARCHIVE_BLOCK };
     let catalogue = LogArchiveCatalogue::open(disk, owner)?;
     let is_candidate = |range: &&LogRange| {
         range_directory(range.first_index) == bucket && range.first_index >= first && range.last_index < next
