@@ -22,7 +22,9 @@ mod held_funds;
 mod moved;
 mod moved_sums;
 
-pub(crate) use agreements::{agreement_operation, existing_loan_of_agreement, owning_customer_id};
+pub(crate) use agreements::{
+    agreement_operation, existing_loan_of_agreement, is_consent_copy, owning_customer_id,
+};
 pub(crate) use authoriser::CommandAuthoriser;
 pub(crate) use facts::{AuthorisationFacts, LedgerAndProduct, LoanEventDetails, ReservationDetails};
 pub(crate) use moved::{

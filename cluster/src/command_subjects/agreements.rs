@@ -7,6 +7,7 @@ use fen_access::check::EventAttributes;
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::home::{Home, home};
 use fen_book::microfinance::MicrofinanceAction;
+use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::{AccountId, Amount};
 
@@ -69,6 +70,12 @@ pub(crate) fn existing_loan_of_agreement(action: &AgreementAction) -> Option<u12
         return Some(case.loan_id);
     }
     action.as_microfinance().filter(|action| action.new_loan_id().is_none())?.loan_id()
+}
+
+/// Returns whether an operation is a copy of a consent withdrawal, which the cluster sends to every shard.
+pub(crate) fn is_consent_copy(operation: &AgreementOperation) -> bool {
+    matches!(operation.act, AgreementAction::WithdrawConsent { .. })
+        && operation.account_id == CONSENT_COPY_ACCOUNT
 }
 
 /// Returns the customer that owns an account: the upper half of its id, or the id itself if it is short.

@@ -8,6 +8,7 @@
 //! shard is sent a copy too, even if it is the only shard.
 
 use super::{CallContext, Gateway};
+use crate::command_subjects::is_consent_copy;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::shard::caller::Caller;
@@ -27,10 +28,7 @@ fn withdrawn_consent(operation: &AgreementOperation) -> Option<u128> {
 
 /// Rejects a client's withdrawal that would be taken for a copy.
 pub(super) fn check_withdrawal_accounts(operations: &[AgreementOperation]) -> Result<(), ServeError> {
-    let is_copy = |operation: &AgreementOperation| {
-        withdrawn_consent(operation).is_some() && operation.account_id == CONSENT_COPY_ACCOUNT
-    };
-    if operations.iter().any(is_copy) {
+    if operations.iter().any(is_consent_copy) {
         let message = format!("{CONSENT_COPY_ACCOUNT} is not a valid account id");
         return Err(ServeError::invalid_field("account_id", message));
     }

@@ -3,6 +3,7 @@
 //! time the cluster directory has published the new routing to every node.
 
 use super::{ShardLedger, invalid_entry_error};
+use crate::command_subjects::is_consent_copy;
 use crate::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
 use crate::shard::error::CommandRecordsError;
 use crate::shard::slot_ownership::SlotOwnership;
@@ -12,7 +13,6 @@ use fen_book::command::kind as book;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
-use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transfer, TransferId};
 use std::io;
 
@@ -108,12 +108,9 @@ impl SlotAdmissionCheck<'_> {
             let behaviour = self.ledger.storage.book().behaviour();
             let is_for_all_shards = (order.act.is_bank_wide() || home(order.account_id) == Home::Everywhere)
                 && behaviour.divides_restrictions_of_bank_accounts();
-            let is_consent_copy = matches!(order.act, AgreementAction::WithdrawConsent { .. })
-                && order.account_id == CONSENT_COPY_ACCOUNT
-                && behaviour.copies_consent_withdrawals();
-            let is_splitting =
-                (order.act.as_microfinance().is_some() || is_consent_copy || is_for_all_shards)
-                    && self.slot_ownership.departing_customers.is_some();
+            let is_copy = is_consent_copy(order) && behaviour.copies_consent_withdrawals();
+            let is_splitting = (order.act.as_microfinance().is_some() || is_copy || is_for_all_shards)
+                && self.slot_ownership.departing_customers.is_some();
             return !is_splitting && self.slot_ownership.accepts_writes(order.account_id);
         };
         // Look up the receivable's debtor, because a command need not specify it.

@@ -16,7 +16,8 @@ use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
 use crate::command_subjects::{
     AuthorisationFacts, CommandAuthoriser, LedgerAndProduct, LoanEventDetails, MovedAmount,
     ReservationDetails, amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
-    amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, owning_customer_id,
+    amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, is_consent_copy,
+    owning_customer_id,
 };
 use crate::error::{ErrorDetail, ServeError};
 use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG, kind};
@@ -37,7 +38,6 @@ use fen_book::customer::CustomerRecord;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
 use fen_book::loan::product::ProductId;
-use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::pendings::Pending;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::ReceivableAction;
@@ -283,13 +283,9 @@ impl ShardLedger {
 
     /// Returns whether the cluster itself sent these operations, to copy withdrawals that another shard has authorised.
     fn are_consent_copies(&self, operations: &[AgreementOperation]) -> bool {
-        let is_copy = |operation: &AgreementOperation| {
-            matches!(operation.act, AgreementAction::WithdrawConsent { .. })
-                && operation.account_id == CONSENT_COPY_ACCOUNT
-        };
         self.storage.book().behaviour().copies_consent_withdrawals()
             && self.current_caller.name.is_empty()
-            && operations.iter().all(is_copy)
+            && operations.iter().all(is_consent_copy)
     }
 
     fn authorize_with_check(
