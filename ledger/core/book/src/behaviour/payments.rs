@@ -66,4 +66,6 @@ rules! {
     tracks_reversed_sales since V5;
     /// Reversing a sale to the bank cancels the discount of that sale, not that of the bank's oldest part.
     cancels_discount_of_reversed_sale since V6;
+    /// An attempt to reverse a payment is valid only if all earlier attempts were rejected, not only the previous one.
+    reverses_payments_once since V6;
 }
