@@ -5,7 +5,7 @@ use super::cluster_pair::{
 };
 use crate::test_cluster::{BANK, CNY, pay};
 use fen_book::clearing::{Step, clearing_account, step_id};
-use fen_book::reversal::reversal_id;
+use fen_book::reversal::{reversal_id, reversal_id_after_rejections};
 use fen_book::{Account, AccountId, AccountOpening, Amount, Code, Transfer, TransferId};
 
 /// Returns two customers of the first shard, two of the second and one of the third.
@@ -97,6 +97,42 @@ async fn blocked_payee_returns_a_posted_reservation() {
     let post = Transfer { amount: Amount::new(7), ..post_of_reservation(11, 111) };
     clusters.expect(transfer(post), &["created"]).await;
     clusters.expect(reversal(11, carl, bea, 7), &["created"]).await;
+    clusters.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn payment_is_reversed_once_whichever_attempt_id_is_used() {
+    let [anna, bea, carl, dora, emil] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    for (id, payer, payee, is_reserved) in
+        [(10, anna, carl, false), (20, bea, emil, true), (30, dora, carl, false)]
+    {
+        let attempt = |rejected: u64| {
+            let attempt_id = reversal_id_after_rejections(TransferId::new(id), rejected);
+            transfer(Transfer {
+                id: attempt_id,
+                user_data_64: rejected,
+                ..reversal_event(id, payee, payer, 10)
+            })
+        };
+        let rule = format!(r#"{{"op":"set_rule","account_id":"{payer}","total_max":"30"}}"#);
+        clusters.expect(Request::Json(rule), &["created"]).await;
+        if is_reserved {
+            reserve_and_post(&mut clusters, id, payer, payee).await;
+        } else {
+            clusters.expect(transfer(pay(id, payer, payee, 10)), &["created"]).await;
+        }
+        clusters.expect(transfer(pay(id + 1, payer, payee, 20)), &["created"]).await;
+        clusters.expect(attempt(9), &["takes_back_nothing"]).await;
+        clusters.expect(set_customer(payee, "blocked"), &["created"]).await;
+        for (rejected, status) in [(0, "created"), (1, "customer_may_not_pay"), (2, "customer_may_not_pay")] {
+            clusters.expect(attempt(rejected), &[status]).await;
+        }
+        clusters.expect(set_customer(payee, "active"), &["created"]).await;
+        clusters.expect(attempt(3), &["takes_back_nothing"]).await;
+        clusters.expect(transfer(pay(id + 2, payer, payee, 10)), &["created"]).await;
+        clusters.expect(transfer(pay(id + 3, payer, payee, 1)), &["exceeds_total_max"]).await;
+    }
     clusters.finish().await;
 }
 

@@ -12,7 +12,7 @@ use crate::command::Command;
 use crate::loan::command::LoanCommand;
 use crate::outcome::EVENTS_MAX;
 use crate::quantity::{Timestamp, TransferId};
-use crate::reversal::{previous_attempt_id, reversed_payment_id};
+use crate::reversal::{earlier_attempt_ids, previous_attempt_id, reversed_payment_id};
 use crate::transfer::{EXCHANGE_CODE, Transfer, TransferFlags};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -85,11 +85,14 @@ impl ReferencedKeys {
         keys
     }
 
-    /// Adds the payment that a transfer reverses, if any, and the previous attempt to reverse it.
+    /// Adds the payment that a transfer reverses, if any, and the earlier attempts to reverse it.
     pub fn add_reversal(&mut self, transfer: &Transfer) {
         let Some(payment) = reversed_payment_id(transfer) else { return };
         self.add_reversed_payment(payment);
-        self.pending_ids.extend(previous_attempt_id(transfer));
+        // Before behaviour version 6 the number of attempts is unlimited, and only the previous one is checked.
+        let previous = previous_attempt_id(transfer);
+        self.pending_ids.extend(earlier_attempt_ids(transfer).filter(|id| Some(*id) != previous));
+        self.pending_ids.extend(previous);
     }
 
     /// Adds the ids to prefetch for a payment that the command reverses, whichever shard its payer is on.

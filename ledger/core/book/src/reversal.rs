@@ -5,7 +5,8 @@
 //! recognises a reversal by its id. A reversal is the bank's own operation: no spending rule, limit, hold or
 //! customer state blocks it, and the reversed amount no longer counts as spent.
 //!
-//! An id that was rejected for insufficient funds is used up. The next id in the sequence then becomes valid.
+//! An id that was rejected for insufficient funds is used up. An id is valid once all earlier ids in the sequence
+//! are used up in this way, so at most one of them reverses the payment.
 //!
 //! **Limits.** A reversal references the payment in `user_data_128` and reverses it in full. A partial refund
 //! is an ordinary payment, and so is the reversal of a reversal. Only available funds can be returned.
@@ -56,6 +57,13 @@ pub(crate) fn rejected_attempts_before(id: TransferId, payment: TransferId) -> O
 pub(crate) fn previous_attempt_id(transfer: &Transfer) -> Option<TransferId> {
     let rejected = transfer.user_data_64.checked_sub(1)?;
     Some(reversal_id_after_rejections(TransferId::new(transfer.user_data_128), rejected))
+}
+
+/// Returns the ids of all attempts that precede a reversal, oldest first, up to [`REVERSAL_ATTEMPTS_MAX`] of them.
+pub fn earlier_attempt_ids(reversal: &Transfer) -> impl Iterator<Item = TransferId> + use<> {
+    let payment = TransferId::new(reversal.user_data_128);
+    (0..reversal.user_data_64.min(REVERSAL_ATTEMPTS_MAX))
+        .map(move |rejected| reversal_id_after_rejections(payment, rejected))
 }
 
 /// Returns the payment that a record reverses, either directly or as a leg of the reversing transfer.

@@ -260,7 +260,7 @@ named! {
         /// atomically.
         TakesBackAPart = 760, "takes_back_a_part";
         /// The transfer reverses a payment that was never made: it does not exist, was rejected, or is a
-        /// reservation.
+        /// reservation. Also returned if an earlier attempt to reverse the payment was not rejected.
         TakesBackNothing = 765, "takes_back_nothing";
         /// The transfer reverses an automatic posting. Such postings follow from terms and are corrected
         /// through them.

@@ -12,7 +12,7 @@ use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{
     LatePaymentTerms, ReceivableAction, ReceivableAssignment, ReceivableOperation,
 };
-use fen_book::reversal::reversal_id;
+use fen_book::reversal::{reversal_id, reversal_id_after_rejections};
 use fen_book::snapshot::Restore;
 use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{
@@ -44,8 +44,12 @@ struct TestBank {
 
 impl TestBank {
     fn new() -> Self {
+        Self::with_behaviour(Behaviour::NEWEST)
+    }
+
+    fn with_behaviour(behaviour: Behaviour) -> Self {
         let mut book = Book::new();
-        book.set_behaviour_version(Behaviour::NEWEST);
+        book.set_behaviour_version(behaviour);
         let mut bank = Self { book, last_id: 1_000 };
         let account =
             |id, ledger, flags| Account { id, ledger, code: Code::new(1), flags, ..Account::default() };
@@ -399,6 +403,31 @@ fn unposted_payment_cannot_be_reversed() {
     // The id stays unused, in case the payment is made later.
     assert_eq!(bank.send(&[unknown, reversal(&unknown)]), ["created"; 2]);
     assert_eq!(bank.balance(ANNA), 100_000);
+}
+
+#[test]
+fn only_one_attempt_reverses_a_payment_from_version_6() {
+    for (behaviour, repeated) in [(Behaviour::V5, "created"), (Behaviour::V6, "exceeds_holds")] {
+        // After an attempt has been rejected, the next one follows either before or after the first.
+        for order in [[0, 1, 2], [1, 2, 0]] {
+            let mut bank = TestBank::with_behaviour(behaviour);
+            let payment = bank.transfer(BANK, ANNA, 10);
+            assert_eq!(bank.send(&[payment]), ["created"]);
+            assert_eq!(bank.apply_agreement_action(ANNA, hold(Amount::MAX)), "created");
+            for rejected in order {
+                let attempt = Transfer {
+                    id: reversal_id_after_rejections(payment.id, rejected),
+                    debit_account_id: ANNA,
+                    credit_account_id: BANK,
+                    user_data_128: payment.id.get(),
+                    user_data_64: rejected,
+                    ..payment
+                };
+                let expected = ["created", "exceeds_holds", repeated][usize::try_from(rejected).unwrap()];
+                assert_eq!(bank.send(&[attempt]), [expected], "{behaviour:?}, {order:?}");
+            }
+        }
+    }
 }
 
 #[test]

@@ -2,6 +2,8 @@
 
 use super::{CLUSTER_ID, copy_tree, edit_config, stderr};
 use crate::nodes::{Nodes, wait_until};
+use fen_book::TransferId;
+use fen_book::reversal::reversal_id_after_rejections;
 use fen_payments::ids::derive_reversal_id;
 use serde_json::{Value, json};
 use std::fs;
@@ -225,6 +227,42 @@ async fn the_reversal_of_a_posted_reservation_is_recovered_as_a_reversal() {
     ] {
         let response = bank.exec(&format!("{}\n", json!({"op": "create_transfers", "events": [event]})));
         assert!(response.contains("\"created\""), "{response}");
+    }
+    bank.lose_archived_tail("first");
+    bank.replace_lost_node().await;
+    let recovered = bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
+    assert_eq!(recovered["suspended"], json!([]));
+    bank.nodes.start(4);
+    bank.await_health().await;
+    bank.succeed("verify");
+    assert_eq!([payer, payee].map(|account| bank.balance(account)), [0, 0]);
+}
+
+/// No other shard has a record of the rejected first attempt.
+#[tokio::test]
+async fn a_reversal_is_recovered_although_its_rejected_attempt_is_lost() {
+    let mut bank = ShardedBank::new();
+    let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
+    let (payer, payee) = (healthy[0].as_str(), lost[0].as_str());
+    bank.succeed(&format!("account open {payer} --currency JPY --bank"));
+    bank.succeed(&format!("account open {payee} --currency JPY"));
+    let payment = |id: u32, from: &str, to: &str| json!({"id": id, "debit_account_id": from, "credit_account_id": to, "amount": 70, "ledger": 392, "code": 1});
+    let attempt = |rejected: u64| {
+        let id = reversal_id_after_rejections(TransferId::new(10), rejected).get();
+        json!({"id": id.to_string(), "user_data_128": "10", "user_data_64": rejected, "debit_account_id": payee,
+            "credit_account_id": payer, "amount": 70, "ledger": 392, "code": 1})
+    };
+
+    bank.back_up("first").await;
+    for (event, status) in [
+        (payment(10, payer, payee), "created"),
+        (payment(11, payee, payer), "created"),
+        (attempt(0), "exceeds_credits"),
+        (payment(12, payer, payee), "created"),
+        (attempt(1), "created"),
+    ] {
+        let response = bank.exec(&format!("{}\n", json!({"op": "create_transfers", "events": [event]})));
+        assert!(response.contains(&format!("\"{status}\"")), "{response}");
     }
     bank.lose_archived_tail("first");
     bank.replace_lost_node().await;

@@ -20,6 +20,7 @@ use data_encoding::HEXLOWER;
 use fen_api::records;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::{Step, is_clearing, step_id};
+use fen_book::reversal::{earlier_attempt_ids, reversed_payment_id};
 use fen_book::{
     AccountId, Amount, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId,
 };
@@ -285,11 +286,14 @@ impl ReconciliationAttempt<'_> {
             if is_reservation { transfer.amount } else { amount },
         ));
         let suspense_substitution = self.suspense_substitutions.get(&transfer.id).copied();
-        let event = suspense_substitution.map_or(requested, |(debit_account_id, _)| Transfer {
+        let event = suspense_substitution.map_or(requested, |(debit_account_id, status)| Transfer {
             debit_account_id,
             flags: requested.flags.without(TransferFlags::CLOSING_DEBIT),
+            // Without its attempt number, a reversal that is out of sequence is an ordinary payment.
+            user_data_64: if status == Status::TakesBackNothing { 0 } else { requested.user_data_64 },
             ..requested
         });
+        self.reject_lost_attempts(target, &event)?;
         let mut marked = steps::mark_cross_shard(&event, target);
         // A suspense account need not be the payee of the reversed reservation, so it makes an ordinary payment.
         if let Some(post) = reversed_post.filter(|_| suspense_substitution.is_none()) {
@@ -310,6 +314,30 @@ impl ReconciliationAttempt<'_> {
             RecoveredTransfer { transfer: requested, is_outgoing: true, suspense_substitution },
             status,
         );
+        Ok(())
+    }
+
+    /// Uses up the ids of a reversal's earlier attempts. No other shard has a record of their rejection, and the book
+    /// accepts the reversal only after them.
+    fn reject_lost_attempts(&mut self, target: u32, event: &Transfer) -> io::Result<()> {
+        if reversed_payment_id(event).is_none() {
+            return Ok(());
+        }
+        let pair = (target, self.shard_ledger.number());
+        for id in earlier_attempt_ids(event) {
+            if self.has_record(id)? || self.shard_ledger.cross_shard_transfers().get(id).is_some() {
+                continue;
+            }
+            // Abandoning an incoming payment uses up its id and posts nothing.
+            let incoming = Transfer {
+                id,
+                debit_account_id: event.credit_account_id,
+                credit_account_id: event.debit_account_id,
+                flags: TransferFlags::TO_OTHER_SHARD,
+                ..*event
+            };
+            self.apply(kind::ABANDON_LEG_ON_TARGET, steps::encode_step(pair, &[incoming]))?;
+        }
         Ok(())
     }
 

@@ -7,6 +7,7 @@
 //!   all of its legs, and a receivable sale by an operation that returns the part together with its price.
 //! - Transfers that the ledger posts itself follow from terms and cannot be reversed: a reversal would invalidate
 //!   the totals from which the next day-end continues.
+//! - From version 6, an attempt to reverse a payment is rejected unless all earlier attempts were rejected.
 //!
 //! **Limits.** The legs of an exchange must be close together in their chain ([`EXCHANGE_LEG_DISTANCE_MAX`]). Only the
 //! debtor's shard knows who holds the parts of a claim, so a sale is detected only if that shard posts
@@ -15,6 +16,7 @@
 use super::{BalanceEffect, PlanningView, SpendingKind, TransferPlan, TransferRejection, TransferRequest};
 use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_generated_id};
+use crate::clearing::is_clearing;
 use crate::customer::CustomerState;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
@@ -54,6 +56,9 @@ impl PlanningView<'_> {
         {
             return request.reject_with(Status::TakesBackNothing);
         }
+        if self.is_attempt_out_of_sequence(request, &plan, payment) {
+            return request.reject_with(Status::TakesBackNothing);
+        }
         if self.is_partial_reversal(request, payment, (events, index)) {
             return request.reject_with(Status::TakesBackAPart);
         }
@@ -71,6 +76,31 @@ impl PlanningView<'_> {
             return request.reject_with(Status::PayeeNotAllowed);
         }
         Ok(plan)
+    }
+
+    /// Returns whether a transfer has the id of a later attempt to reverse a payment, although an earlier attempt has
+    /// succeeded or still can. It cannot be an ordinary payment, because a target shard does not know the earlier
+    /// attempts and would treat it as the reversal.
+    #[cold]
+    fn is_attempt_out_of_sequence(
+        &self,
+        request: TransferRequest<'_>,
+        plan: &TransferPlan,
+        payment: TransferId,
+    ) -> bool {
+        let transfer = request.transfer;
+        // The legs of an exchange share an attempt number, but a failed chain uses up the id of only one leg.
+        let is_local_exchange_leg = || {
+            !is_clearing(transfer.credit_account_id) && self.find_record(payment).is_some_and(is_exchange_leg)
+        };
+        self.book.behaviour().reverses_payments_once()
+            && matches!(plan.effect, BalanceEffect::Post | BalanceEffect::Reserve(_))
+            // An export omits rejected ids.
+            && !request.has_flags(TransferFlags::IMPORTED)
+            && !is_clearing(transfer.debit_account_id)
+            && !self.follows_rejected_attempts(transfer)
+            && !self.replaces_earlier_reservation(request)
+            && !is_local_exchange_leg()
     }
 
     /// Applies a customer's state to their accounts that were not already checked against the customer

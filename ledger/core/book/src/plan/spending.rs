@@ -18,7 +18,9 @@ use crate::pendings::Pending;
 use crate::purpose::{PaymentStep, RULE_REMAINDER_TRANSFER_CODE};
 use crate::quantity::{Amount, Timestamp, TransferId};
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
-use crate::reversal::{is_reversal, previous_attempt_id, reversed_payment_id};
+use crate::reversal::{
+    REVERSAL_ATTEMPTS_MAX, earlier_attempt_ids, is_reversal, previous_attempt_id, reversed_payment_id,
+};
 use crate::spending_change::SpendingChange;
 use crate::status::CreateTransferStatus as Status;
 use crate::transfer::{Transfer, TransferFlags};
@@ -125,8 +127,7 @@ impl PlanningView<'_> {
         let Some(payment) = payment else { return Ok(SpendingKind::CountedPayment) };
         let (to_clearing, from_clearing) =
             (is_clearing(transfer.credit_account_id), is_clearing(transfer.debit_account_id));
-        if !from_clearing && previous_attempt_id(transfer).is_some_and(|id| !self.is_permanently_rejected(id))
-        {
+        if !from_clearing && !self.follows_rejected_attempts(transfer) {
             return Ok(SpendingKind::CountedPayment);
         }
         let compares_both_accounts = self.book.behaviour().verifies_cross_shard_reversals()
@@ -189,6 +190,17 @@ impl PlanningView<'_> {
     #[cold]
     pub(super) fn replaces_earlier_reservation(&self, request: TransferRequest<'_>) -> bool {
         matches!(self.book.payment_steps.get(&request.transfer.id), Some(PaymentStep::CarriesOver(_)))
+    }
+
+    /// Returns whether the attempts that precede a reversal were rejected. Only the shard of the debited account
+    /// knows this.
+    pub(super) fn follows_rejected_attempts(&self, reversal: &Transfer) -> bool {
+        if self.book.behaviour().reverses_payments_once() {
+            reversal.user_data_64 < REVERSAL_ATTEMPTS_MAX
+                && earlier_attempt_ids(reversal).all(|id| self.is_permanently_rejected(id))
+        } else {
+            previous_attempt_id(reversal).is_none_or(|id| self.is_permanently_rejected(id))
+        }
     }
 
     /// Returns whether an id was permanently rejected, by this shard or another.
