@@ -44,6 +44,7 @@ mod location_cache;
 mod merged_statement;
 mod metrics_page;
 mod microfinance;
+mod new_shards;
 mod outcome;
 mod pending_routes;
 mod process_metrics;

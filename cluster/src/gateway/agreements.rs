@@ -172,13 +172,11 @@ impl Gateway {
                 Box::pin(self.copy_consent_withdrawals(directory, part, &applied, call)).await?;
                 results.extend(applied);
             }
-            // A shard that was added meanwhile may have missed the change, so the caller must retry.
             if part
                 .iter()
                 .any(|operation| operation.act.is_bank_wide() || lifts_bank_account_restriction(operation))
-                && self.node_context.shard_router.directory().shards.len() != directory.shards.len()
             {
-                return Err(ServeError::Busy);
+                self.check_no_shard_added(directory)?;
             }
         }
         Ok(results)
@@ -275,10 +273,9 @@ impl Gateway {
             sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
         let encode = |operations| AgreementCommand::Orders(operations).encode();
         let mut results = self.submit_routed_commands(operations, kind::AGREEMENTS, encode, call).await?;
-        // If a split has happened meanwhile, the lookup may have missed customers who moved to the new shard,
-        // so the caller must retry. On retry, each operation reports whether it was applied.
-        if has_claims && self.node_context.shard_router.directory().shards.len() != directory.shards.len() {
-            return Err(ServeError::Busy);
+        // The lookup may have missed customers who moved to a new shard.
+        if has_claims {
+            self.check_no_shard_added(directory)?;
         }
         if !sales.is_empty() && directory.shards.len() > 1 {
             self.pay_for_receivable_sales(sales, &mut results, call).await?;

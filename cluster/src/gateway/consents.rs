@@ -82,10 +82,6 @@ impl Gateway {
         Arc::new(Caller::cluster_internal().with_fail_fast(Caller::current_fails_fast()))
             .run_in_scope(self.submit_routed_commands(copies, kind::AGREEMENTS, encode, call))
             .await?;
-        // A shard that was added meanwhile may have missed the copies, so the caller must retry.
-        if self.node_context.shard_router.directory().shards.len() != directory.shards.len() {
-            return Err(ServeError::Busy);
-        }
-        Ok(())
+        self.check_no_shard_added(directory)
     }
 }

@@ -312,6 +312,6 @@ impl Gateway {
                 "a reservation was created while it was being posted or voided: retry",
             ));
         }
-        Ok(())
+        self.check_no_shard_added(&directory)
     }
 }

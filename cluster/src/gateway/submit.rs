@@ -25,7 +25,8 @@ use bytes::Bytes;
 use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
 use fen_book::clearing::is_clearing;
-use fen_book::{AccountOpening, CreateTransferStatus, EVENTS_MAX, TransferId};
+use fen_book::home::{Home, home};
+use fen_book::{Account, AccountOpening, CreateTransferStatus, EVENTS_MAX, TransferId};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use fen_raft::task;
@@ -78,17 +79,19 @@ impl Gateway {
     ) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
         let directory = self.node_context.shard_router.directory();
-        match &directory.shards[..] {
-            [] => Err(not_bootstrapped_error()),
+        let creates_bank_account = kind_number == kind::CREATE_ACCOUNTS
+            && iter_packed_records::<Account>(&records).any(|account| home(account.id) == Home::Everywhere);
+        let reply = match &directory.shards[..] {
+            [] => return Err(not_bootstrapped_error()),
             [only] if !directory.may_use_clearing_accounts() => {
                 let (bytes, leader) =
                     self.submit_to_shard(GroupId(only.group), kind_number, records, call).await?;
-                Ok((bytes, Some(leader)))
+                (bytes, Some(leader))
             }
             _several if kind_number == kind::CREATE_ACCOUNTS => {
                 let parts = batch_split::split_accounts_by_shard(&directory, &records)?;
                 let responses = self.submit_sub_batches(kind_number, parts, call).await?;
-                Ok((batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None))
+                (batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None)
             }
             _several => {
                 let routes = self.route_posts_and_voids(&directory, &records, call).await?;
@@ -117,9 +120,13 @@ impl Gateway {
                     results.iter().map(|result| u32::from(result.status)).collect()
                 };
                 self.consume_unmatched_event_ids(&routes, statuses, call).await?;
-                Ok((results, None))
+                (results, None)
             }
+        };
+        if creates_bank_account {
+            self.check_no_shard_added(&directory)?;
         }
+        Ok(reply)
     }
 
     /// Submits a command to one shard.
