@@ -7,6 +7,9 @@
 //!
 //! **Invariants.** A leader election rejects no request. An outage ends with the shard's first response, or when no probe
 //! has confirmed it for [`OUTAGE_LIFETIME`]. A rejected request has an unknown outcome, like one that timed out.
+//!
+//! A shard without traffic is not probed, so it can recover unnoticed. The first probe after such a pause therefore has
+//! [`PROBE_INTERVAL`] to succeed before any request is rejected.
 
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
@@ -52,6 +55,8 @@ pub(crate) struct FailFastLimiter {
 
 struct ShardProbes {
     next_probe_at: Instant,
+    /// The start time of the first probe after the last pause in probing.
+    resumed_at: Option<Instant>,
     last_response_at: Option<Instant>,
     /// The start times of the first and the last probe that have failed since the last response.
     failures: Option<(Instant, Instant)>,
@@ -62,6 +67,7 @@ impl ShardProbes {
     fn new() -> Self {
         Self {
             next_probe_at: Instant::now(),
+            resumed_at: None,
             last_response_at: None,
             failures: None,
             waiting_permits: Arc::new(Semaphore::new(WAITING_REQUESTS_MAX)),
@@ -116,6 +122,10 @@ impl FailFastLimiter {
                 && let Some(permits) = self.outage_permits(group)
             {
                 let Ok(acquired) = permits.try_acquire_owned() else {
+                    if self.has_just_resumed_probing(group) {
+                        sleep(PROBE_INTERVAL).await;
+                        continue;
+                    }
                     let reason = "it has no leader, and too many requests are waiting for it";
                     return ServeError::no_quorum(reason).attribute_to_shard(group);
                 };
@@ -149,11 +159,19 @@ impl FailFastLimiter {
         })
     }
 
+    fn has_just_resumed_probing(&self, group: GroupId) -> bool {
+        let resumed_at = self.lock_probes().get(&group).and_then(|probes| probes.resumed_at);
+        resumed_at.is_some_and(|at| at.elapsed() < PROBE_INTERVAL)
+    }
+
     fn start_probe_if_due(&self, group: GroupId) -> Option<Instant> {
         let mut all = self.lock_probes();
         let (probes, now) = (all.entry(group).or_insert_with(ShardProbes::new), Instant::now());
         if now < probes.next_probe_at {
             return None;
+        }
+        if now > probes.next_probe_at + PROBE_INTERVAL {
+            probes.resumed_at = Some(now);
         }
         probes.next_probe_at = now + PROBE_INTERVAL;
         Some(now)

@@ -102,3 +102,25 @@ async fn outage_expires_unless_probes_confirm_it() {
     sleep(OUTAGE_LIFETIME).await;
     assert!(!limiter.has_outage(shard.group) && !limiter.has_any_outage());
 }
+
+#[tokio::test(start_paused = true)]
+async fn shard_without_traffic_is_probed_before_requests_are_rejected() {
+    for (has_recovered, expected_successes) in [(true, REQUEST_COUNT), (false, WAITING_REQUESTS_MAX)] {
+        let limiter = FailFastLimiter::default();
+        let shard = Shard::new(1, REQUEST_TIMEOUT * 2, Duration::ZERO);
+        assert_eq!(shard.count_successes(&limiter).await, 0);
+        sleep(PROBE_INTERVAL * 3).await;
+        assert!(limiter.has_outage(shard.group));
+        let probe = move || async move {
+            sleep(PROBE_INTERVAL / 10).await;
+            has_recovered
+        };
+        let request = || async {
+            sleep(PROBE_INTERVAL * 2).await;
+            Ok::<(), ServeError>(())
+        };
+        let results =
+            join_all((0..REQUEST_COUNT).map(|_| limiter.run_request(shard.group, request(), probe))).await;
+        assert_eq!(results.iter().filter(|result| result.is_ok()).count(), expected_successes);
+    }
+}
