@@ -6,21 +6,29 @@
 
 use crate::test_cluster;
 
+use data_encoding::HEXLOWER;
 use fen_api::{Client, wire};
 use fen_book::{CreateTransferStatus as Status, Transfer};
 use fen_cluster::backup::{self, BackupProgress, RestorableSpan, RestorePoint};
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
-use std::path::Path;
+use fen_ledger::shard::CheckpointHeader;
+use fen_store::log_archive::{LogRange, range_directory};
+use sha2::{Digest as _, Sha256};
+use std::fs;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use test_cluster::{BANK, TestCluster, customer, pay};
+use zerocopy::{FromBytes as _, IntoBytes as _};
 
 const CUSTOMERS: u64 = 40;
 /// Payments per call.
 const PAYMENTS_PER_CALL: u64 = 5;
 /// Minimum number of payments between two restore points.
 const PAYMENTS_BETWEEN_RESTORE_POINTS: u64 = 100;
+/// The last log index of the first block of archive files, which are merged when it is archived.
+const FIRST_BLOCK_LAST_INDEX: u64 = 4_095;
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 fn now() -> u64 {
@@ -88,6 +96,7 @@ async fn assert_consistent(client: &Client) {
     }
 }
 
+/// Starts a cluster with two shards, a log archive and funded customers.
 async fn bootstrap(archive: &Path) -> TestCluster {
     let archive = ArchiveConfig { interval_seconds: 1, ..ArchiveConfig::for_directory(archive) };
     let archived = |configs: &mut [Config]| {
@@ -108,7 +117,39 @@ async fn bootstrap(archive: &Path) -> TestCluster {
         client_address: config.client_address.to_string(),
     });
     test_cluster.client.init(entries.collect(), 2).await.unwrap();
+    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
+    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
+    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000_000);
+    test_cluster.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
     test_cluster
+}
+
+/// Returns the first and last log index of each file in a group's first archive directory, in ascending order.
+fn archived_ranges(archive: &Path, group: u32) -> Vec<(u64, u64)> {
+    let directory = archive.join(format!("{:0>32}/{group}", "c0ffee")).join(range_directory(0));
+    let Ok(files) = fs::read_dir(directory) else { return Vec::new() };
+    let mut ranges: Vec<(u64, u64)> =
+        files.filter_map(|file| LogRange::parse_name(file.unwrap().file_name().to_str()?)).collect();
+    ranges.sort_unstable();
+    ranges
+}
+
+async fn wait_for_first_archive_files(archive: &Path) {
+    wait_until("every log should be archived", async || {
+        (0..=2).all(|group| !archived_ranges(archive, group).is_empty())
+    })
+    .await;
+}
+
+/// Waits until the backups and the archive pass verification and can restore a point in time.
+async fn wait_until_restorable(backups: &Path, archive: &Path, time: u64) {
+    wait_until("the logs should be archived", async || {
+        backup::find_restorable_span(backups, archive, false).is_ok_and(|span| {
+            span.corrupt_files.is_empty()
+                && span.restorable_time_ranges_ns.first().is_some_and(|(_, until)| *until > time)
+        })
+    })
+    .await;
 }
 
 /// Restores a new cluster to the state of the original at a point in time.
@@ -164,10 +205,6 @@ async fn assert_restored_payments(
 async fn point_in_time_restore_is_consistent() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let mut test_cluster = bootstrap(archive.path()).await;
-    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    test_cluster.open_accounts(&[&[BANK][..], &customers].concat()).await;
-    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), 1_000_000);
-    test_cluster.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
 
     let load = Arc::new(PaymentLoadState::default());
     let payers: Vec<_> =
@@ -222,4 +259,110 @@ async fn point_in_time_restore_is_consistent() {
         let restored_cluster = restore_cluster_at(backups.path(), &at(restore_point)).await;
         assert_restored_payments(&restored_cluster, restore_point, &calls).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn archiving_continues_and_restores_across_a_merged_block() {
+    let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (backups, archive) = (backups.path(), archive.path());
+    let test_cluster = bootstrap(archive).await;
+    wait_for_first_archive_files(archive).await;
+    let first_file = archived_ranges(archive, 1)[0];
+    backup::take_backup(&test_cluster.client, backups, false, &ignore_progress).await.unwrap();
+
+    let load = Arc::new(PaymentLoadState::default());
+    let payer = tokio::spawn(send_payments(test_cluster.client.clone(), load.clone()));
+    let within_block = wait_for_payments(&load).await;
+    while test_cluster.shard_status(0).applied_index <= FIRST_BLOCK_LAST_INDEX {
+        wait_for_payments(&load).await;
+    }
+    wait_until("the block's files should be merged", async || {
+        let ranges = archived_ranges(archive, 1);
+        ranges.contains(&(first_file.0, FIRST_BLOCK_LAST_INDEX)) && !ranges.contains(&first_file)
+    })
+    .await;
+    wait_for_payments(&load).await;
+    load.should_stop.store(true, Ordering::Relaxed);
+    payer.await.unwrap();
+    let (after_all_payments, calls) = (now(), load.calls.lock().unwrap().clone());
+
+    wait_until_restorable(backups, archive, after_all_payments).await;
+    for target_time_ns in [within_block, after_all_payments] {
+        let restore_point = RestorePoint { target_time_ns, log_archive_path: archive.to_owned() };
+        let restored_cluster = restore_cluster_at(backups, &restore_point).await;
+        assert_restored_payments(&restored_cluster, target_time_ns, &calls).await;
+    }
+}
+
+/// Copies a backup that has no history segments, and makes shard 1's checkpoint in the copy depend on `count` of
+/// them. The copy matches all its hashes. Its name starts with `year`. Returns the path of its manifest.
+fn copy_with_omitted_segments(backups: &Path, name: &str, year: u16, count: u32) -> PathBuf {
+    // The checkpoint's header follows the fixed prefix of the contents list.
+    const HEADER_OFFSET: usize = 24;
+    let sha256_hex = |bytes: &[u8]| HEXLOWER.encode(&Sha256::digest(bytes));
+    let manifest = fs::read_to_string(backups.join(name)).unwrap();
+    let parsed: serde_json::Value = serde_json::from_str(&manifest).unwrap();
+    let shard = parsed["shards"].as_array().unwrap().iter().find(|shard| shard["group"] == 1).unwrap();
+    let old_hash = shard["contents"].as_str().unwrap();
+
+    let mut list = fs::read(backups.join("contents").join(old_hash)).unwrap();
+    let (mut header, _) = CheckpointHeader::read_from_prefix(&list[HEADER_OFFSET..]).unwrap();
+    header.book.chunk = count;
+    header.write_to_prefix(&mut list[HEADER_OFFSET..]).unwrap();
+    let new_hash = sha256_hex(&list);
+    fs::write(backups.join("contents").join(&new_hash), list).unwrap();
+
+    let manifest = manifest.replace(old_hash, &new_hash);
+    let manifest_hash = sha256_hex(manifest.as_bytes());
+    let path = backups.join(format!("{year}-01-01T00-00-00.000Z-{}.json", &manifest_hash[..16]));
+    fs::write(&path, manifest).unwrap();
+    path
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_that_omits_history_fails_verification() {
+    let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (backups, archive) = (backups.path(), archive.path());
+    let test_cluster = bootstrap(archive).await;
+    wait_for_first_archive_files(archive).await;
+    let take = async |verify_all: bool| {
+        backup::take_and_verify_backup(&test_cluster.client, backups, verify_all, &ignore_progress)
+            .await
+            .unwrap()
+    };
+    let name = take(false).await.manifest_name;
+    wait_until_restorable(backups, archive, now()).await;
+
+    // The last two backups share their contents list.
+    let incomplete =
+        [(2001, 1, "segment 0"), (2002, 3, "segment 0 and 2 more"), (2003, 3, "segment 0 and 2 more")];
+    let reason = |segments: &str| {
+        format!("the backup is incomplete and cannot be restored: shard 1 lacks history {segments}")
+    };
+    let (mut manifests, mut expected) = (Vec::new(), Vec::new());
+    for (year, count, segments) in incomplete {
+        let manifest = copy_with_omitted_segments(backups, &name, year, count);
+        expected.push(format!("{}: {}", manifest.display(), reason(segments)));
+        manifests.push(manifest);
+    }
+    fs::remove_file(backups.join(name)).unwrap();
+
+    let span = backup::find_restorable_span(backups, archive, false).unwrap();
+    assert_eq!(span.corrupt_files, expected);
+    assert_eq!(span.restorable_time_ranges_ns, Vec::<(u64, u64)>::new());
+    let target = tempfile::tempdir().unwrap();
+    let data_dir = target.path().join("data");
+    let configs = [Config { cluster_id: "feed".to_owned(), data_dir, ..test_cluster.configs[0].clone() }];
+    let error = backup::restore(backups, None, &configs, None, &ignore_progress).unwrap_err().to_string();
+    assert!(error.starts_with(&reason("segment 0 and 2 more")), "{error}");
+
+    for verify_all in [false, true] {
+        let outcome = take(verify_all).await;
+        assert_eq!(outcome.incomplete_backups, expected);
+        assert_eq!(outcome.corrupt_files, Vec::<String>::new());
+    }
+    for manifest in manifests {
+        fs::remove_file(manifest).unwrap();
+    }
+    assert_eq!(take(false).await.incomplete_backups, Vec::<String>::new());
 }

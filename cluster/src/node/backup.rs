@@ -40,6 +40,7 @@ pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecoveryRequest
 pub use span::{RestorableSpan, find_restorable_span};
 
 use crate::config::Config;
+use crate::shard::snapshot::SnapshotContents;
 use data_encoding::HEXLOWER;
 use fen_api::ClientError;
 use scrub::VerificationScope;
@@ -108,6 +109,23 @@ struct ManifestShardEntry {
     /// The hash of the contents list of the shard's snapshot.
     #[serde(rename = "contents")]
     table_of_contents_hash: String,
+}
+
+impl ManifestShardEntry {
+    /// Returns an error if the shard's checkpoint needs history segments that its contents list omits. A restore
+    /// reads only the listed segments.
+    fn check_history_is_complete(&self, contents: &SnapshotContents) -> Result<(), BackupError> {
+        let mut omitted = contents.omitted_segments(0);
+        let Some(first) = omitted.next() else { return Ok(()) };
+        let segments = match omitted.count() {
+            0 => format!("history segment {first}"),
+            others => format!("history segment {first} and {others} more"),
+        };
+        Err(BackupError::InvalidRequest(format!(
+            "the backup is incomplete and cannot be restored: shard {} lacks {segments}",
+            self.group
+        )))
+    }
 }
 
 /// The progress of a backup or restore.
@@ -271,6 +289,12 @@ impl BackupDirectory {
         } else {
             Err(BackupError::Corrupt(path.display().to_string()))
         }
+    }
+
+    fn read_contents_list(&self, shard: &ManifestShardEntry) -> Result<SnapshotContents, BackupError> {
+        let hash = &shard.table_of_contents_hash;
+        SnapshotContents::decode(self.read_by_hash(hash)?.into())
+            .ok_or_else(|| BackupError::Corrupt(hash.clone()))
     }
 
     /// Writes the manifest, which completes the backup.

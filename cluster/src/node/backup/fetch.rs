@@ -35,6 +35,8 @@ pub struct BackupOutcome {
     pub shard_inconsistencies: Vec<String>,
     /// Corrupt files of earlier backups that the cluster can no longer supply.
     pub corrupt_files: Vec<String>,
+    /// A message for each shard of an earlier backup that omits history. Such a backup cannot be restored.
+    pub incomplete_backups: Vec<String>,
 }
 
 /// The source of a backup: a cluster client or, within a node's process, its gateway.
@@ -112,8 +114,8 @@ pub async fn take_and_verify_backup(
                 };
                 let progress = *fetch.progress.lock().unwrap_or_else(PoisonError::into_inner);
                 let (is_cross_shard_checked, shard_inconsistencies) = (started.is_checked, started.faults);
-                let corrupt = backup_directory.find_missing_or_corrupt_files(fetch.verification_scope)?;
-                let corrupt = corrupt.iter().map(|path| path.display().to_string()).collect();
+                let defects = backup_directory.find_defects(fetch.verification_scope)?;
+                let corrupt = defects.corrupt_files.iter().map(|path| path.display().to_string()).collect();
                 break (
                     manifest,
                     BackupOutcome {
@@ -122,6 +124,7 @@ pub async fn take_and_verify_backup(
                         is_cross_shard_checked,
                         shard_inconsistencies,
                         corrupt_files: corrupt,
+                        incomplete_backups: defects.incomplete_backups,
                     },
                 );
             }

@@ -17,9 +17,7 @@ use crate::log_time::{self, LogPrefixScanner};
 use crate::node::log_archive::{self, ArchivePosition, LogArchiveCatalogue, VerifiedLogChain, log_time_of};
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures};
-use crate::shard::snapshot::SnapshotContents;
 use crate::shard::{CHECKPOINT_TIME_PAGE, ShardMachine, decode_latest_log_time, read_snapshot_mark};
-use bytes::Bytes;
 use fen_net::ReleaseVersions;
 use fen_raft::{
     CheckpointProgress, CommittedEntry, EntryBatch, Executor, GroupId, LatencyModel, LogPosition,
@@ -111,9 +109,7 @@ pub(super) fn log_starts_after_backup(
         LogReplayStart { last_backed_up_log_index, latest_log_time },
     )]);
     for part in &manifest.shards {
-        let contents =
-            SnapshotContents::decode(Bytes::from(backup_dir.read_by_hash(&part.table_of_contents_hash)?));
-        let contents = contents.ok_or_else(|| BackupError::Corrupt(part.table_of_contents_hash.clone()))?;
+        let contents = backup_dir.read_contents_list(part)?;
         let position = read_snapshot_mark(&contents.header)
             .map_err(|error| rejection_error(error.to_string()))?
             .position;

@@ -20,7 +20,6 @@ use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::FailedCommand;
 use crate::shard::snapshot::SnapshotContents;
 use crate::shard::{CHECKPOINT_TIME_PAGE, replace_snapshot_mark, set_replicated_primary_index, shard_dir};
-use bytes::Bytes;
 use fen_api::wire;
 use fen_book::snapshot::Table;
 use fen_ledger::checkpoint;
@@ -199,15 +198,9 @@ pub(super) fn read_ancestor_snapshot(
     let part = manifest.shards.iter().find(|part| part.group == group);
     let part = part
         .ok_or_else(|| BackupError::InvalidRequest(format!("the backup does not contain shard {group}")))?;
-    let bytes = Bytes::from(backup_dir.read_by_hash(&part.table_of_contents_hash)?);
-    let contents = SnapshotContents::decode(bytes)
-        .ok_or_else(|| BackupError::Corrupt(part.table_of_contents_hash.clone()))?;
-    if let Some(number) = contents.first_omitted_segment(0) {
-        return Err(BackupError::InvalidRequest(format!(
-            "the backup is incomplete: it omits segment {number} of shard {group}, which was unavailable when \
-             the backup was taken; restore another backup"
-        )));
-    }
+    let contents = backup_dir.read_contents_list(part)?;
+    part.check_history_is_complete(&contents)
+        .map_err(|error| rejection_error(format!("{error}; restore another backup")))?;
     Ok(contents)
 }
 

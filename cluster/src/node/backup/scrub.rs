@@ -1,11 +1,10 @@
-//! Finds corrupt or missing files in a backup directory.
+//! Finds corrupt or missing files in a backup directory, and backups that omit history.
 //!
 //! Each backup checks that all files exist and verifies a seventh of them. A file found corrupt is verified
 //! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
 //! then.
 
-use super::{BackupDirectory, BackupError, ManifestShardEntry, sha256_hex};
-use crate::shard::snapshot::SnapshotContents;
+use super::{BackupDirectory, BackupError, sha256_hex};
 use fen_store::segment::{self, SegmentHash};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -44,38 +43,45 @@ impl VerificationScope {
     }
 }
 
+/// The defects of the backups in a directory.
+#[derive(Default)]
+pub(super) struct BackupDefects {
+    /// The files that are missing or do not match their hash.
+    pub(super) corrupt_files: Vec<PathBuf>,
+    /// A message for each shard of a backup that omits history. It names the manifest and the missing segments.
+    pub(super) incomplete_backups: Vec<String>,
+}
+
 impl BackupDirectory {
-    /// Returns the files of all backups that are missing or do not match their hash. Hashes are checked only
-    /// for the files due in this run.
-    pub(super) fn find_missing_or_corrupt_files(
-        &self,
-        scope: VerificationScope,
-    ) -> Result<Vec<PathBuf>, BackupError> {
+    /// Verifies all backups. Hashes are checked only for the files due in this run.
+    pub(super) fn find_defects(&self, scope: VerificationScope) -> Result<BackupDefects, BackupError> {
         let list = self.path.join(CORRUPT_LIST_FILE);
         let previously_corrupt =
             String::from_utf8(self.storage.read(&list).unwrap_or_default()).unwrap_or_default();
         let previously_corrupt: BTreeSet<&str> = previously_corrupt.lines().collect();
-        let (referenced_files, mut corrupt_files) = self.referenced_files()?;
+        let (referenced_files, mut defects) = self.referenced_files()?;
         let is_due = |path: &PathBuf| {
             scope.includes_file(path) || previously_corrupt.contains(Self::name(path).as_str())
         };
         for path in referenced_files {
             if !self.storage.exists(&path)? || is_due(&path) && !self.matches_hash(&path) {
-                corrupt_files.push(path);
+                defects.corrupt_files.push(path);
             }
         }
-        let names: Vec<String> = corrupt_files.iter().map(|path| Self::name(path)).collect();
+        let names: Vec<String> = defects.corrupt_files.iter().map(|path| Self::name(path)).collect();
         if !names.is_empty() {
             self.storage.write(&list, names.join("\n").as_bytes())?;
         } else if !previously_corrupt.is_empty() {
             self.storage.remove(&list).map_err(super::file_error(&list))?;
         }
-        Ok(corrupt_files)
+        Ok(defects)
     }
 
-    /// Returns the files that the backups need, and the manifests that are corrupt.
-    fn referenced_files(&self) -> Result<(BTreeSet<PathBuf>, Vec<PathBuf>), BackupError> {
-        let (mut referenced_files, mut corrupt_files) = (BTreeSet::new(), Vec::new());
+    /// Returns the files that the backups need, and the defects of their manifests and contents lists.
+    fn referenced_files(&self) -> Result<(BTreeSet<PathBuf>, BackupDefects), BackupError> {
+        let (mut referenced_files, mut defects) = (BTreeSet::new(), BackupDefects::default());
+        // Backups of an unchanged shard share its contents list. A complete list is read only once.
+        let mut complete_lists = BTreeSet::new();
         for backup in self.list_backups()? {
             let manifest = match self.read_manifest(&backup) {
                 Ok(manifest) => manifest,
@@ -83,27 +89,31 @@ impl BackupDirectory {
                 Err(BackupError::InvalidRequest(_)) => continue,
                 Err(_invalid) => {
                     // An unrelated `.json` file is not a backup.
-                    corrupt_files.extend(is_manifest_name(&backup).then(|| self.path.join(backup)));
+                    defects.corrupt_files.extend(is_manifest_name(&backup).then(|| self.path.join(backup)));
                     continue;
                 }
             };
             referenced_files.insert(self.contents_list_path(&manifest.cluster_directory_hash));
-            for ManifestShardEntry { table_of_contents_hash, .. } in manifest.shards {
-                if !referenced_files.insert(self.contents_list_path(&table_of_contents_hash)) {
+            for shard in manifest.shards {
+                if complete_lists.contains(&shard.table_of_contents_hash) {
                     continue;
                 }
+                referenced_files.insert(self.contents_list_path(&shard.table_of_contents_hash));
                 // If a contents list is corrupt, the files that it names are unknown, but the list itself is reported.
-                let listed = self
-                    .read_by_hash(&table_of_contents_hash)
-                    .ok()
-                    .and_then(|listed| SnapshotContents::decode(listed.into()));
-                let Some(listed) = listed else { continue };
+                let Ok(listed) = self.read_contents_list(&shard) else { continue };
+                if let Err(error) = shard.check_history_is_complete(&listed) {
+                    defects
+                        .incomplete_backups
+                        .push(format!("{}: {error}", self.path.join(&backup).display()));
+                } else {
+                    complete_lists.insert(shard.table_of_contents_hash);
+                }
                 let segments = listed.segments.iter().map(|part| segment::file_name(part.number, &part.hash));
                 referenced_files.extend(segments.map(|name| self.segment_path(&name)));
                 referenced_files.extend(listed.pages.iter().map(|part| self.page_path(part.hash)));
             }
         }
-        Ok((referenced_files, corrupt_files))
+        Ok((referenced_files, defects))
     }
 
     fn matches_hash(&self, path: &Path) -> bool {

@@ -29,7 +29,7 @@ pub struct RestorableSpan {
     pub obsolete_file_count: u64,
     /// The total size of those old files.
     pub obsolete_bytes: u64,
-    /// Unreadable files, with the reasons.
+    /// Unreadable files and the manifests of incomplete backups, with the reasons.
     pub corrupt_files: Vec<String>,
     /// The groups whose log no longer continues the archive.
     pub diverged_groups: Vec<u32>,
@@ -134,9 +134,10 @@ pub fn find_restorable_span(
     let backup_dir: BackupDirectory = backup_dir.into();
     let mut manifests = Vec::new();
     for name in backup_dir.list_backups()? {
-        manifests.push(backup_dir.read_manifest(&name)?);
+        manifests.push((backup_dir.read_manifest(&name)?, name));
     }
-    let cluster = manifests.last().map(|manifest| manifest.source_cluster_id.clone()).unwrap_or_default();
+    let cluster =
+        manifests.last().map(|(manifest, _)| manifest.source_cluster_id.clone()).unwrap_or_default();
     let id = u128::from_str_radix(&cluster, 16).map_err(|_none| {
         BackupError::InvalidRequest(format!("{}: no completed backup found", backup_dir.path.display()))
     })?;
@@ -146,7 +147,7 @@ pub fn find_restorable_span(
     // The first entry of each group's log that some backup needs. A backup also needs the last entry that it
     // contains, which proves that the archive has the same history.
     let mut needed: BTreeMap<u32, u64> = BTreeMap::new();
-    for manifest in manifests.iter().filter(|manifest| manifest.source_cluster_id == cluster) {
+    for (manifest, name) in manifests.iter().filter(|(manifest, _)| manifest.source_cluster_id == cluster) {
         let Some(starts) = log_starts_after_backup(&backup_dir, manifest)? else { continue };
         let (added, mut until) = verifier.find_shards_created_by_splits(&*disk, id, &starts)?;
         let from = starts.values().map(|start| start.latest_log_time).max().unwrap_or(0);
@@ -159,7 +160,16 @@ pub fn find_restorable_span(
                 *start,
             )?);
         }
-        span.add_range((from, until.saturating_sub(1).max(from)));
+        let mut is_complete = true;
+        for shard in &manifest.shards {
+            if let Err(error) = shard.check_history_is_complete(&backup_dir.read_contents_list(shard)?) {
+                span.corrupt_files.push(format!("{}: {error}", backup_dir.path.join(name).display()));
+                is_complete = false;
+            }
+        }
+        if is_complete {
+            span.add_range((from, until.saturating_sub(1).max(from)));
+        }
     }
     if needed.is_empty() {
         return Err(BackupError::InvalidRequest(format!(

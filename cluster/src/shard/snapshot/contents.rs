@@ -97,13 +97,20 @@ impl SnapshotContents {
         pages.chain(self.segments.iter().map(SnapshotSegmentEntry::build_snapshot_part))
     }
 
-    /// Returns the first segment from `from` onwards that the checkpoint depends on but the list omits. Releases up
-    /// to 0.3.0 omit the segments of an archive that was unavailable when the node started.
-    pub(crate) fn first_omitted_segment(&self, from: u32) -> Option<u32> {
-        let (header, _) = CheckpointHeader::read_from_prefix(&self.header[..]).ok()?;
-        let needed = if header.version == CHECKPOINT_VERSION { header.book.chunk } else { 0 };
+    /// Returns the segments from `from` onwards that the checkpoint depends on but the list omits. Releases up to
+    /// 0.3.0 omit the segments of an archive that was unavailable when the node started.
+    pub(crate) fn omitted_segments(&self, from: u32) -> impl Iterator<Item = u32> {
+        let needed = match CheckpointHeader::read_from_prefix(&self.header[..]) {
+            Ok((header, _)) if header.version == CHECKPOINT_VERSION => header.book.chunk,
+            Ok(_) | Err(_) => 0,
+        };
         (from..needed)
-            .find(|number| self.segments.binary_search_by_key(number, |entry| entry.number).is_err())
+            .filter(|number| self.segments.binary_search_by_key(number, |entry| entry.number).is_err())
+    }
+
+    /// Returns the first of the [omitted segments](Self::omitted_segments).
+    pub(crate) fn first_omitted_segment(&self, from: u32) -> Option<u32> {
+        self.omitted_segments(from).next()
     }
 
     /// Returns the segment that contains this offset into the concatenated segments, and the offset within

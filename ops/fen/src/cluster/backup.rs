@@ -151,7 +151,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
             .map_err(backup_error)
     })?;
     bar.finish_and_clear();
-    // Corrupt files of earlier backups are reported below and do not affect this backup.
+    // Defects of earlier backups are reported below and do not affect this backup.
     let is_verified = result.is_cross_shard_checked && result.shard_inconsistencies.is_empty();
     let notified = block_on(notify_nodes_of_backup(&options.reach, is_verified));
     if let Err(error) = notified {
@@ -163,6 +163,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
         is_cross_shard_checked,
         shard_inconsistencies,
         corrupt_files: corrupt,
+        incomplete_backups,
     } = result;
     print_stdout(&if json {
         let is_consistent = is_cross_shard_checked && shard_inconsistencies.is_empty();
@@ -171,6 +172,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
             json!({
                 "backup": manifest_name, "bytes": progress.bytes_total, "bytes_fetched": progress.bytes_fetched,
                 "checked": is_consistent, "faults": shard_inconsistencies, "damaged": corrupt,
+                "incomplete": incomplete_backups,
             })
         )
     } else {
@@ -198,6 +200,13 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
             "restore the files from a second copy of the backup directory, or delete the backups that \
              need them; also check the disk",
         ));
+    }
+    if shard_inconsistencies.is_empty() && !incomplete_backups.is_empty() {
+        return Err(Failure::rejected(format!(
+            "this backup is complete, but earlier backups omit history:\n  {}",
+            incomplete_backups.join("\n  ")
+        ))
+        .with_help("delete those .json files, and keep the other backups"));
     }
     if shard_inconsistencies.is_empty() {
         return Ok(());
