@@ -418,6 +418,52 @@ fn is_too_large(parts: &[SnapshotPart]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_store::disk::MemoryDisk;
+
+    /// Receives the first of a snapshot's two parts, and half of the second.
+    async fn receive_partly(inbox: &SnapshotInbox, group: u32) -> IncomingSnapshot {
+        let parts = [1, 2].map(|byte| SnapshotPart { hash: [byte; 16], size_bytes: 4 });
+        let mut incoming = inbox.begin_receiving(GroupId(group), parts.to_vec(), None).await.unwrap();
+        incoming.write_chunk(0, Bytes::from_static(b"abcdef")).unwrap();
+        incoming
+    }
+
+    async fn group_numbers(inbox: &SnapshotInbox) -> Vec<u32> {
+        inbox.groups_with_parts().await.unwrap().into_iter().map(|group| group.0).collect()
+    }
+
+    #[tokio::test]
+    async fn abandoned_parts_are_listed_and_removed_by_group() {
+        let (disk, directory) = (Arc::new(MemoryDisk::new()), Path::new("inbox"));
+        let open = || SnapshotInbox::new(disk.clone(), directory, Executor::Threads).unwrap();
+        let inbox = open();
+        for group in [1, 2, 12] {
+            drop(receive_partly(&inbox, group).await);
+        }
+        assert_eq!(group_numbers(&inbox).await, [1, 2, 12]);
+        inbox.clear(GroupId(1)).await.unwrap();
+        assert_eq!(group_numbers(&inbox).await, [2, 12]);
+        assert_eq!(disk.list(directory).unwrap().len(), 4, "the other groups keep both of their files");
+
+        let restarted = open();
+        assert_eq!(group_numbers(&restarted).await, [2, 12]);
+        restarted.clear(GroupId(12)).await.unwrap();
+        assert_eq!(disk.list(directory).unwrap(), [part_file_name(GroupId(2), [1; 16])]);
+    }
+
+    #[tokio::test]
+    async fn cleared_parts_remain_until_their_last_reader_ends() {
+        let disk = Arc::new(MemoryDisk::new());
+        let inbox = SnapshotInbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
+        let mut incoming = receive_partly(&inbox, 1).await;
+        inbox.clear(GroupId(1)).await.unwrap();
+        incoming.write_chunk(6, Bytes::from_static(b"gh")).unwrap();
+        let (snapshot, mut bytes) = (incoming.finish().unwrap(), [0_u8; 8]);
+        snapshot.read(0, &mut bytes).unwrap();
+        assert_eq!(&bytes, b"abcdefgh");
+        drop(snapshot);
+        assert_eq!(group_numbers(&inbox).await, Vec::<u32>::new());
+    }
 
     #[test]
     fn sizes_that_overflow_are_too_large() {
