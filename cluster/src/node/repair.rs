@@ -14,6 +14,7 @@
 
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
+use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::ShardQuery;
 use crate::shard::copy_start::CopiedShardLogStart;
 use crate::shard::proposer::Proposer;
@@ -206,7 +207,8 @@ async fn wait_for_segment(
     journal: &Arc<Journal>,
     (number, error): (u32, &JournalError),
 ) -> bool {
-    let (mut proposer, mut delay) = (router.proposer(group), RETRY_DELAY);
+    let mut proposer = router.proposer(group);
+    let backoff = RetryBackoff::start_with_limits(RETRY_DELAY, SEGMENT_RETRY_DELAY_MAX);
     loop {
         match reopen_segment(executor, journal, (number, error)).await {
             SegmentState::Readable => return true,
@@ -219,7 +221,7 @@ async fn wait_for_segment(
                 }
             }
         }
-        let retry_at = Instant::now() + delay;
+        let retry_at = Instant::now() + backoff.next_delay();
         loop {
             tokio::time::sleep(RETRY_DELAY).await;
             // A group applies entries shortly before its proposer is registered.
@@ -231,7 +233,6 @@ async fn wait_for_segment(
                 break;
             }
         }
-        delay = (delay * 2).min(SEGMENT_RETRY_DELAY_MAX);
     }
 }
 

@@ -1,4 +1,4 @@
-//! The delay between attempts to reach a shard or the cluster directory.
+//! The delay between attempts to reach a shard, the cluster directory or archived history.
 //!
 //! An attempt carries its whole command, up to a megabyte, to a node that may also host healthy shards. Attempts are
 //! therefore frequent only for as long as an election usually takes. After that the delay grows with the time waited.
@@ -17,6 +17,7 @@ const WAITED_TIME_DIVISOR: u32 = 8;
 pub(crate) struct RetryBackoff {
     started_at: Instant,
     delay_min: Duration,
+    delay_max: Duration,
 }
 
 impl RetryBackoff {
@@ -26,12 +27,17 @@ impl RetryBackoff {
 
     /// Starts a schedule whose delays are at least `delay_min`.
     pub(crate) fn start_with_minimum(delay_min: Duration) -> Self {
-        Self { started_at: Instant::now(), delay_min }
+        Self::start_with_limits(delay_min, RETRY_DELAY_MAX)
+    }
+
+    /// Starts a schedule whose delays grow from `delay_min` to `delay_max`.
+    pub(crate) fn start_with_limits(delay_min: Duration, delay_max: Duration) -> Self {
+        Self { started_at: Instant::now(), delay_min, delay_max }
     }
 
     /// Returns the delay before the next attempt.
     pub(crate) fn next_delay(&self) -> Duration {
         let waited = self.started_at.elapsed().saturating_sub(FAST_RETRY_PERIOD);
-        (waited / WAITED_TIME_DIVISOR).min(RETRY_DELAY_MAX).max(self.delay_min)
+        (waited / WAITED_TIME_DIVISOR).min(self.delay_max).max(self.delay_min)
     }
 }
