@@ -126,6 +126,11 @@ pub trait PaymentLedger {
     /// Returns the limits on how many items are sent at a time.
     fn batch_limits(&self) -> BatchLimits;
 
+    /// Returns whether the ledger has several shards, between which the events of a command keep no order.
+    fn is_sharded(&self) -> bool {
+        false
+    }
+
     /// Returns the number of commands that the ledger has received from all callers, so that a file can yield
     /// to other payments. Constant if commands are sent sequentially, because other callers then get a turn
     /// between any two.
@@ -210,7 +215,7 @@ pub fn known_accounts<B: PaymentLedger + ?Sized>(
 }
 
 /// A bank's ledger: either local in a directory, or a cluster that receives commands sequentially
-/// (`ClusterConnection::with_sequential_commands`), so that items execute in file order.
+/// (`ClusterConnection::with_sequential_commands`), so that commands execute in file order.
 pub struct ConnectedLedger<B>(pub B);
 
 impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger for ConnectedLedger<B> {
@@ -257,6 +262,10 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
                 commands_in_flight_max: 3,
             },
         }
+    }
+
+    fn is_sharded(&self) -> bool {
+        self.0.shard_count().is_some_and(|shards| shards > 1)
     }
 
     fn command_count(&self) -> u64 {

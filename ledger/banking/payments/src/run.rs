@@ -9,11 +9,15 @@
 //! passes: the first reserves every item, the registry then decides once whether to post or void them all,
 //! and the second pass applies that decision. See `ItemAction`.
 //!
+//! **Order.** Items take effect in file order. On several shards, an item that depends on an earlier one is
+//! sent after that one has its result (`run/order.rs`).
+//!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
 //! payment traffic (`throttle.rs`).
 
 mod collect;
+mod order;
 
 use crate::booking_dates::{self, LateSubmission};
 use crate::ids::FileIds;
@@ -38,6 +42,7 @@ use fen_book::{
     Account, Amount, BusinessDate, CreateTransferStatus, EVENTS_MAX, Timestamp, Transfer, TransferFlags,
 };
 use fen_terms::Day;
+use order::{CommandParties, ItemParties};
 use std::collections::{HashSet, VecDeque};
 use std::time::Duration;
 use std::{fmt, io};
@@ -177,6 +182,7 @@ struct CommandBuilder {
     reservations_before_void: Vec<Transfer>,
     transfers: Vec<Transfer>,
     loan_operations: Vec<fen_book::loan::order::LoanOperation>,
+    parties: CommandParties,
 }
 
 impl CommandBuilder {
@@ -198,6 +204,7 @@ struct InFlightCommand<'a> {
     entries: Vec<ChunkItem>,
     reservation_outcomes: Option<PendingOutcomes<'a>>,
     pending_outcomes: PendingOutcomes<'a>,
+    parties: CommandParties,
 }
 
 pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
@@ -207,7 +214,11 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     outcome_file: &'a mut OutcomeFile,
     item_action: ItemAction,
     limits: BatchLimits,
+    /// Whether dependent items need separate commands.
+    separates_dependent_items: bool,
     next_command: CommandBuilder,
+    /// Whether a command was sent while the current item was processed.
+    has_sent_command: bool,
     in_flight: VecDeque<InFlightCommand<'a>>,
     throttle: Throttle,
     progress: BatchProgress,
@@ -252,7 +263,12 @@ pub fn run<B: PaymentLedger + ?Sized>(
         item_action: ItemAction::for_entry(file_run.registry_entry),
         limits: ledger.batch_limits(),
         holidays: file_run.rules.holiday_calendar().map_err(RunError::Rules)?,
+        // A reservation funds no other item, and the items of a finished file already have their results.
+        separates_dependent_items: file.acceptance == BatchAcceptanceMode::Items
+            && !file_run.registry_entry.state.has_ended()
+            && ledger.is_sharded(),
         next_command: CommandBuilder::default(),
+        has_sent_command: false,
         in_flight: VecDeque::new(),
         throttle: Throttle::new(ledger.command_count()),
         progress: BatchProgress::default(),
@@ -275,6 +291,8 @@ pub fn run<B: PaymentLedger + ?Sized>(
         position += 1;
         if run.next_command.is_full(file.acceptance, run.limits) {
             run.send()?;
+        }
+        if std::mem::take(&mut run.has_sent_command) {
             on_progress(&run.progress);
             if run.must_stop() {
                 break;
@@ -348,8 +366,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         is_late.then(|| ItemOutcome::rejected(Reason::DateInvalid))
     }
 
-    /// Adds an item to the command. A command holds one kind of item and is sent when the kind changes, which
-    /// preserves the file's order.
+    /// Adds an item to the command. To preserve the file's order, the command is sent first if it holds
+    /// another kind of item, or one that the shards could execute out of order with this one.
     fn enqueue_item(
         &mut self,
         item: PaymentItem,
@@ -358,12 +376,19 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     ) -> Result<(), RunError> {
         let is_transfer = item.operation == ItemOperation::Transfer;
         let kind_changes = if is_transfer {
-            !self.next_command.loan_operations.is_empty()
+            !self.next_command.loan_operations.is_empty() || self.next_command.parties.has_repayments
         } else {
             !self.next_command.transfers.is_empty()
         };
-        if kind_changes {
+        let parties = self.separates_dependent_items.then(|| ItemParties::of(&item));
+        let conflicts =
+            parties.as_ref().is_some_and(|parties| self.next_command.parties.conflicts_with(parties));
+        if kind_changes || conflicts {
             self.send()?;
+        }
+        self.next_command.parties.add_kind(item.operation);
+        if let Some(parties) = &parties {
+            self.next_command.parties.add_customers(parties);
         }
         self.next_command.accounts_to_create.extend(self.planner.account_to_open(&item));
         let sent_item =
@@ -401,7 +426,17 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         Ok(())
     }
 
-    /// Sends the chunk. If too many commands are in flight, waits for the oldest.
+    /// Returns whether a command may be sent only after an earlier one has its results.
+    fn must_wait_for(&self, earlier: &CommandParties, later: &CommandParties) -> bool {
+        // On any ledger, a shortfall is collected only when its command's reply is read.
+        let may_collect = earlier.has_repayments && self.file_run.rules.collect.allows_partial_or_retry();
+        (may_collect && later.has_other_items)
+            || (self.separates_dependent_items
+                && (later.may_spend_credits_of(earlier) || earlier.may_spend_credits_of(later)))
+    }
+
+    /// Sends the chunk, after the commands that it depends on have their results. If too many commands are in
+    /// flight, waits for the oldest.
     fn send(&mut self) -> Result<(), RunError> {
         let mut chunk = std::mem::take(&mut self.next_command);
         if self.file_run.registry_entry.file.acceptance == BatchAcceptanceMode::Whole
@@ -423,6 +458,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         let has_work = chunk.entries.iter().any(|chunk_item| matches!(chunk_item, ChunkItem::InCommand(_)));
         let books = self.ledger;
         let in_flight_max = self.throttle.in_flight_max(books.command_count(), self.limits);
+        while self.in_flight.iter().any(|earlier| self.must_wait_for(&earlier.parties, &chunk.parties)) {
+            self.await_oldest_command()?;
+        }
         let mut reservation_outcomes = None;
         if !chunk.reservations_before_void.is_empty() {
             let openings = std::mem::take(&mut chunk.accounts_to_create);
@@ -435,7 +473,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
             entries: chunk.entries,
             reservation_outcomes,
             pending_outcomes,
+            parties: chunk.parties,
         });
+        self.has_sent_command = true;
         while self.in_flight.len() >= in_flight_max {
             self.await_oldest_command()?;
         }
@@ -509,8 +549,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
 
     /// Waits for the oldest in-flight command and stores the outcomes of its items.
     fn await_oldest_command(&mut self) -> Result<(), RunError> {
-        let Some(InFlightCommand { entries, reservation_outcomes: pre_holds, pending_outcomes: sent }) =
-            self.in_flight.pop_front()
+        let Some(InFlightCommand {
+            entries, reservation_outcomes: pre_holds, pending_outcomes: sent, ..
+        }) = self.in_flight.pop_front()
         else {
             return Ok(());
         };

@@ -8,3 +8,4 @@ mod entered;
 mod files;
 mod forms;
 mod golden;
+mod order;

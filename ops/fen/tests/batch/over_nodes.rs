@@ -207,6 +207,42 @@ fn atomic_file_shows_its_texts_to_payees_on_every_shard_until_erased() {
 }
 
 #[test]
+fn dependent_items_give_the_one_book_result() {
+    let (nodes, endpoints) = bootstrap();
+    let bank = super::Bank::open();
+    let accounts: Vec<Value> = (1..=20)
+        .map(|number| {
+            json!({"id": customer(number).to_string(), "ledger": 156, "code": 2,
+                "flags": ["debits_must_not_exceed_credits"]})
+        })
+        .collect();
+    let mut session = bank.session();
+    super::assert_all_created(
+        &session.send(&json!({"op": "create_accounts", "events": accounts}).to_string()),
+    );
+    assert_eq!(session.finish(), 0);
+
+    // Each customer tries to pay before the funds arrive, and then passes them on to the next customer.
+    let mut file = "id,act,debit_account,credit_account,amount,currency\n".to_owned();
+    let mut payer = 1_000;
+    for number in 1..=20 {
+        let payee = customer(number);
+        writeln!(file, "EARLY-{number},transfer,{payee},1000,1.00,CNY").unwrap();
+        writeln!(file, "NEXT-{number},transfer,{payer},{payee},5.00,CNY").unwrap();
+        payer = payee;
+    }
+    let path = bank.file("chain.csv", &file);
+    let submit = ["submit", fen::text(&path), "--message-id", "CHAIN", "--by", "anna"];
+    for output in [bank.batch(&submit).1, batch(&nodes, &endpoints, "batches", &submit)] {
+        assert_eq!(
+            [&output[0]["taken"], &output[0]["refused"], &output[0]["taken_sum"]],
+            [&json!(20), &json!(20), &json!("100.00")]
+        );
+    }
+    assert_eq!(posted(&endpoints, customer(20), "credits_posted"), "500");
+}
+
+#[test]
 fn atomic_files_loans_and_collections_work_across_shards() {
     let (nodes, endpoints) = bootstrap();
     let write_file =
