@@ -353,6 +353,7 @@ fn periodic_tasks(
         reconciler::run(router.clone(), router.plan(), config.balancer).boxed(),
         zone::report_node_zone(router.clone(), config.zone).boxed(),
         security_courier::run_outbox_delivery(router.clone()).boxed(),
+        router.clone().run_quota_corrections().boxed(),
         clock_monitor::monitor_clock_skew(router.clone()).boxed(),
         log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
         catch_up::sync_remittance_texts(router).boxed(),

@@ -404,3 +404,50 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     assert_eq!(send(&cluster, 2, &payment(101), EXPECTED_FAILURE_TIMEOUT).await, Err(LOST_SHARD));
     assert_eq!(reserved().await, (WAITING_REQUESTS_MAX + 2).to_string());
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reversal_beyond_a_quota_succeeds_in_an_outage_and_counts_after_it() {
+    let mut cluster = TestCluster::bootstrap(2, None).await;
+    let [healthy, lost] = [HEALTHY_SHARD, LOST_SHARD]
+        .map(|shard| ids_homed_on_shard(&cluster, shard, 100).take(3).collect::<Vec<_>>());
+    cluster.open_accounts(&[healthy[0], lost[0]].map(AccountId::new)).await;
+    let disburse = |loan: u128, account: u128, amount: u32| {
+        json!({"op": "disburse", "id": loan.to_string(), "loan_id": loan.to_string(), "product_id": "7",
+            "account_id": account.to_string(), "amount": amount})
+    };
+    let [loan, repayment, reversal] = [0, 1, 2].map(|index| healthy[index].to_string());
+    for command in [
+        json!({"op": "put_product", "id": "7", "ledger": 156, "annual_rate": "0", "periods": 5,
+            "period": {"unit": "month", "every": 1}, "limits": {"exposure": 3000}}),
+        disburse(healthy[0], healthy[0], 2_900),
+        json!({"op": "repay", "id": repayment, "loan_id": loan, "amount": 2900}),
+        disburse(lost[0], lost[0], 50),
+    ] {
+        assert_eq!(execute_status(&cluster.client, &command.to_string()).await, "created", "{command}");
+    }
+    stop_shard(&cluster, LOST_SHARD).await;
+    let reverse = json!({"op": "reverse", "id": reversal, "loan_id": loan, "event_id": repayment});
+    assert_eq!(send(&cluster, 2, &reverse, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["status"], "created");
+    let router = &cluster.nodes[2].as_ref().unwrap().context().shard_router;
+    let replica = router.proposer(GroupId(HEALTHY_SHARD)).unwrap();
+    let wait_for_excess = async |is_expected: bool| {
+        let wait = async {
+            while replica.exceeds_lending_quota() != is_expected {
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        };
+        tokio::time::timeout(WAITING_TIMEOUT, wait).await.unwrap();
+    };
+    wait_for_excess(true).await;
+    for node in [0, 1] {
+        cluster.stop(node).await;
+        let data_dir = &cluster.configs[node].data_dir;
+        let path = data_dir.join(format!("shards/{LOST_SHARD}"));
+        std::fs::remove_file(&path).unwrap();
+        std::fs::rename(data_dir.join(format!("lost-{LOST_SHARD}")), &path).unwrap();
+        cluster.start(node).await;
+    }
+    wait_for_excess(false).await;
+    let loan = disburse(lost[1], lost[0], 700).to_string();
+    assert_eq!(execute_status(&cluster.client, &loan).await, "exceeds_exposure");
+}

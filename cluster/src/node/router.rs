@@ -95,6 +95,8 @@ pub struct RouterState {
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
+    /// For each shard that exceeds a lending quota, the time after which responses do not wait for the correction.
+    quota_correction_deadlines: Mutex<HashMap<GroupId, Instant>>,
 }
 
 /// A response and the node that sent it.
@@ -130,6 +132,7 @@ impl ShardRouter {
             fail_fast_limiter: fail_fast::FailFastLimiter::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
+            quota_correction_deadlines: Mutex::default(),
         }))
     }
 

@@ -12,6 +12,11 @@
 //! If what is left may not cover the command, the shard receives all of it. Its next command is then applied
 //! regardless, and the book rejects exactly the loans that a single ledger would.
 //!
+//! Usage also rises through events that the limits do not apply to, such as a reversal, a chargeback or a day-end.
+//! They are applied regardless of the quota. If the shard then *exceeds* its quota, the other shards hold grants
+//! that are too large, and its leader runs a round to replace them. The excess is derived from replicated state, so
+//! it covers every kind of event and survives a leader change.
+//!
 //! **Invariant.** No round grants more than the limit less what all shards have lent. A freeze revokes every
 //! earlier grant, whether it has arrived or not, so rounds may overlap, fail or be repeated. A new limit or a
 //! split revokes the quota too. Tested here with random interleavings, and in `tests/sharding/lending.rs`.
@@ -86,6 +91,10 @@ struct LendingQuota {
     #[serde(rename = "limits")]
     product_limits: UsageLimits,
     usage_max: ProductUsage,
+    /// The usage of this shard that every grant to another shard leaves room for. Only a grant raises it, because only
+    /// a grant proves that all shards were frozen. It is above `usage_max` if the limits are already exceeded.
+    #[serde(default)]
+    reserved_usage: ProductUsage,
 }
 
 /// The quotas of one shard. See the module documentation.
@@ -112,6 +121,7 @@ impl LendingQuotas {
                     round_number,
                     is_frozen: true,
                     usage_max: usage,
+                    reserved_usage: [0, 1].map(|index| quota.reserved_usage[index].min(usage[index])),
                     ..LendingQuota::default()
                 };
             }
@@ -124,6 +134,7 @@ impl LendingQuotas {
                     has_all_headroom: is_exclusive,
                     product_limits: limits,
                     usage_max,
+                    reserved_usage: [0, 1].map(|index| quota.usage_max[index].max(usage_max[index])),
                     ..quota
                 };
             }
@@ -145,6 +156,18 @@ impl LendingQuotas {
                 quota.has_all_headroom || (fits(0) && fits(1))
             },
         )
+    }
+
+    /// Returns the products and sandboxes that have had a round. No shard holds a grant for any other.
+    pub(crate) fn products(&self) -> impl Iterator<Item = ProductId> {
+        self.0.keys().copied()
+    }
+
+    /// Returns whether this shard uses more of a limit than the other shards' grants leave room for.
+    pub(crate) fn is_exceeded(&self, product: ProductId, limits: UsageLimits, usage: ProductUsage) -> bool {
+        self.0.get(&product).is_some_and(|quota| {
+            (0..2).any(|index| limits[index].is_some() && usage[index] > quota.reserved_usage[index])
+        })
     }
 
     /// Returns the part of the limits that is not this shard's, for a command that the quota covers. An exclusive

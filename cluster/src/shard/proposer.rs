@@ -218,6 +218,11 @@ impl Proposer {
         self.cross_shard_tracker.open_transfer_count()
     }
 
+    /// Returns whether the shard exceeds its share of a loan product's limits, as of the last applied entry.
+    pub fn exceeds_lending_quota(&self) -> bool {
+        self.state_machine_hints.exceeds_lending_quota()
+    }
+
     /// Sets how long credits from one shard wait for those from others, so that they share a log entry.
     pub(crate) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {
         self.state_machine_hints.set_credit_batching_delay_ms(delay_ms);

@@ -10,12 +10,22 @@ pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     allows_compression: AtomicBool,
     credit_batching_delay_ms: AtomicU64,
+    exceeds_lending_quota: AtomicBool,
 }
 
 impl ProposerHints {
     pub(super) fn publish(&self, next_expiry: Option<u64>, allows_compression: bool) {
         self.next_reservation_expiry.store(next_expiry.unwrap_or(u64::MAX), Ordering::Relaxed);
         self.allows_compression.store(allows_compression, Ordering::Relaxed);
+    }
+
+    /// Must be called before the entry's responses are sent, so that their recipients see the value.
+    pub(super) fn set_exceeds_lending_quota(&self, is_exceeded: bool) {
+        self.exceeds_lending_quota.store(is_exceeded, Ordering::Relaxed);
+    }
+
+    pub(super) fn exceeds_lending_quota(&self) -> bool {
+        self.exceeds_lending_quota.load(Ordering::Relaxed)
     }
 
     pub(super) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {

@@ -61,3 +61,56 @@ async fn concurrent_loans_use_the_whole_limit_and_no_more() {
     assert_eq!(lent.count(), 10, "{statuses:?}");
     clusters.stop().await;
 }
+
+fn event(op: &str, id: u32, loan: u32, fields: &str) -> Request {
+    Request::Json(format!(
+        r#"{{"op":"{op}","id":"{id}","loan_id":"{loan}","effective_on":"2026-04-30"{fields}}}"#
+    ))
+}
+
+fn reverse(id: u32, loan: u32, event: u32) -> Request {
+    Request::Json(format!(r#"{{"op":"reverse","id":"{id}","event_id":"{event}","loan_id":"{loan}"}}"#))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn exposure_that_returns_without_a_disbursement_counts_on_all_shards() {
+    let [anna, bea] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let repay = event("repay", 900, 1, r#","amount":2900"#);
+    let chargeback = event("chargeback", 901, 1, &format!(r#","amount":2900,"account_id":"{anna}""#));
+    for (decrease, increase) in [
+        (repay.clone(), reverse(901, 1, 900)),
+        (repay, chargeback),
+        (event("write_off", 900, 1, ""), reverse(901, 1, 900)),
+    ] {
+        let mut clusters = SingleAndShardedClusters::with_customers(2, &[anna, bea], 1_000).await;
+        for (request, status) in [
+            (product(r#"{"exposure":3000}"#), "created"),
+            (disburse(1, anna, 2_900), "created"),
+            (decrease, "created"),
+            (disburse(2, bea, 50), "created"),
+            (increase, "created"),
+            (disburse(3, bea, 700), "exceeds_exposure"),
+            (disburse(4, bea, 50), "created"),
+        ] {
+            clusters.expect(request, &[status]).await;
+        }
+        clusters.finish().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn borrowers_who_return_through_a_reversal_count_on_all_shards() {
+    let customers =
+        [(1, 0), (1, 1), (1, 2), (2, 0), (2, 1)].map(|(shard, index)| customer_on_shard(shard, 2, index));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers, 1_000).await;
+    let mut requests = vec![product(r#"{"borrowers":4}"#)];
+    requests.extend((1..=3).zip(customers).map(|(loan, borrower)| disburse(loan, borrower, 100)));
+    requests.extend((1..=3).map(|loan| event("repay", 900 + loan, loan, r#","amount":100"#)));
+    requests.push(disburse(4, customers[3], 100));
+    requests.extend((1..=3).map(|loan| reverse(910 + loan, loan, 900 + loan)));
+    for request in requests {
+        clusters.expect(request, &["created"]).await;
+    }
+    clusters.expect(disburse(5, customers[4], 100), &["exceeds_borrowers"]).await;
+    clusters.finish().await;
+}

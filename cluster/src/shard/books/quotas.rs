@@ -70,6 +70,17 @@ impl ShardLedger {
         Ok(serde_json::to_vec(&response).map_err(invalid_entry_error)?.into())
     }
 
+    /// Returns an empty demand for each product whose quota this shard exceeds.
+    pub(crate) fn exceeded_quotas(&self) -> impl Iterator<Item = QuotaDemand> {
+        let (book, quotas) = (self.storage.book(), &self.lending_quotas);
+        quotas.products().filter_map(move |product| {
+            let limits = book.product_limits(product);
+            let is_exceeded =
+                limits != [None; 2] && quotas.is_exceeded(product, limits, book.product_usage(product));
+            is_exceeded.then_some(QuotaDemand { product, limits, added_usage_max: [0; 2] })
+        })
+    }
+
     /// Returns, for each product with limits, an upper bound on the usage that a command adds.
     fn quota_demands(&self, number: u16, body: &[u8]) -> Vec<QuotaDemand> {
         let book = self.storage.book();

@@ -86,3 +86,25 @@ fn new_limit_or_split_revokes_the_quota() {
     assert_eq!(quotas.apply(&QuotaCommand { product, round_number: 2, grant }, [0; 2]), (false, 2));
     assert!(!quotas.covers_demand(&sample_demand(1), [0; 2]));
 }
+
+#[test]
+fn only_a_grant_ends_the_excess_over_a_quota() {
+    let (mut quotas, demand) = (LendingQuotas::default(), sample_demand(0));
+    let freeze = |round_number| QuotaCommand { product: demand.product, round_number, grant: None };
+    let grant = |round_number, lent| QuotaCommand {
+        grant: Some(divide_remaining_limits(&demand, &[[lent, 0], [200, 0]]).1),
+        ..freeze(round_number)
+    };
+    let is_exceeded =
+        |quotas: &LendingQuotas, lent| quotas.is_exceeded(demand.product, demand.limits, [lent, 9]);
+    assert!(!is_exceeded(&quotas, 100), "no shard has a grant before the first round");
+    quotas.apply(&freeze(1), [0; 2]);
+    quotas.apply(&grant(1, 0), [0; 2]);
+    assert!(!is_exceeded(&quotas, 400));
+    assert!(is_exceeded(&quotas, 401));
+    quotas.apply(&freeze(2), [900, 0]);
+    assert!(is_exceeded(&quotas, 900), "the other shard may have missed the freeze");
+    quotas.apply(&grant(2, 900), [950, 0]);
+    assert!(is_exceeded(&quotas, 950), "the round did not count what was added after the freeze");
+    assert!(!is_exceeded(&quotas, 900), "an exceeded limit alone needs no further round");
+}
