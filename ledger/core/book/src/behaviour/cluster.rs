@@ -70,6 +70,11 @@ rules! {
     authorises_requests_as_a_whole since V6;
     /// The id of a rejected post or void is never accepted later, on any shard.
     burns_ids_of_rejected_posts since V6;
+    /// The shard that executes a command decides whether it is a retry, to which no daily limit applies. This includes
+    /// approved commands and loans with their decisions.
+    recognises_retries_on_executing_shard since V6;
+    /// A cross-shard transfer counts only towards the cluster's daily totals, not those of the payer's shard.
+    counts_cross_shard_transfers_centrally since V6;
     /// A cross-shard reservation cannot be posted while the payer's account is closed.
     rejects_cross_shard_posts_of_closed_payers since V6;
     /// A cross-shard reservation cannot be posted while the payee's account is closed.
