@@ -10,7 +10,7 @@ use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
 use crate::loan::product::ProductId;
-use crate::quantity::{AccountId, AccountSlot};
+use crate::quantity::{AccountId, AccountSlot, Timestamp};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -78,6 +78,16 @@ impl MicrofinanceRegister {
     #[inline]
     pub fn has_takings_loans(&self) -> bool {
         !self.takings_account_bitmap.is_empty()
+    }
+
+    /// Returns whether a takings loan was disbursed before a timestamp. An account's first repayment interval
+    /// starts with its first disbursement.
+    pub(crate) fn had_takings_loans_at(&self, timestamp: Timestamp) -> bool {
+        let accounts =
+            self.takings_loans_by_id.values().filter_map(|(slot, _)| self.takings_accounts.get(*slot));
+        accounts
+            .filter_map(|account| account.repayment_intervals.first())
+            .any(|first| first.starts_after < timestamp)
     }
 
     /// Returns the takings loans of an account.

@@ -18,6 +18,7 @@ use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::clearing::is_clearing;
 use crate::customer::CustomerState;
+use crate::microfinance::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
 use crate::receivables::tables::Hand;
@@ -159,7 +160,7 @@ impl PlanningView<'_> {
     }
 
     /// Returns whether an event's linked chain reverses all legs of an exchange. The legs were one chain, so
-    /// their timestamps are consecutive.
+    /// their timestamps show whether one is missing.
     fn reverses_all_legs(&self, exchange: u128, (events, index): (&[Transfer], usize)) -> bool {
         let is_linked =
             |index: usize| events.get(index).is_some_and(|event| event.flags.contains(TransferFlags::LINKED));
@@ -180,13 +181,23 @@ impl PlanningView<'_> {
         // A ledger rebuilt from an export has the legs without their links.
         let is_consecutive = |pair: &[&Transfer]| {
             let [one, next] = pair else { return true };
-            !one.flags.contains(TransferFlags::LINKED)
-                || next.timestamp.get() == one.timestamp.get().saturating_add(1)
+            !one.flags.contains(TransferFlags::LINKED) || self.is_next_in_batch(one, next)
         };
         first_leg.id.get() == exchange
             && !last_leg.flags.contains(TransferFlags::LINKED)
             && legs.iter().any(|leg| leg.ledger != first_leg.ledger)
             && legs.windows(2).all(is_consecutive)
+    }
+
+    /// Returns whether the timestamps of two client transfers are those of adjacent events of a batch. The
+    /// distance is one before the book's first takings loan and for imported transfers, and otherwise
+    /// [`TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS`].
+    fn is_next_in_batch(&self, one: &Transfer, next: &Transfer) -> bool {
+        let distance = next.timestamp.get().saturating_sub(one.timestamp.get());
+        distance == 1
+            || (usize::try_from(distance) == Ok(TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS)
+                && !one.flags.contains(TransferFlags::IMPORTED)
+                && self.book.microfinance.had_takings_loans_at(one.timestamp))
     }
 
     /// Returns the leg of an exchange that a transfer reverses.

@@ -7,8 +7,10 @@ use fen_book::clearing::{
 use fen_book::loan::control::Role;
 use fen_book::loan::money::Money;
 use fen_book::microfinance::{MicrofinanceAction as Action, TakingsTerms};
+use fen_book::transfer::EXCHANGE_CODE;
 use fen_book::{
-    AccountFlags, Amount, ChainEnd, Code, Command, CreateTransferStatus, Transfer, TransferFlags,
+    Account, AccountFlags, AccountId, Amount, ChainEnd, Code, Command, CreateTransferStatus, LedgerCode,
+    Transfer, TransferFlags,
 };
 
 const VENDOR: u128 = 2;
@@ -151,4 +153,56 @@ fn maximum_loan_and_sale_amounts_do_not_overflow() {
     assert_eq!(bank.loan(LOAN).owed, Money::ZERO);
     assert_eq!(bank.post(&[reversal(&sale, 0)]), ["created"]);
     assert_eq!(repaid_and_balance(&bank).0, 0);
+}
+
+fn link(mut chain: Vec<Transfer>) -> Vec<Transfer> {
+    for transfer in chain.iter_mut().rev().skip(1) {
+        transfer.flags = TransferFlags::LINKED;
+    }
+    chain
+}
+
+#[test]
+fn exchange_is_reversed_only_as_a_whole_before_and_after_the_first_takings_loan() {
+    let (dollar, code) = (LedgerCode::new(840), Code::new(EXCHANGE_CODE));
+    // The ends of nine legs before the loan are as far apart as two adjacent legs after it.
+    for leg_count in [2, 3, 9] {
+        let mut bank = Bank::new(product(), [VENDOR, 3]);
+        let dollar_account =
+            |id| Account { id: AccountId::new(id), ledger: dollar, code, ..Account::default() };
+        bank.apply(&Command::CreateAccounts(&[4, 5].map(dollar_account)));
+        let exchange = |bank: &mut Bank| {
+            let mut legs = vec![Transfer { ledger: dollar, ..bank.transfer(4, 5, 100) }];
+            legs.extend((1..leg_count).map(|_| bank.transfer(CASH, 3, 700)));
+            let user_data_128 = legs[0].id.get();
+            let legs = link(legs.iter().map(|leg| Transfer { user_data_128, code, ..*leg }).collect());
+            assert_eq!(bank.post(&legs), vec!["created"; leg_count]);
+            legs
+        };
+        let before = exchange(&mut bank);
+        assert_eq!(bank.disburse(VENDOR, LOAN, square_loans_example_terms()), "created");
+        let after = exchange(&mut bank);
+        bank.restart();
+        for legs in [before, after] {
+            let mut reverse = |is_included: &dyn Fn(usize) -> bool| {
+                let included = legs.iter().enumerate().filter(|(index, _)| is_included(*index));
+                let reversals =
+                    included.map(|(_, leg)| Transfer { ledger: leg.ledger, code, ..reversal(leg, 0) });
+                bank.post(&link(reversals.collect()))
+            };
+            for omitted in 0..leg_count {
+                assert_eq!(
+                    reverse(&|index| index != omitted)[0],
+                    "takes_back_a_part",
+                    "{omitted} of {leg_count}"
+                );
+            }
+            if leg_count > 2 {
+                assert_eq!(reverse(&|index| index == 0 || index == leg_count - 1)[0], "takes_back_a_part");
+            }
+            assert_eq!(reverse(&|_| true), vec!["created"; leg_count]);
+        }
+        assert_eq!([3, 4, 5].map(|account| bank.balance(account)), [0; 3]);
+        bank.check_timestamps();
+    }
 }
