@@ -33,7 +33,35 @@ impl ShardLedger {
             return Ok(false);
         }
         let guard = SlotAdmissionCheck { ledger: self, slot_ownership };
-        guard.serves_all_customers(number, body).map_err(invalid_entry_error)
+        Ok(guard.serves_all_customers(number, body).map_err(invalid_entry_error)?
+            && (slot_ownership.departing_customers.is_none()
+                || !self.resolves_unknown_reservation(number, body)?))
+    }
+
+    /// Returns whether a command posts or voids an unknown reservation without naming its customer. The rejection
+    /// burns the event's id, which the new shard's copy must not miss: the reservation may be created there later.
+    fn resolves_unknown_reservation(&self, number: u16, body: &[u8]) -> io::Result<bool> {
+        if !self.storage.book().behaviour().burns_ids_of_rejected_posts() {
+            return Ok(false);
+        }
+        let pending_ids: Vec<TransferId> = match number {
+            book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES | kind::RESERVE_ON_SOURCE => {
+                let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
+                let unrouted = events.iter().filter(|event| slot_route(event) == SlotRoute::WithPending);
+                unrouted.map(|event| event.pending_id).collect()
+            }
+            book::END_CHAINS => {
+                let ends: &[ChainEnd] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
+                ends.iter().map(|end| end.pending_id).collect()
+            }
+            _other => Vec::new(),
+        };
+        for id in pending_ids {
+            if self.storage.book().pendings().get(id).is_none() && self.find_transfer_record(id)?.is_none() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 }
 
@@ -57,7 +85,7 @@ impl SlotAdmissionCheck<'_> {
             }
             book::SET_LIMITS => steps::borrow_aligned_records::<LimitChange>(body)?
                 .iter()
-                .all(|change| self.slot_ownership.accepts_writes(change.account_id)),
+                .all(|change| self.admits_limit_change(change.account_id)),
             book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
                 steps::borrow_aligned_records::<Transfer>(body)?
                     .iter()
@@ -132,6 +160,15 @@ impl SlotAdmissionCheck<'_> {
     fn admits_account_opening(&self, account: AccountId) -> bool {
         self.slot_ownership.accepts_writes(account)
             && (home(account) != Home::Everywhere || self.slot_ownership.departing_customers.is_none())
+    }
+
+    /// Returns whether an account's limit may change. The new shard's copy must not miss a change to one of the
+    /// bank's own accounts.
+    fn admits_limit_change(&self, account: AccountId) -> bool {
+        let is_for_all_shards = home(account) == Home::Everywhere
+            && self.ledger.storage.book().behaviour().divides_restrictions_of_bank_accounts();
+        self.slot_ownership.accepts_writes(account)
+            && (!is_for_all_shards || self.slot_ownership.departing_customers.is_none())
     }
 
     fn admits_transfer(&self, event: &Transfer) -> bool {

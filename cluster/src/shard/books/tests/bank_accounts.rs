@@ -1,6 +1,7 @@
 //! Tests that no state of the bank's own accounts stops a split, and that their restrictions count once.
 
 use super::*;
+use fen_book::LimitChange;
 use fen_book::agreement::command::AgreementCommand;
 
 const HOLD: &str = r#""op":"hold","reference":1,"amount":"100""#;
@@ -193,5 +194,54 @@ fn bank_account_restriction_is_not_lifted_during_a_split() {
                 assert_eq!(bank.submit_transfer(event), Status::Created, "{lift}");
             }
         }
+    }
+}
+
+#[test]
+fn bank_account_limit_does_not_change_during_a_split() {
+    let [stays, _] = customers();
+    for (behaviour, waits) in [(Behaviour::V5, false), (Behaviour::NEWEST, true)] {
+        test_bank(behaviour).split_shard(|bank| {
+            for (account_id, waits) in [(NO_OVERDRAFT_BANK_ACCOUNT, waits), (stays, false)] {
+                let change = LimitChange { account_id, limit: Amount::new(100) };
+                let response = bank.apply(0, book_kind::SET_LIMITS, change.as_bytes());
+                assert_eq!(&response[..] == WRONG_SHARD_RESPONSE, waits, "{behaviour:?} {account_id}");
+            }
+        });
+    }
+}
+
+#[test]
+fn id_of_a_rejected_post_is_not_burned_during_a_split() {
+    let [stays, moves] = customers();
+    let post = post_or_void(501, 500, Some(1));
+    let burn = post_or_void(501, NO_TRANSFER.get(), None);
+    let end = ChainEnd { id: post.id, pending_id: post.pending_id, flags: post.flags, ..ChainEnd::default() };
+    let commands = [
+        (book_kind::CREATE_TRANSFERS, burn.as_bytes()),
+        (book_kind::CREATE_TRANSFERS, post.as_bytes()),
+        (book_kind::CREATE_TRANSFERS_WITH_BALANCES, post.as_bytes()),
+        (kind::RESERVE_ON_SOURCE, post.as_bytes()),
+        (book_kind::END_CHAINS, end.as_bytes()),
+    ];
+    test_bank(Behaviour::V5).split_shard(|bank| {
+        assert_ne!(&bank.apply(0, book_kind::CREATE_TRANSFERS, post.as_bytes())[..], WRONG_SHARD_RESPONSE);
+    });
+    let [mut unsplit, mut split] = [test_bank(Behaviour::NEWEST), test_bank(Behaviour::NEWEST)];
+    let reservation = |id, payer| into_pending_transfer(0, sample_transfer(id, payer, BANK_ACCOUNT, 1));
+    assert_same_result(&mut unsplit, &mut split, reservation(600, stays));
+    split.split_shard(|bank| {
+        for (number, body) in commands {
+            assert_eq!(&bank.apply(0, number, body)[..], WRONG_SHARD_RESPONSE, "command {number}");
+        }
+        // A staying customer's reservation is posted, and the retry of that post is answered.
+        assert_same_result(&mut unsplit, bank, post_or_void(601, 600, Some(1)));
+    });
+    for bank in [&mut unsplit, &mut split] {
+        for shard in 0..bank.shards.len() {
+            bank.apply(shard, book_kind::CREATE_TRANSFERS, burn.as_bytes());
+        }
+        assert_eq!(bank.submit_transfer(reservation(500, moves)), Status::Created);
+        assert_eq!(bank.submit_transfer(post), Status::IdAlreadyFailed);
     }
 }
