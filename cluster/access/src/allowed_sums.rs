@@ -60,6 +60,29 @@ pub fn daily_increments_by_event(
     events.iter().map(|event| event.iter().flat_map(|moved| add(*moved)).collect()).collect()
 }
 
+/// Returns the amounts that the events of a command together add to the daily totals `sums`.
+pub fn daily_increments(sums: &[DailyTotal], events: &[Vec<(u32, DailyTotalKind, u128)>]) -> Vec<DailyTotal> {
+    let mut increments = Vec::new();
+    for increment in daily_increments_by_event(sums, events).iter().flatten() {
+        increment.add_to(&mut increments);
+    }
+    increments
+}
+
+/// Returns the part of the amounts reserved for `events` that the `applied` ones among them do not need. This is not
+/// the sum of the other events' increments: without a rejected reservation, a later post counts as a payment.
+pub fn unused_increments(
+    sums: &[DailyTotal],
+    events: &[Vec<(u32, DailyTotalKind, u128)>],
+    applied: &[Vec<(u32, DailyTotalKind, u128)>],
+) -> Vec<DailyTotal> {
+    let mut unused = daily_increments(sums, events);
+    for used in daily_increments(sums, applied) {
+        DailyTotal::adjust_total(&mut unused, &used, u128::saturating_sub);
+    }
+    unused
+}
+
 /// A command on the daily totals, as stored in the shard's log.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", deny_unknown_fields)]
@@ -333,6 +356,22 @@ mod tests {
         events.iter().flatten().for_each(|event| event.add_to(&mut day));
         assert_eq!([paid, reserved].map(|kind| daily_limit_used(&day, 156, kind)), [52, 0]);
         assert_eq!(daily_limit_used(&day, 840, paid), 0);
+    }
+
+    #[test]
+    fn post_stays_counted_when_the_reservation_that_offset_it_is_rejected() {
+        let sum = |kind, amount| DailyTotal::new(156, kind, amount);
+        let (paid, reserved, posted) =
+            (DailyTotalKind::Paid, DailyTotalKind::Reserved, DailyTotalKind::PostedReservations);
+        let events = [vec![(156, reserved, 90)], vec![(156, posted, 60)]];
+        assert_eq!(unused_increments(&[], &events, &events), []);
+        assert_eq!(
+            unused_increments(&[], &events, &events[1..]),
+            [sum(paid, 30), sum(reserved, 90), sum(posted, 60)]
+        );
+        // An earlier reservation covers the post.
+        let earlier = [sum(paid, 60), sum(reserved, 60)];
+        assert_eq!(unused_increments(&earlier, &events, &events[1..]), [sum(paid, 90), sum(reserved, 90)]);
     }
 
     #[test]

@@ -7,7 +7,7 @@
 //! the user who posts it, but reserving and posting by the same user on the same day counts as one payment.
 //!
 //! Each shard counts its own operations. With several shards, [`allowed_sums`](crate::allowed_sums) holds the
-//! combined totals.
+//! combined totals, and only those include cross-shard transfers.
 //!
 //! **Invariant.** Only the latest day is stored, and only users with a daily limit are counted.
 

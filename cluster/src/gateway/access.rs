@@ -167,9 +167,7 @@ impl Gateway {
             if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Enforced, Some(_)) =
                 (&decision, mode, &caller.principal)
             {
-                let approver = self.require_approval(&content, &rejection.into(), call).await?;
-                caller.record_authorisation(grants, Some(&approver));
-                return Ok(());
+                return self.authorise_by_approval(&caller, &content, &rejection.into(), call).await;
             }
             caller.record_authorisation(grants, None);
             self.enforce_access_decision(&caller, mode, decision)
@@ -185,6 +183,16 @@ impl Gateway {
         work: impl Fn() -> W,
     ) -> Result<T, ServeError> {
         self.authorise_command(content, call).await?;
+        self.run_authorised(content, call, work).await
+    }
+
+    /// The second half of [`Self::authorize_and_run`], for a command that [`Self::authorise_command`] has permitted.
+    pub(super) async fn run_authorised<T: EventOutcomes, W: Future<Output = Result<T, ServeError>>>(
+        &self,
+        content: CommandContent<'_>,
+        call: &CallContext,
+        work: impl Fn() -> W,
+    ) -> Result<T, ServeError> {
         let result = Box::pin(work()).await;
         self.settle_daily_allowance(&result, call).await;
         let Some(caller) = Caller::current().filter(|caller| !caller.has_second_user_approval) else {
@@ -192,20 +200,39 @@ impl Gateway {
         };
         match result {
             Err(ServeError::NeedsApproval(message)) => {
-                let approver = self.require_approval(&content, &message, call).await?;
-                caller.record_authorisation(
-                    self.node_context.shard_router.directory().access_control.grants_version(),
-                    Some(&approver),
-                );
-                Box::pin(work()).await
+                self.authorise_by_approval(&caller, &content, &message, call).await?;
+                let result = Box::pin(work()).await;
+                self.settle_daily_allowance(&result, call).await;
+                result
             }
             result => result,
         }
     }
 
+    /// Stores a command as a proposal or, if it was approved recently, authorises it against the approver's limits.
+    /// Events that the ledger rejected the first time may be applied by the retry.
+    fn authorise_by_approval<'a>(
+        &'a self,
+        caller: &'a Caller,
+        content: &'a CommandContent<'a>,
+        reason: &'a ErrorDetail,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<(), ServeError>> {
+        Box::pin(async move {
+            let approver = self.require_approval(content, reason, call).await?;
+            let directory = self.node_context.shard_router.directory();
+            let (decision, allowed) = self
+                .authorise_daily_limit(&directory, content, (&approver, ApprovalRole::Checker), call)
+                .await?;
+            caller.set_allowance(allowed);
+            caller.record_authorisation(directory.access_control.grants_version(), Some(&approver));
+            self.enforce_access_decision(caller, directory.access_control.enforcement_mode(), decision)
+        })
+    }
+
     /// Stores a command for maker-checker approval and returns an error with the proposal's id. If the same
-    /// command was approved recently, returns the approver instead: the ledger already has the command's ids,
-    /// so the retry gets the original response.
+    /// command was approved recently, returns the approver instead: the ledger has the ids of the applied events,
+    /// so the retry gets their original results.
     async fn require_approval(
         &self,
         content: &CommandContent<'_>,

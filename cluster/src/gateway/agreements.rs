@@ -294,14 +294,20 @@ impl Gateway {
             loans.iter().map(DecidedLoan::to_decision_operation).collect();
         let operations: Vec<LoanOperation> = loans.iter().map(|loan| loan.order.clone()).collect();
         self.authorise_command(CommandContent::AgreementOperations(&decisions), call).await?;
-        if let Err(rejection) = self.authorise_command(CommandContent::LoanEvents(&operations), call).await {
-            // The decision is recorded even if the caller may not disburse or the loan needs approval.
-            self.apply_agreements(decisions, call).await?;
-            return Err(rejection);
-        }
-        let results = Box::pin(self.disburse_in_sub_batches(&directory, &loans, call)).await;
-        self.settle_daily_allowance(&results, call).await;
-        results
+        let content = CommandContent::LoanEvents(&operations);
+        let disburse = || self.disburse_in_sub_batches(&directory, &loans, call);
+        let rejection = match self.authorise_command(content, call).await {
+            Ok(()) => match self.run_authorised(content, call, disburse).await {
+                Err(rejection @ (ServeError::Forbidden(_) | ServeError::AwaitingApproval { .. })) => {
+                    rejection
+                }
+                results => return results,
+            },
+            Err(rejection) => rejection,
+        };
+        // The decision is recorded even if the caller may not disburse or the loan needs approval.
+        self.apply_agreements(decisions, call).await?;
+        Err(rejection)
     }
 
     async fn disburse_in_sub_batches(

@@ -9,14 +9,18 @@
 //! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
 
 use super::event_outcomes::{EventOutcome, EventOutcomes};
-use super::{CallContext, Gateway, malformed_response};
+use super::shard_parts::encode_by_shard;
+use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects::{self, LoanEventDetails, MovedAmount, ReservationDetails};
 use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use crate::directory::{Directory, batch_split};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::peer_request::local_responses::collect_json_responses;
 use crate::peer_request::{PeerRequest, ShardQuery};
+use crate::shard::books::WRONG_SHARD_RESPONSE;
+use crate::shard::books::grants::preview::{DUPLICATE_RESPONSE, encode_access_preview_query};
 use crate::shard::caller::{Caller, CommandDailyLimitShare};
 use crate::shard::cross_shard_transfer::steps::kind;
 use bytes::Bytes;
@@ -28,26 +32,53 @@ use fen_api::{records, wire};
 use fen_book::command::kind as book;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
-use fen_book::{AccountId, Behaviour, LimitChange, Transfer};
+use fen_book::{AccountId, Behaviour, LimitChange, Transfer, TransferId};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::timeout_at;
 
-fn sum_daily_totals<'a>(events: impl Iterator<Item = &'a DailyTotal>) -> Vec<DailyTotal> {
-    let mut sums = Vec::new();
-    events.for_each(|event| event.add_to(&mut sums));
-    sums
+/// Builds the command that reserves an allowance, provided that the user's totals are still the expected ones.
+fn reserve_command(allowed: &CommandDailyLimitShare, expected_totals: &[DailyTotal]) -> DailyLimitCommand {
+    DailyLimitCommand::ReserveAmounts {
+        person: allowed.user.clone(),
+        command: allowed.command_id.clone(),
+        expected_totals: expected_totals.to_vec(),
+        amounts: allowed_sums::daily_increments(expected_totals, &allowed.moved_by_event),
+    }
 }
 
-/// For a retried command: keeps the allowance for its posts of reservations consumed, whatever the outcome,
-/// because it is no longer known how much of the posted amounts came from the user's own reservations.
-fn keep_allowance_for_retried_posts(events: &mut [Vec<DailyTotal>], moved: &[Vec<MovedAmount>]) {
-    for (event, moved) in events.iter_mut().zip(moved) {
-        if moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::PostedReservations) {
-            event.clear();
+/// Returns the amounts of an allowance that the applied events do not need and, for a retry, the amounts that it moved.
+fn unused_and_created_amounts(
+    allowed: &CommandDailyLimitShare,
+    outcomes: &[EventOutcome],
+    counts_existing: bool,
+) -> (Vec<DailyTotal>, Vec<DailyTotal>) {
+    let [mut events, mut applied, mut created]: [Vec<Vec<MovedAmount>>; 3] = Default::default();
+    for (index, moved) in allowed.moved_by_event.iter().enumerate() {
+        let outcome = outcomes.get(index).copied().unwrap_or(EventOutcome::Rejected);
+        let is_applied =
+            outcome == EventOutcome::Created || (outcome == EventOutcome::Exists && counts_existing);
+        // A retry does not know how much of a post came from the user's own reservations. It neither releases a
+        // rejected post nor charges an applied one again.
+        let is_retried_post =
+            allowed.is_retry && moved.iter().any(|(_, kind, _)| *kind == DailyTotalKind::PostedReservations);
+        if is_applied || !is_retried_post {
+            events.push(moved.clone());
+        }
+        if is_applied {
+            applied.push(moved.clone());
+        }
+        if allowed.is_retry && outcome == EventOutcome::Created && !is_retried_post {
+            created.push(moved.clone());
         }
     }
+    // Assuming no earlier reservations gives the smallest amount to release.
+    let before: &[DailyTotal] = if allowed.is_retry { &[] } else { &allowed.totals_before };
+    (
+        allowed_sums::unused_increments(before, &events, &applied),
+        allowed_sums::daily_increments(before, &created),
+    )
 }
 
 impl Gateway {
@@ -81,6 +112,10 @@ impl Gateway {
             facts.daily_totals = self
                 .fetch_daily_limit_usage(only, directory.access_control.resolve_person_alias(principal), call)
                 .await?;
+            let decision = content.authorise(&facts.authoriser_for(Some(principal), approval));
+            let is_retry = decision.is_err()
+                && self.was_already_applied(content, &facts, (principal, approval), call).await?;
+            return Ok((if is_retry { Ok(()) } else { decision }, None));
         }
         let Some(totals_shard) = totals_shard else {
             return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
@@ -89,11 +124,18 @@ impl Gateway {
         if moved.iter().flatten().all(|(_, _, amount)| *amount == 0) {
             return Ok((content.authorise(&facts.authoriser_for(Some(principal), approval)), None));
         }
-        let (user, command_id) =
-            (directory.access_control.resolve_person_alias(principal).clone(), content.fingerprint());
+        let user = directory.access_control.resolve_person_alias(principal);
+        let mut allowed = CommandDailyLimitShare {
+            user: user.clone(),
+            command_id: content.fingerprint(),
+            moved_by_event: moved,
+            totals_before: Vec::new(),
+            precedes_first_business_date: directory.last_closed_day.is_none(),
+            is_retry: false,
+            may_have_executed: false,
+        };
         // Serialise the user's calls on this node, so that only calls on other nodes force a recheck.
-        let guard =
-            timeout_at(call.deadline, self.node_context.access_control.lock_daily_totals(&user)).await;
+        let guard = timeout_at(call.deadline, self.node_context.access_control.lock_daily_totals(user)).await;
         let mut cached_totals = guard.map_err(|_elapsed| ServeError::Busy)?;
         let mut is_fresh = false;
         loop {
@@ -109,38 +151,65 @@ impl Gateway {
                 }
                 // This node's cached totals may be from yesterday, or include amounts that were never
                 // applied.
-                *cached_totals = self.fetch_daily_limit_usage(totals_shard, &user, call).await?;
+                *cached_totals = self.fetch_daily_limit_usage(totals_shard, user, call).await?;
                 is_fresh = true;
                 continue;
             }
-            let mut amounts_by_event = allowed_sums::daily_increments_by_event(&cached_totals, &moved);
-            let reserve_command = DailyLimitCommand::ReserveAmounts {
-                person: user.clone(),
-                command: command_id.clone(),
-                expected_totals: cached_totals.clone(),
-                amounts: sum_daily_totals(amounts_by_event.iter().flatten()),
-            };
+            let reserve = reserve_command(&allowed, &cached_totals);
             let DailyLimitResponse { outcome, daily_totals } =
-                self.submit_daily_limit_command(totals_shard, &reserve_command, call).await?;
-            *cached_totals = daily_totals;
+                self.submit_daily_limit_command(totals_shard, &reserve, call).await?;
+            allowed.totals_before = std::mem::replace(&mut *cached_totals, daily_totals);
             if outcome != DailyLimitOutcome::TotalsChanged {
-                let is_repeated = outcome == DailyLimitOutcome::AlreadyApplied;
-                if is_repeated {
-                    keep_allowance_for_retried_posts(&mut amounts_by_event, &moved);
-                }
-                return Ok((
-                    Ok(()),
-                    Some(CommandDailyLimitShare {
-                        user,
-                        command_id,
-                        amounts_by_event,
-                        is_retry: is_repeated,
-                        may_have_executed: false,
-                    }),
-                ));
+                allowed.is_retry = outcome == DailyLimitOutcome::AlreadyApplied;
+                return Ok((Ok(()), Some(allowed)));
             }
             is_fresh = true;
         }
+    }
+
+    /// Reserves the caller's allowance again if the first business date was set after it was reserved, because that
+    /// date starts new totals. As on one shard, the command is authorised against the earlier totals and counts towards
+    /// the new ones.
+    pub(super) async fn move_allowance_to_first_business_date(
+        &self,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let Some(caller) = Caller::current() else { return Ok(()) };
+        let Some(mut allowed) = caller.take_allowance() else { return Ok(()) };
+        let has_date = self.node_context.shard_router.directory().last_closed_day.is_some();
+        let mut result = Ok(());
+        if allowed.precedes_first_business_date && has_date {
+            allowed.precedes_first_business_date = false;
+            result = Box::pin(self.reserve_allowance_again(&mut allowed, call)).await;
+        }
+        caller.set_allowance(Some(allowed));
+        result
+    }
+
+    /// Reserves an allowance regardless of the limit, unless today's totals include it.
+    async fn reserve_allowance_again(
+        &self,
+        allowed: &mut CommandDailyLimitShare,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let Some(totals_shard) = self.daily_totals_shard() else { return Ok(()) };
+        let mut totals = Vec::new();
+        loop {
+            let reserve = reserve_command(allowed, &totals);
+            let reply = self.submit_daily_limit_command(totals_shard, &reserve, call).await?;
+            match reply.outcome {
+                DailyLimitOutcome::TotalsChanged => totals = reply.daily_totals,
+                DailyLimitOutcome::AlreadyApplied => return Ok(()),
+                DailyLimitOutcome::Applied => {
+                    (allowed.totals_before, allowed.is_retry) = (totals, false);
+                    return Ok(());
+                }
+            }
+        }
+    }
+
+    fn daily_totals_shard(&self) -> Option<GroupId> {
+        self.node_context.shard_router.directory().shards.first().map(|shard| GroupId(shard.group))
     }
 
     /// Releases the amounts that were reserved for the caller's command but not moved, once its response
@@ -188,19 +257,8 @@ impl Gateway {
         counts_existing: bool,
         call: &CallContext,
     ) {
-        let CommandDailyLimitShare { user, command_id, amounts_by_event, is_retry, .. } = allowed;
-        let (mut unused, mut created) = (Vec::new(), Vec::new());
-        for (index, event) in amounts_by_event.iter().enumerate() {
-            let sums = match outcomes.get(index) {
-                Some(EventOutcome::Created) if is_retry => &mut created,
-                Some(EventOutcome::Created) => continue,
-                Some(EventOutcome::Exists) if counts_existing => continue,
-                Some(EventOutcome::Exists | EventOutcome::Rejected) | None => &mut unused,
-            };
-            for amount in event {
-                amount.add_to(sums);
-            }
-        }
+        let (unused, created) = unused_and_created_amounts(&allowed, outcomes, counts_existing);
+        let CommandDailyLimitShare { user, command_id, .. } = allowed;
         if unused.is_empty() && created.is_empty() {
             return;
         }
@@ -219,9 +277,7 @@ impl Gateway {
         created: Vec<DailyTotal>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let first =
-            self.node_context.shard_router.directory().shards.first().map(|shard| GroupId(shard.group));
-        let Some(totals_shard) = first else { return Ok(()) };
+        let Some(totals_shard) = self.daily_totals_shard() else { return Ok(()) };
         let release = DailyLimitCommand::ReturnUnusedAmounts {
             person: person.clone(),
             command: command.clone(),
@@ -367,8 +423,8 @@ impl Gateway {
         Ok(())
     }
 
-    /// Returns whether the command was already fully applied and only the daily limit blocks it. Such a retry
-    /// gets its original result.
+    /// Returns whether only the daily limit blocks the command, and its shards would apply none of its events because
+    /// they have used the ids. Such a retry gets its original result.
     async fn was_already_applied(
         &self,
         content: &CommandContent<'_>,
@@ -380,6 +436,91 @@ impl Gateway {
         if content.authorise(&without_totals.authoriser_for(Some(principal), approval)).is_err() {
             return Ok(false);
         }
+        let (directory, call) = (facts.cluster_directory, &call.with_leader_only_reads());
+        if Behaviour::new(directory.behaviour_version).recognises_retries_on_executing_shard() {
+            return Box::pin(self.is_duplicate_on_executing_shards(directory, content, call)).await;
+        }
+        // Under earlier rules, a shard rejects an approved duplicate that exceeds its own totals.
+        if directory.shards.len() < 2 {
+            return Ok(false);
+        }
+        Box::pin(self.are_ids_used_on_any_shard(content, call)).await
+    }
+
+    /// Asks the shard that would execute each part of a command whether that part is a duplicate.
+    async fn is_duplicate_on_executing_shards(
+        &self,
+        directory: &Directory,
+        content: &CommandContent<'_>,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        let (kind_number, parts): (u16, Vec<(GroupId, Vec<u8>)>) = match content {
+            CommandContent::PackedRecords(
+                number @ (book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES),
+                bytes,
+            ) => {
+                let routes = self.route_posts_and_voids(directory, bytes, call).await?;
+                let split = routes.split_by_shard(directory, bytes, &BTreeSet::new())?;
+                if !self.were_applied_before_split(&split.unrouted_transfers, call).await? {
+                    return Ok(false);
+                }
+                let parts = split.sub_batches_by_shard.into_iter();
+                (*number, parts.map(|(group, part)| (group, part.records.to_vec())).collect())
+            }
+            CommandContent::LoanEvents(orders) => {
+                let shards = self.route_loan_events(directory, orders, call).await?;
+                let routed: Vec<(GroupId, LoanOperation)> =
+                    shards.into_iter().zip(orders.iter().cloned()).collect();
+                let parts = encode_by_shard(routed, |orders| LoanCommand::Orders(orders).encode());
+                (book::LOANS, parts.into_iter().map(|part| (part.group, part.body)).collect())
+            }
+            CommandContent::PackedRecords(..)
+            | CommandContent::AgreementOperations(_)
+            | CommandContent::LoanProduct(_)
+            | CommandContent::DepositProduct(_)
+            | CommandContent::DirectoryChange(_) => return Ok(false),
+        };
+        let mut queries = Vec::new();
+        for (group, body) in parts {
+            let command = encode_access_preview_query(&[], kind_number, &body);
+            let query = ShardQuery::IsDuplicate(wire::PackedLoanCommand { command });
+            queries.push(async move { self.read_shard(group, &query, call).await });
+        }
+        for response in join_all(queries).await {
+            let response = response?;
+            if &response[..] == WRONG_SHARD_RESPONSE {
+                return Err(ServeError::Busy);
+            }
+            if &response[..] != DUPLICATE_RESPONSE {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Returns whether the transfers that no shard can execute all exist, as a chain that a split has separated does.
+    /// An ambiguous post does not count, because a later search may route it.
+    async fn were_applied_before_split(
+        &self,
+        unrouted: &[batch_split::UnroutedTransfers],
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        if unrouted.iter().any(|transfers| transfers.failing_event_index.is_some()) {
+            return Ok(false);
+        }
+        let ids: Vec<TransferId> = unrouted.iter().map(|transfers| transfers.first_transfer.id).collect();
+        let router = &self.node_context.shard_router;
+        let found = cross_shard_transfers::lookup_transfers(router, &ids, call.deadline).await?;
+        Ok(found.iter().all(Option::is_some))
+    }
+
+    /// Searches all shards for a command's ids. Used while the cluster may have nodes that lack
+    /// [`ShardQuery::IsDuplicate`].
+    async fn are_ids_used_on_any_shard(
+        &self,
+        content: &CommandContent<'_>,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
         match content {
             CommandContent::PackedRecords(
                 book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES,
@@ -395,9 +536,8 @@ impl Gateway {
                 let ids: BTreeSet<u128> = orders.iter().map(|order| order.id).collect();
                 let request = ShardQuery::LoansHere(super::execute::to_wire_ids(ids.iter().copied()));
                 let mut found = BTreeSet::new();
-                for (_group, local_ids) in self
-                    .query_all_shards_and_decode::<wire::Ids>(&request, &call.with_leader_only_reads())
-                    .await?
+                for (_group, local_ids) in
+                    self.query_all_shards_and_decode::<wire::Ids>(&request, call).await?
                 {
                     found.extend(local_ids.ids.into_iter().map(|id| records::u128_from_wire(Some(id))));
                 }

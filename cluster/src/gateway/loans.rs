@@ -239,13 +239,14 @@ impl Gateway {
         first: Option<BusinessDate>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let (Some(first), None, true) = (first, directory.last_closed_day, directory.shards.len() > 1) else {
-            return Ok(());
-        };
-        let Some(previous_day) = first.get().checked_sub(1) else { return Ok(()) };
-        // Runs as the cluster itself, so the caller needs no permission to close days.
-        let opening = Box::pin(self.run_day_end(BusinessDate::new(previous_day), call));
-        Arc::new(Caller::cluster_internal()).run_in_scope(opening).await.map(|_| ())
+        if let (Some(first), None, true) = (first, directory.last_closed_day, directory.shards.len() > 1)
+            && let Some(previous_day) = first.get().checked_sub(1)
+        {
+            // Runs as the cluster itself, so the caller needs no permission to close days.
+            let opening = Box::pin(self.run_day_end(BusinessDate::new(previous_day), call));
+            Arc::new(Caller::cluster_internal()).run_in_scope(opening).await?;
+        }
+        self.move_allowance_to_first_business_date(call).await
     }
 
     /// Returns the shards that would receive these events.
@@ -266,7 +267,7 @@ impl Gateway {
     /// Routes each command to its loan's shard if the loan exists; otherwise to the borrower's shard, to the
     /// shard on which an earlier command opens the loan, or to the id's home shard. A waiver or reversal
     /// without a loan id goes to the shard of the event that it refers to.
-    async fn route_loan_events(
+    pub(super) async fn route_loan_events(
         &self,
         directory: &Directory,
         orders: &[LoanOperation],

@@ -11,7 +11,7 @@ use crate::directory::command_content::{CommandContent, DecodedProposal, Gateway
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
 use crate::node::access::known_grants_version;
-use crate::shard::caller::Caller;
+use crate::shard::caller::{Caller, CommandDailyLimitShare};
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_access::access::AccessCommand;
@@ -49,6 +49,15 @@ fn summarize_statuses(names: impl Iterator<Item = String>) -> ProposalOutcome {
 fn grant_effects(directory: &Directory, proposal: &Proposal) -> Vec<ProposalEffect> {
     let order = serde_json::from_slice::<AccessCommand>(proposal.encoded_request.as_bytes());
     order.map_or_else(|_| Vec::new(), |order| effects_of_grant(&directory.access_control, &order))
+}
+
+/// Returns a proposal as it is shown to a user who may not see its content.
+fn redacted(proposal: &Proposal) -> Proposal {
+    let (description, justification, encoded_request) =
+        (HIDDEN_CONTENT_PLACEHOLDER.to_owned(), String::new(), String::new());
+    let mut hidden = Proposal { description, justification, encoded_request, ..proposal.clone() };
+    hidden.redact_rejection_reason();
+    hidden
 }
 
 /// The user who is viewing proposals.
@@ -135,12 +144,8 @@ impl ProposalViewer<'_> {
         let encoded_request = decoded.and_then(DecodedProposal::command_content);
         let subjects = encoded_request.as_ref().map(AffectedObjects::from_command);
         if !self.can_view(proposal, subjects.as_ref(), lookups) {
-            let (description, justification, encoded_request) =
-                (HIDDEN_CONTENT_PLACEHOLDER.to_owned(), String::new(), String::new());
-            let mut hidden = Proposal { description, justification, encoded_request, ..proposal.clone() };
-            hidden.redact_rejection_reason();
             return ProposalView {
-                proposal: hidden,
+                proposal: redacted(proposal),
                 effects: Vec::new(),
                 may_approve: false,
                 may_withdraw: false,
@@ -220,13 +225,24 @@ impl Gateway {
         let Some(content) = decoded.as_ref().and_then(DecodedProposal::command_content) else {
             return Ok(());
         };
-        let mut facts = GatewayAuthorisationFacts::from_directory(&directory);
+        self.check_may_decide(&directory, &content, principal, call).await
+    }
+
+    /// Checks a checker's role, scope and limits against a command, without today's totals.
+    async fn check_may_decide(
+        &self,
+        directory: &Directory,
+        content: &CommandContent<'_>,
+        principal: &Principal,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let mut facts = GatewayAuthorisationFacts::from_directory(directory);
         let permissions = directory.access_control.permission_table().get(principal);
         let permission = content.access_operation().permission();
         if permissions
             .is_some_and(|held| held.has_permission(permission) && !held.is_unrestricted(permission))
         {
-            Box::pin(self.look_up_authorisation_facts(&content, &mut facts, call)).await?;
+            Box::pin(self.look_up_authorisation_facts(content, &mut facts, call)).await?;
         }
         content
             .authorise(&facts.authoriser_for(Some(principal), ApprovalRole::Checker))
@@ -259,20 +275,13 @@ impl Gateway {
         } else {
             Some(DecodedProposal::decode(&proposal.encoded_request).map_err(ServeError::invalid_input)?)
         };
-        let mut allowed = None;
-        if let Some(content) = decoded.as_ref().and_then(DecodedProposal::command_content)
-            && directory.access_control.enforcement_mode() == EnforcementMode::Enforced
-        {
-            let authorization = Box::pin(self.authorise_daily_limit(
-                &directory,
-                &content,
-                (&approver, ApprovalRole::Checker),
-                call,
-            ));
-            let (decision, daily_allowance) = authorization.await?;
-            decision.map_err(ServeError::denied)?;
-            allowed = daily_allowance;
-        }
+        let allowed = match decoded.as_ref().and_then(DecodedProposal::command_content) {
+            Some(content) if directory.access_control.enforcement_mode() == EnforcementMode::Enforced => {
+                Box::pin(self.authorise_approval(&directory, (&proposal, &content), (&approver, &hash), call))
+                    .await?
+            }
+            Some(_) | None => None,
+        };
         if let Err(error) = self
             .change_access(AccessChange::ApproveProposal { id, hash, by: approver.clone(), at }, call)
             .await
@@ -342,6 +351,34 @@ impl Gateway {
                 outcome.description
             ),
         ))
+    }
+
+    /// Authorises the approver of a proposal, given the hash that they reviewed. Returns any reserved allowance.
+    async fn authorise_approval(
+        &self,
+        directory: &Directory,
+        (proposal, content): (&Proposal, &CommandContent<'_>),
+        (approver, hash): (&Principal, &str),
+        call: &CallContext,
+    ) -> Result<Option<CommandDailyLimitShare>, ServeError> {
+        // Such a proposal is not executed again, and today's totals may already include it.
+        if !matches!(proposal.status_at(self.now_ms()), "waiting" | "released") {
+            return self.check_may_decide(directory, content, approver, call).await.map(|()| None);
+        }
+        if hash == redacted(proposal).approval_hash() {
+            self.check_may_decide(directory, content, approver, call).await?;
+            // The two cases are not distinguished, because that would reveal which accounts exist.
+            let message = format!(
+                "proposal {} refers to an account or loan that does not exist or that your role cannot view: \
+                 a user who can view it must approve it, or its requester can withdraw it",
+                proposal.id
+            );
+            return Err(ServeError::forbidden(ErrorCause::AccessRule, message));
+        }
+        let (decision, allowed) =
+            self.authorise_daily_limit(directory, content, (approver, ApprovalRole::Checker), call).await?;
+        decision.map_err(ServeError::denied)?;
+        Ok(allowed)
     }
 
     /// Executes an approved proposal and returns its outcome.

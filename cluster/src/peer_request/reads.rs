@@ -202,6 +202,9 @@ queries! {
     Quick Reservations(ids: wire::Ids);
     /// Whether the shard would authorise a command; see `shard/books/grants/preview.rs`.
     Quick Authorisation(preview: wire::PackedLoanCommand);
+    /// Whether the shard has used the id of every event of a command; see `shard/books/grants/preview.rs`. Since
+    /// behaviour version 6.
+    Quick IsDuplicate(preview: wire::PackedLoanCommand);
     /// Returns [`wire::ShardGeneralLedger`].
     BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
     /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).

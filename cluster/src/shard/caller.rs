@@ -5,7 +5,7 @@
 
 use super::books::grants::CallerEntry;
 use bytes::Bytes;
-use fen_access::day_sums::DailyTotal;
+use fen_access::day_sums::{DailyTotal, DailyTotalKind};
 use fen_access::principal::PrincipalKind;
 use fen_access::shard_grants::RequesterAndApprover;
 use fen_access::{Operation, Principal};
@@ -33,8 +33,12 @@ pub(crate) struct CommandDailyLimitShare {
     pub(crate) user: Principal,
     /// The command's identifier.
     pub(crate) command_id: String,
-    /// The amounts that each event adds to the daily totals.
-    pub(crate) amounts_by_event: Vec<Vec<DailyTotal>>,
+    /// The amounts that each event moves, with their currency and kind.
+    pub(crate) moved_by_event: Vec<Vec<(u32, DailyTotalKind, u128)>>,
+    /// The user's totals before the amounts were reserved. Meaningless for a retry.
+    pub(crate) totals_before: Vec<DailyTotal>,
+    /// Whether the amounts were reserved under the clock's date, because there was no business date yet.
+    pub(crate) precedes_first_business_date: bool,
     /// Whether the same command was allowed before, in which case its completed events are already counted.
     pub(crate) is_retry: bool,
     /// Whether a shard has executed a part of the command, or may have.

@@ -169,6 +169,7 @@ impl ShardReader<'_> {
             ShardQuery::Details(orders) => self.loan_event_details(orders).boxed(),
             ShardQuery::Reservations(ids) => self.read_reservations(ids).boxed(),
             ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
+            ShardQuery::IsDuplicate(preview) => self.preview_duplicate(preview).boxed(),
             ShardQuery::GeneralLedger(request) => self.read_general_ledger(request).boxed(),
             ShardQuery::AccountsAtCut(request) => {
                 self.read_at_consistent_cut(request, ConsistentReadContent::RequestedAccounts).boxed()
@@ -247,6 +248,12 @@ impl ShardReader<'_> {
 
     async fn preview_authorisation(&self, preview: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {
         let response = self.read_state(move |shard| shard.books().preview_access(&preview.command)).await?;
+        response.map_err(ServeError::invalid_input)
+    }
+
+    async fn preview_duplicate(&self, preview: wire::PackedLoanCommand) -> Result<Bytes, ServeError> {
+        let response =
+            self.read_state(move |shard| shard.books().preview_duplicate(&preview.command)).await?;
         response.map_err(ServeError::invalid_input)
     }
 

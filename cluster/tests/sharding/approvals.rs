@@ -1,13 +1,17 @@
-//! Approvals, daily limits and revoked roles on two shards.
+//! Approvals, daily limits and revoked roles on two shards, which must behave like one.
 
 use super::cluster_pair::{customer_on_shard, linked, post_of_reservation, reserve};
 use crate::access::{access_request, client, grant};
-use crate::test_cluster::{BANK, TestCluster, execute_status, pay, post};
+use crate::test_cluster::{BANK, CNY, PRODUCT, TestCluster, execute_status, pay, post};
 use fen_access::Role;
 use fen_access::access::{AccessCommand, Scope};
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_api::{Client, ClientError, wire};
-use fen_book::{AccountId, CreateTransferStatus as Status, Transfer};
+use fen_book::agreement::command::AgreementCommand;
+use fen_book::agreement::lending::DecidedLoan;
+use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome, Score, ScoreScale};
+use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
+use fen_book::{AccountId, Amount, BusinessDate, CreateTransferStatus as Status, Transfer};
 use fen_net::CertificateAuthority;
 use futures_util::future::join_all;
 use std::time::Duration;
@@ -22,6 +26,10 @@ fn assert_awaits_approval<T: std::fmt::Debug>(result: &Result<T, ClientError>) {
 }
 
 async fn approve_latest_proposal(approver: &Client) {
+    try_to_approve_latest_proposal(approver).await.unwrap();
+}
+
+async fn try_to_approve_latest_proposal(approver: &Client) -> Result<AccessReply, String> {
     let Ok(AccessReply::Proposals(mut views)) =
         access_request(approver, AccessControlRequest::ListProposals).await
     else {
@@ -33,7 +41,6 @@ async fn approve_latest_proposal(approver: &Client) {
         AccessControlRequest::ApproveProposal { id: proposal.id, hash: proposal.approval_hash() },
     )
     .await
-    .unwrap();
 }
 
 async fn posted_debits(client: &Client, account: AccountId) -> u128 {
@@ -161,4 +168,186 @@ async fn feed_ends_when_the_role_is_revoked(reader: &Client, maker: &Client, che
     };
     let reason = tokio::time::timeout(Duration::from_mins(1), end).await.expect("the feed ends");
     assert!(reason.contains("lacks the role"), "{reason}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn daily_limits_on_one_shard() {
+    Box::pin(check_daily_limits(1)).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn daily_limits_on_two_shards_behave_as_on_one() {
+    Box::pin(check_daily_limits(2)).await;
+}
+
+/// Runs scenarios that expect the same results on any number of shards. Tellers may pay 1,000 a day, and loan officers
+/// may lend 300,000.
+async fn check_daily_limits(shards: u32) {
+    let ca = CertificateAuthority::create().unwrap();
+    let cluster = TestCluster::bootstrap(shards, Some(&ca)).await;
+    cluster.open_accounts(&[&[BANK][..], &customers()].concat()).await;
+    for (id, account) in (1..).zip(customers()) {
+        assert_eq!(post(&cluster.client, pay(id, BANK, account, 100_000)).await, Status::Created);
+    }
+    assert_eq!(execute_status(&cluster.client, PRODUCT).await, "created");
+    let user = |name| client(&cluster, &ca, name);
+    let (sun, chief, clerk) = (user("sun"), user("chief"), user("clerk"));
+    let yuan = Scope { ledgers: [156].into(), ..Scope::default() };
+    let per_day = |limit| Scope { daily_limit: Some(limit), ..yuan.clone() };
+    let small = Scope { amount_limit: Some(100), ..yuan.clone() };
+    let mut grants = vec![
+        ("sun", Role::SecurityOfficer, Scope::default()),
+        ("wu", Role::SecurityOfficer, Scope::default()),
+        ("chief", Role::Teller, Scope::default()),
+        ("chief", Role::LoanOfficer, Scope::default()),
+        ("clerk", Role::Teller, small.clone()),
+        ("clerk", Role::LoanOfficer, small),
+    ];
+    grants.extend(["t1", "t2", "t3", "t4", "t5"].map(|name| (name, Role::Teller, per_day(1_000))));
+    grants.extend(["l1", "l2", "l3"].map(|name| (name, Role::LoanOfficer, per_day(300_000))));
+    for (name, role, scope) in grants {
+        access_request(&sun, grant(name, role, scope)).await.unwrap();
+    }
+    access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
+    while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    first_loan_counts_and_its_loan_id_is_no_event_id(&user("l1")).await;
+    only_used_ids_pass_at_the_limit(&user("t1"), &chief).await;
+    rejection_by_the_payee_returns_the_allowance(&user("t2"), &clerk).await;
+    rejected_reservation_does_not_offset_a_post(&user("t3"), &chief).await;
+    approved_payment_can_be_repeated(&user("t4"), &clerk).await;
+    hidden_proposal_is_reported_as_hidden(&user("t5"), &clerk).await;
+    resent_approved_batch_keeps_the_approvers_limit(&user("l2"), &clerk, &chief).await;
+    decided_loan_above_the_limit_becomes_a_proposal(&user("l3")).await;
+}
+
+/// Returns a customer of the given shard who has no account.
+fn missing_customer(shard: u32) -> AccountId {
+    customer_on_shard(shard, 2, 9)
+}
+
+/// Builds a request from each disbursement's event id, loan id, borrower and amount.
+fn disburse(loans: &[(u128, u128, AccountId, u128)]) -> String {
+    let event = |(id, loan, borrower, amount): &(u128, u128, AccountId, u128)| {
+        format!(
+            r#"{{"id":"{id}","loan_id":"{loan}","product_id":"7","account_id":"{borrower}","amount":"{amount}","effective_on":"2026-04-30"}}"#
+        )
+    };
+    format!(r#"{{"op":"disburse","events":[{}]}}"#, loans.iter().map(event).collect::<Vec<_>>().join(","))
+}
+
+async fn first_loan_counts_and_its_loan_id_is_no_event_id(officer: &Client) {
+    let [anna, _, carl, _] = customers();
+    let first = disburse(&[(60, 61, anna, 300_000)]);
+    assert_eq!(execute_status(officer, &first).await, "created");
+    assert_awaits_approval(&officer.execute(&disburse(&[(62, 63, carl, 300_000)])).await);
+    assert_awaits_approval(&officer.execute(&disburse(&[(61, 64, carl, 300_000)])).await);
+    assert!(officer.execute(&first).await.unwrap().contains(r#""status":"exists""#));
+}
+
+async fn only_used_ids_pass_at_the_limit(teller: &Client, chief: &Client) {
+    let [anna, bea, carl, dora] = customers();
+    let (rejected, paid) = (pay(100, missing_customer(1), anna, 1), pay(101, anna, bea, 1_000));
+    assert_eq!(post(teller, rejected).await, Status::DebitAccountNotFound);
+    assert_eq!(post(teller, paid).await, Status::Created);
+    assert_eq!(post(teller, rejected).await, Status::IdAlreadyFailed);
+    assert_eq!(teller.create_transfers(&[paid]).await.unwrap()[0].status, Status::Exists);
+    // An id is unique only on its payer's shard, so this is a conflict on one shard and a proposal on two.
+    let before = posted_debits(chief, carl).await;
+    let reused = teller.create_transfers(&[pay(101, carl, dora, 1_000)]).await;
+    assert_eq!(posted_debits(chief, carl).await, before, "{reused:?}");
+}
+
+async fn rejection_by_the_payee_returns_the_allowance(teller: &Client, clerk: &Client) {
+    let [anna, bea, carl, _] = customers();
+    for event in [pay(110, anna, missing_customer(2), 900), reserve(111, anna, missing_customer(2), 900)] {
+        assert_eq!(post(teller, event).await, Status::CreditAccountNotFound);
+    }
+    assert_eq!(post(teller, pay(112, anna, bea, 200)).await, Status::Created);
+    assert_awaits_approval(&clerk.create_transfers(&[pay(113, anna, bea, 200)]).await);
+    approve_latest_proposal(teller).await;
+    assert_eq!(post(teller, pay(114, anna, carl, 600)).await, Status::Created);
+    assert_awaits_approval(&teller.create_transfers(&[pay(115, anna, carl, 1)]).await);
+}
+
+async fn rejected_reservation_does_not_offset_a_post(teller: &Client, chief: &Client) {
+    let [anna, bea, carl, dora] = customers();
+    assert_eq!(post(chief, reserve(120, anna, bea, 900)).await, Status::Created);
+    let batch = [reserve(121, missing_customer(1), anna, 900), post_of_reservation(122, 120)];
+    assert_eq!(teller.create_transfers(&batch).await.unwrap()[0].status, Status::DebitAccountNotFound);
+    assert_awaits_approval(&teller.create_transfers(&[pay(123, carl, dora, 101)]).await);
+    assert_eq!(post(teller, pay(124, carl, dora, 100)).await, Status::Created);
+}
+
+async fn approved_payment_can_be_repeated(approver: &Client, clerk: &Client) {
+    let [anna, bea, carl, dora] = customers();
+    let payment = [pay(130, anna, bea, 600)];
+    assert_awaits_approval(&clerk.create_transfers(&payment).await);
+    for _attempt in 0..2 {
+        approve_latest_proposal(approver).await;
+    }
+    assert_eq!(clerk.create_transfers(&payment).await.unwrap()[0].status, Status::Exists);
+    assert_eq!(post(approver, pay(131, carl, dora, 400)).await, Status::Created);
+    assert_awaits_approval(&approver.create_transfers(&[pay(132, carl, dora, 1)]).await);
+}
+
+async fn hidden_proposal_is_reported_as_hidden(approver: &Client, clerk: &Client) {
+    let payment = pay(140, customers()[0], missing_customer(2), 200);
+    assert_awaits_approval(&clerk.create_transfers(&[payment]).await);
+    let reason = try_to_approve_latest_proposal(approver).await.unwrap_err();
+    assert!(reason.contains("does not exist or that your role cannot view"), "{reason}");
+}
+
+async fn resent_approved_batch_keeps_the_approvers_limit(approver: &Client, clerk: &Client, chief: &Client) {
+    let [anna, _, carl, dora] = customers();
+    let set_state =
+        |state: &str| format!(r#"{{"op":"set_customer","account_id":"{dora}","state":"{state}"}}"#);
+    assert_eq!(execute_status(chief, &set_state("blocked")).await, "created");
+    let batch = disburse(&[(150, 151, carl, 100_000), (152, 153, dora, 100_000)]);
+    assert_awaits_approval(&clerk.execute(&batch).await);
+    approve_latest_proposal(approver).await;
+    assert_eq!(execute_status(approver, &disburse(&[(154, 155, anna, 200_000)])).await, "created");
+    assert_eq!(execute_status(chief, &set_state("active")).await, "created");
+    let reason = clerk.execute(&batch).await.unwrap_err().to_string();
+    assert!(reason.contains("person/l2 does not reach this amount"), "{reason}");
+}
+
+/// Builds a loan of 200,000 with its credit decision.
+fn decided_loan(id: u128, borrower: AccountId) -> DecidedLoan {
+    let amount = Amount::new(200_000);
+    let decision = CreditDecision {
+        id,
+        model: [1; 32],
+        policy: [2; 32],
+        features: [3; 32],
+        hash: [4; 32],
+        outcome: DecisionOutcome::Approve,
+        cause: DecisionCause::Score,
+        scale: ScoreScale::Points,
+        score: Score::new(400),
+        ledger: CNY,
+        amount,
+        limit: amount,
+        annual_rate: None,
+        periods: None,
+        shared: Vec::new(),
+        sandbox: None,
+    };
+    let facts = OriginationData { decision: id, ..OriginationData::default() };
+    let opening = Opening { product_id: 7, account_id: borrower, amount, facts, ..Opening::default() };
+    let act = LoanAction::Disburse(Box::new(opening));
+    let order = LoanOperation { id: id + 1, loan_id: id + 2, effective_on: BusinessDate::default(), act };
+    DecidedLoan { decision, order }
+}
+
+async fn decided_loan_above_the_limit_becomes_a_proposal(officer: &Client) {
+    let [anna, bea, ..] = customers();
+    let first = AgreementCommand::Lend(vec![decided_loan(160, anna)]);
+    officer.submit_agreement_command(&first).await.unwrap();
+    assert_eq!(officer.submit_agreement_command(&first).await.unwrap()[0].status.name(), "exists");
+    let second = decided_loan(170, bea);
+    let decision = AgreementCommand::Orders(vec![second.to_decision_operation()]);
+    assert_awaits_approval(&officer.submit_agreement_command(&AgreementCommand::Lend(vec![second])).await);
+    assert_eq!(officer.submit_agreement_command(&decision).await.unwrap()[0].status.name(), "exists");
 }

@@ -207,6 +207,7 @@ impl ShardLedger {
             None | Some(Ok(())) => None,
             Some(Err(_)) if grants_version > self.access_grants.version() => retry(),
             Some(Err(AccessDenial::NeedsApproval { .. })) if self.is_duplicate(number, body)? => None,
+            Some(Err(_)) if self.is_approved_duplicate(callers, number, body)? => None,
             Some(Err(rejection)) => {
                 Some(encode_forbidden_response(&rejection, self.storage.book().behaviour()))
             }
@@ -357,6 +358,9 @@ impl ShardLedger {
             {
                 usage_of.moved_amounts_by_event =
                     index_amounts_by_event(amounts_moved_by_records(number, body, self));
+                if number == kind::RESERVE_ON_SOURCE {
+                    self.omit_centrally_counted_transfers(&mut usage_of.moved_amounts_by_event, body);
+                }
             }
             book::END_CHAINS if has_daily_limit => {
                 usage_of.moved_amounts_by_event = amounts_moved_by_chain_ends(body, self);
@@ -364,6 +368,18 @@ impl ShardLedger {
             _moves_nothing => {}
         }
         usage_of
+    }
+
+    /// Removes the amounts of cross-shard transfers. The payee's shard can still reject them, and only the cluster's
+    /// totals are then corrected. A gateway reserves every such transfer there, provided that it knows the daily limit,
+    /// so those from a gateway with older grants count here.
+    fn omit_centrally_counted_transfers(&self, moved: &mut Vec<(usize, MovedAmount)>, body: &[u8]) {
+        if self.storage.book().behaviour().counts_cross_shard_transfers_centrally()
+            && self.current_caller.grants_version >= self.access_grants.version()
+            && let Ok(events) = steps::borrow_aligned_records::<Transfer>(body)
+        {
+            moved.retain(|(index, _)| events.get(*index).and_then(steps::unmark_cross_shard).is_none());
+        }
     }
 
     /// Returns the customer whose limits a command sets, and whether the limits then count as set by a teller. They
@@ -410,6 +426,25 @@ impl ShardLedger {
         customer.map(|customer| customer.record)
     }
 
+    /// Returns whether an approved command is a duplicate that its requester may send without the approver, whose daily
+    /// total already includes it.
+    fn is_approved_duplicate(
+        &self,
+        callers: &RequesterAndApprover,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<bool> {
+        if callers.approver.is_none()
+            || !self.storage.book().behaviour().recognises_retries_on_executing_shard()
+        {
+            return Ok(false);
+        }
+        let requester = RequesterAndApprover { requester: callers.requester.clone(), approver: None };
+        let decision = self.authorize_command(&requester, number, body)?;
+        Ok(matches!(decision, Some(Err(AccessDenial::NeedsApproval { .. })))
+            && self.is_duplicate(number, body)?)
+    }
+
     /// Returns whether every event of a command was applied before. A retry then gets the original response,
     /// regardless of the current daily totals.
     fn is_duplicate(&self, number: u16, body: &[u8]) -> io::Result<bool> {
@@ -433,6 +468,14 @@ impl ShardLedger {
                 }
                 Ok(LoanCommand::DayEnd { .. } | LoanCommand::PutProduct(_)) | Err(_) => false,
             }),
+            book::AGREEMENTS if self.storage.book().behaviour().recognises_retries_on_executing_shard() => {
+                Ok(match AgreementCommand::decode(body) {
+                    Ok(AgreementCommand::Lend(loans)) => {
+                        loans.iter().all(|loan| self.storage.book().loans().contains_event(loan.order.id))
+                    }
+                    Ok(AgreementCommand::Orders(_) | AgreementCommand::PutProduct(_)) | Err(_) => false,
+                })
+            }
             _other => Ok(false),
         }
     }
