@@ -133,4 +133,6 @@ rules! {
     discards_sweeps_of_other_shards since V6;
     /// A posted reservation whose parties a split has separated can be value-dated by the reservation's id.
     value_dates_reservations_across_splits since V6;
+    /// A payment between two of the bank's own accounts is reversed on the shard that posted it.
+    reverses_bank_payments_where_posted since V6;
 }
