@@ -180,4 +180,7 @@ async fn shard_split_moves_half_the_customers_under_load() {
     assert_eq!(errors.collect::<Vec<_>>(), Vec::<&String>::new());
     // Each shard still has frozen copies of the other's reservations, but all of them have ended.
     assert_eq!(verified.members.iter().map(|member| member.open_pendings).sum::<u64>(), 0);
+    for totals in client.trial_balance().await.unwrap().ledgers {
+        assert_eq!(totals.credits_pending, "0", "the payees' legs have ended too");
+    }
 }

@@ -7,6 +7,7 @@
 //! **Invariants.** Consecutive pages return every record exactly once. Each shard's part of an export
 //! reflects a single point in time: when the first page was requested.
 
+use super::transfer_search::search_transfers;
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
@@ -17,18 +18,33 @@ use crate::shard::new_ids::OwningCustomer;
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
 use fen_api::{ErrorCause, records, search, wire};
-use fen_book::AccountId;
+use fen_book::clearing::to_submitted_transfer;
 use fen_book::home::{Home, home};
-use fen_ledger::{Turnover, Turnovers};
+use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
+use fen_ledger::search::Bounds;
+use fen_ledger::{Period, TransferSearch, Turnover, Turnovers};
 use fen_raft::GroupId;
 use sha2::{Digest, Sha256};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
+use std::time::Duration;
 use tonic::{Request, Response, Status};
 
 /// Maximum and default number of results of one search.
 const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::SEARCH_LIMIT_MAX;
+
+/// How long a search for one id waits for the other shards once it has a match.
+const DUPLICATE_TRANSFER_WAIT: Duration = Duration::from_secs(1);
+
+/// Returns the id if it is the only criterion of a search's first page.
+fn only_searched_id(request: &wire::TransferSearch) -> Option<TransferId> {
+    let (search, period) = search::decode_transfer_search(request).ok()?;
+    let (id, _) = search.id.ends()?;
+    let (direction, limit) = (search.direction, search.limit);
+    let by_id = TransferSearch { id: Bounds::only(id), direction, limit, ..TransferSearch::default() };
+    (search == by_id && period == Period::All && request.after.is_empty()).then_some(id)
+}
 
 fn invalid_cursor(reason: &str) -> ServeError {
     ServeError::invalid(
@@ -183,6 +199,28 @@ impl Gateway {
         }
     }
 
+    /// Returns every transfer with an id. It uses the id index, and leaves out shards that do not respond in time once it
+    /// has a match, because a reversal depends on it.
+    async fn transfers_with_id(
+        &self,
+        id: TransferId,
+        call: &CallContext,
+    ) -> Result<Vec<(SearchCursor, wire::Transfer)>, ServeError> {
+        let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
+        let (router, ids) = (&self.node_context.shard_router, [id]);
+        let matches =
+            search_transfers(router, &ids, is_payers, DUPLICATE_TRANSFER_WAIT, call.deadline).await?;
+        let mut found: Vec<(SearchCursor, wire::Transfer)> = Vec::new();
+        for (group, record) in matches.into_iter().flatten() {
+            let transfer = records::encode_transfer(&to_submitted_transfer(&record));
+            // Both shards of a split have the records from before it.
+            if is_payers(&record) && found.iter().all(|(_, earlier)| *earlier != transfer) {
+                found.push((SearchCursor { timestamp: transfer.timestamp, shard: group.0 }, transfer));
+            }
+        }
+        Ok(found)
+    }
+
     pub(crate) async fn search_transfers(
         &self,
         mut request: wire::TransferSearch,
@@ -190,6 +228,14 @@ impl Gateway {
     ) -> Result<wire::FoundTransfers, ServeError> {
         Self::set_audit_subject(|| describe_transfer_search(&request));
         let scope = self.caller_reading_scope(Operation::Search);
+        if let Some(id) = only_searched_id(&request).filter(|_| !call.allows_replica_reads) {
+            let mut found = self.transfers_with_id(id, call).await?;
+            if let Some(scope) = &scope {
+                found.retain(|(_, transfer)| scope.allows_transfer(transfer));
+            }
+            let (transfers, next) = paginate_results(found, request.newest_first, request.limit);
+            return Ok(wire::FoundTransfers { transfers, next, faults: Vec::new() });
+        }
         if let Some(scope) = &scope {
             request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }

@@ -293,14 +293,14 @@ impl Gateway {
             self.locate_owning_shards_in_order(directory, IdKind::Loan, (&wanted, owners), call).await?
         } else {
             let ids: Vec<u128> = with_loan.map(|order| order.loan_id).collect();
-            let found = self.search_loans_and_events(ids.iter().copied().collect(), call).await?;
+            let found = self.search_loans(ids.iter().copied().collect(), call).await?;
             ids.iter().map(|id| found.get(id).copied()).collect()
         };
         let mut loan_shards = loan_shards.into_iter();
         let bare_event =
             |order: &LoanOperation| order.act.referenced_event_id().filter(|_| order.loan_id == 0);
         let events: BTreeSet<u128> = orders.iter().filter_map(bare_event).collect();
-        let events = self.search_loans_and_events(events, call).await?;
+        let events = Box::pin(self.locate_loan_events(&events, call)).await?;
         let mut opened: BTreeMap<u128, GroupId> = BTreeMap::new();
         let route = |order: &LoanOperation| {
             let existing = if order.loan_id == 0 {
@@ -323,8 +323,8 @@ impl Gateway {
         Ok(orders.iter().map(route).collect())
     }
 
-    /// Searches all shards for loans or loan events, and returns the shard of each one that exists.
-    async fn search_loans_and_events(
+    /// Searches all shards for loans, and returns the shard of each one that exists.
+    async fn search_loans(
         &self,
         ids: BTreeSet<u128>,
         call: &CallContext,

@@ -30,6 +30,8 @@ const COMPARISON_TIME_RESERVE: Duration = Duration::from_secs(20);
 const REPLICA_BUSY_THRESHOLD: Duration = Duration::from_secs(30);
 /// The time within which a busy replica still responds to a cheap query.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+/// The time allowed for summing all shards after they have been verified.
+const TOTALS_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time that a newly started replica may take to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -86,6 +88,16 @@ impl Gateway {
         Ok((reply, findings))
     }
 
+    /// Returns the trial balance if there are several shards and it can be read. The totals of their audits cannot be
+    /// added, because they include clearing accounts and the copies that a split leaves.
+    pub(super) async fn totals_across_shards(&self) -> Option<wire::TrialBalance> {
+        if self.node_context.shard_router.directory().shards.len() < 2 {
+            return None;
+        }
+        let call = CallContext::with_timeout(Some(TOTALS_TIMEOUT), false);
+        self.trial_balance_unscoped(&call).await.ok()
+    }
+
     /// Verifies a batch of loans on one replica.
     pub(super) async fn verify_loans(
         &self,
@@ -96,7 +108,9 @@ impl Gateway {
         let shard_query = ShardQuery::AuditLives(request);
         let response =
             self.node_context.shard_router.query_replica(node, group, &shard_query, call.deadline).await?;
-        peer_request::decode_message(response)
+        let mut reply: wire::VerifyLoansReply = peer_request::decode_message(response)?;
+        reply.notes.extend(self.describe_duplicate_loan_events(request, call).await);
+        Ok(reply)
     }
 
     /// Returns the inconsistencies in the registry of payment files and standing instructions, which the

@@ -142,6 +142,10 @@ impl ShardReader<'_> {
             ShardQuery::ReceivablePayments => self.read_receivable_payments().boxed(),
             ShardQuery::SecurityReplies(command) => self.read_loan_security_replies(command).boxed(),
             ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),
+            ShardQuery::LoansOfEvents(ids) => self.read_loans_of_events(ids).boxed(),
+            ShardQuery::LoanEventIds(request) => {
+                self.read_encoded(move |shard| audit::loan_event_ids(shard.books(), request.first)).boxed()
+            }
             ShardQuery::LoanIdState(ids) => self.read_id_availability(IdKind::Loan, ids).boxed(),
             ShardQuery::ReceivableIdState(ids) => self.read_id_availability(IdKind::Receivable, ids).boxed(),
             ShardQuery::DecisionIdState(ids) => {
@@ -540,6 +544,17 @@ impl ShardReader<'_> {
         let ids =
             local_ids.await?.into_iter().map(|id| records::u128_to_wire(id).unwrap_or_default()).collect();
         Ok(encode_protobuf(&wire::Ids { ids }))
+    }
+
+    async fn read_loans_of_events(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+        let events = decode_ids(&ids)?;
+        self.read_encoded(move |machine| {
+            let loans = machine.shard().book().loans();
+            let loan_of =
+                |event| loans.loan_of_event(event).and_then(records::u128_to_wire).unwrap_or_default();
+            wire::Ids { ids: events.into_iter().map(loan_of).collect() }
+        })
+        .await
     }
 }
 

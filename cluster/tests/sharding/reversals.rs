@@ -1,4 +1,5 @@
-//! Cross-shard transfers that have the id of a reversal. Only those that mirror the payment are exempt.
+//! Cross-shard transfers that have the id of a reversal. Only those that mirror the payment are exempt. Also reversals
+//! of payments between the bank's own accounts.
 
 use super::cluster_pair::{
     Request, SingleAndShardedClusters, customer_on_shard, post_of_reservation, reserve,
@@ -6,7 +7,14 @@ use super::cluster_pair::{
 use crate::test_cluster::{BANK, CNY, pay};
 use fen_book::clearing::{Step, clearing_account, step_id};
 use fen_book::reversal::{reversal_id, reversal_id_after_rejections};
-use fen_book::{Account, AccountId, AccountOpening, Amount, Code, Transfer, TransferId};
+use fen_book::{
+    Account, AccountFlags, AccountId, AccountOpening, Amount, Code, Timestamp, Transfer, TransferFlags,
+    TransferId,
+};
+use std::sync::atomic::Ordering;
+
+/// One of the bank's own accounts, which cannot be overdrawn.
+const BANK_FUND: AccountId = AccountId::new(u128::MAX << 64 | 2 << 32);
 
 /// Returns two customers of the first shard, two of the second and one of the third.
 fn customers() -> [AccountId; 5] {
@@ -248,6 +256,131 @@ async fn account_opening_cannot_reference_a_clearing_account() {
             let error = cluster.send(&request).await.unwrap_err();
             assert!(error.contains("clearing account"), "{error}");
         }
+    }
+    clusters.finish().await;
+}
+
+/// Several shards accept the same event id twice, so this has no counterpart on one shard.
+#[tokio::test(flavor = "multi_thread")]
+async fn ambiguous_loan_event_is_reversed_only_with_its_loan() {
+    let [anna, _, carl, _, emil] = customers();
+    let clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    let cluster = &clusters.sharded_cluster;
+    let product = r#"{"op":"put_product","id":"7","ledger":156,"annual_rate":"12","periods":5,"period":{"unit":"month","every":1}}"#;
+    let disburse = |event: u32, loan: u32, borrower: AccountId| {
+        format!(
+            r#"{{"op":"disburse","id":"{event}","loan_id":"{loan}","product_id":"7","account_id":"{borrower}","amount":500,"effective_on":"2026-04-30"}}"#
+        )
+    };
+    for line in
+        [product.to_owned(), disburse(777, 111, anna), disburse(777, 112, carl), disburse(111, 113, emil)]
+    {
+        assert_eq!(cluster.send(&Request::Json(line)).await.unwrap(), ["created"]);
+    }
+    let (_, notes) = cluster.client.verify_with_notes(&|_loans| ()).await.unwrap();
+    assert_eq!(
+        notes,
+        ["loan event id 777 was used twice: for loan 111 on shard 1 and for loan 112 on shard 2"]
+    );
+
+    let reverse = |fields: &str| Request::Json(format!(r#"{{"op":"reverse",{fields}}}"#));
+    let error = cluster.send(&reverse(r#""id":"900","event_id":"777""#)).await.unwrap_err();
+    assert!(error.contains("loan 111 on shard 1 and loan 112 on shard 2"), "{error}");
+    // A loan with the id of an event is not a second match.
+    for fields in [r#""id":"900","event_id":"777","loan_id":"111""#, r#""id":"901","event_id":"111""#] {
+        assert_eq!(cluster.send(&reverse(fields)).await.unwrap(), ["created"], "{fields}");
+    }
+    clusters.stop().await;
+}
+
+async fn clusters_with_bank_fund(shards: u32) -> SingleAndShardedClusters {
+    let mut clusters = SingleAndShardedClusters::with_customers(shards, &customers(), 1_000).await;
+    let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
+    let fund = Account { id: BANK_FUND, ledger: CNY, code: Code::new(4), flags, ..Account::default() };
+    clusters.expect(Request::Accounts(vec![fund]), &["created"]).await;
+    clusters
+}
+
+fn bank_reversal(payment: u128, rejected: u64) -> Transfer {
+    let id = reversal_id_after_rejections(TransferId::new(payment), rejected);
+    Transfer { id, user_data_64: rejected, ..reversal_event(payment, BANK_FUND, BANK, 10) }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn payment_between_bank_accounts_is_reversed_once() {
+    let mut clusters = clusters_with_bank_fund(3).await;
+    for id in 10..16 {
+        clusters.expect(transfer(pay(id, BANK, BANK_FUND, 10)), &["created"]).await;
+        reserve_and_post(&mut clusters, id + 10, BANK, BANK_FUND).await;
+        for payment in [id, id + 10] {
+            for (rejected, status) in [(1, "takes_back_nothing"), (0, "created"), (0, "exists")] {
+                clusters.expect(transfer(bank_reversal(payment, rejected)), &[status]).await;
+            }
+        }
+        let batch = vec![
+            pay(id + 20, BANK, BANK_FUND, 10),
+            bank_reversal(id + 20, 0),
+            reserve(id + 130, BANK, BANK_FUND, 10),
+            post_of_reservation(id + 30, id + 130),
+            bank_reversal(id + 30, 0),
+        ];
+        clusters.expect(Request::Transfers(batch), &["created"; 5]).await;
+    }
+    clusters.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn attempts_to_reverse_a_bank_payment_share_a_shard() {
+    let mut clusters = clusters_with_bank_fund(3).await;
+    for id in 10..16 {
+        clusters.expect(transfer(pay(id, BANK, BANK_FUND, 10)), &["created"]).await;
+        let excessive = Transfer { amount: Amount::new(11), ..bank_reversal(id, 0) };
+        clusters.expect(transfer(excessive), &["exceeds_credits"]).await;
+        for (rejected, status) in [(0, "id_already_failed"), (1, "created"), (1, "exists")] {
+            clusters.expect(transfer(bank_reversal(id, rejected)), &[status]).await;
+        }
+    }
+    clusters.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn payment_between_bank_accounts_is_reversed_once_across_splits() {
+    let mut clusters = clusters_with_bank_fund(1).await;
+    for id in 10..18 {
+        clusters.expect(transfer(pay(id, BANK, BANK_FUND, 10)), &["created"]).await;
+        reserve_and_post(&mut clusters, id + 10, BANK, BANK_FUND).await;
+    }
+    clusters.add_shard(2).await;
+    for id in 30..38 {
+        clusters.expect(transfer(pay(id, BANK, BANK_FUND, 10)), &["created"]).await;
+    }
+    let payments = || (10..18).chain(20..28).chain(30..38);
+    for id in payments().step_by(2) {
+        clusters.expect(transfer(bank_reversal(id, 0)), &["created"]).await;
+    }
+    clusters.add_shard(3).await;
+    for id in payments() {
+        let status = if id % 2 == 0 { "exists" } else { "created" };
+        clusters.expect(transfer(bank_reversal(id, 0)), &[status]).await;
+    }
+    clusters.finish().await;
+}
+
+/// An imported reversal is routed by its own id, as all reversals are before behaviour version 6.
+#[tokio::test(flavor = "multi_thread")]
+async fn bank_payment_that_another_shard_reversed_is_not_reversed_again() {
+    const SECOND_NS: u64 = 1_000_000_000;
+    let mut clusters = SingleAndShardedClusters::with_customers(3, &customers(), 1_000).await;
+    let fund = Account { id: BANK_FUND, ledger: CNY, code: Code::new(4), ..Account::default() };
+    clusters.expect(Request::Accounts(vec![fund]), &["created"]).await;
+    for id in 10..16 {
+        clusters.expect(transfer(pay(id, BANK, BANK_FUND, 10)), &["created"]).await;
+        let timestamp =
+            Timestamp::new(clusters.clock.0.fetch_add(2 * SECOND_NS, Ordering::Relaxed) + SECOND_NS);
+        let imported = Transfer { flags: TransferFlags::IMPORTED, timestamp, ..bank_reversal(id, 0) };
+        clusters.expect(transfer(imported), &["created"]).await;
+        clusters.expect(transfer(bank_reversal(id, 0)), &["exists_with_different_flags"]).await;
+        clusters.expect(transfer(bank_reversal(id, 1)), &["takes_back_nothing"]).await;
     }
     clusters.finish().await;
 }

@@ -110,6 +110,12 @@ pub(crate) struct ReverseArguments {
     /// The id of the payment or loan event.
     #[arg(value_name = "ID", value_parser = parse_id_or_iban)]
     id: u128,
+    /// The payer's account, if payments on several shards have this id.
+    #[arg(long, value_name = "ACCOUNT", value_parser = parse_id_or_iban, conflicts_with = "loan")]
+    account: Option<u128>,
+    /// The loan, if loan events on several shards have this id.
+    #[arg(long, value_name = "LOAN", value_parser = parse_id_or_iban)]
+    loan: Option<u128>,
     #[command(flatten)]
     books: LedgerArguments,
 }
@@ -262,10 +268,20 @@ pub(crate) fn run_void_reservation(
 /// Runs `fen reverse`.
 pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let found = connection.transfer(TransferId::new(arguments.id))?;
+    let find = |id, payer| payment::find_transfer_to_reverse(connection.as_ref(), id, payer);
+    let found = if arguments.loan.is_some() { None } else { find(arguments.id, arguments.account)? };
     let name = print::format_id(arguments.id);
     let Some(mut paid) = found.filter(|transfer| fen_ledger::loan_posting(transfer).is_none()) else {
-        let (id, reversal) = payment::build_loan_event_reversal(arguments.id);
+        if let Some(account) = arguments.account {
+            let account = print::format_id(account);
+            return Err(Failure::not_found(translate!(
+                "cli-transfer-no-payment-from-account",
+                name,
+                account
+            )));
+        }
+        let (id, mut reversal) = payment::build_loan_event_reversal(arguments.id);
+        reversal.loan_id = arguments.loan.unwrap_or(0);
         let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
         if outcome.status == UNKNOWN_LOAN_EVENT_STATUS {
             return Err(Failure::not_found(translate!(
@@ -282,7 +298,8 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
         );
     };
     if paid.flags.contains(TransferFlags::PENDING) {
-        paid = payment::find_posted_payment(connection.as_ref(), arguments.id)?.ok_or_else(|| {
+        let (post, _) = payment::build_post_transfer(arguments.id, 0);
+        paid = find(post, Some(paid.debit_account_id.get()))?.ok_or_else(|| {
             Failure::rejected(translate!("cli-transfer-is-reservation", name)).with_help(translate!(
                 "cli-transfer-release-it-fen-void-if-it-has",
                 name,

@@ -31,6 +31,18 @@ fn run_ok(nodes: &Nodes, command: &str) -> String {
     stdout_text(&output)
 }
 
+/// Starts a cluster with a loan product, whose second shard is only on node 3.
+fn start_two_shards() -> Nodes {
+    let mut nodes = Nodes::new();
+    (1..=3).for_each(|node| nodes.add(node));
+    nodes.run_ok(&["cluster", "init", "node-1.toml", "node-2.toml", "node-3.toml"]);
+    run_ok(&nodes, "cluster rebalance --pause");
+    run_ok(&nodes, "cluster add-shard --nodes 3");
+    std::fs::copy(PRODUCT_FILE, nodes.directory().join("product.toml")).unwrap();
+    run_ok(&nodes, "product product.toml");
+    nodes
+}
+
 /// Opens two accounts and a loan on a shard, and returns the commands about them.
 fn prepare_commands(nodes: &Nodes, shard: u32) -> Vec<String> {
     let ids: Vec<String> = (1001..1021).map(|id: u32| id.to_string()).collect();
@@ -49,15 +61,38 @@ fn prepare_commands(nodes: &Nodes, shard: u32) -> Vec<String> {
     CUSTOMER_COMMANDS.iter().map(fill).collect()
 }
 
+/// Pays under the same id on both shards, from the payer in each shard's first command. Returns the payers.
+fn pay_with_same_id(nodes: &Nodes, commands: [&[String]; 2], id: u32) -> [String; 2] {
+    commands.map(|commands| {
+        run_ok(nodes, &format!("{} --id {id}", commands[0]));
+        commands[0].split(' ').nth(1).unwrap().to_owned()
+    })
+}
+
+#[test]
+fn ambiguous_reversal_is_rejected_and_a_lost_shard_blocks_no_other() {
+    let mut nodes = start_two_shards();
+    let (healthy, lost) = (prepare_commands(&nodes, 1), prepare_commands(&nodes, 2));
+    let payers = pay_with_same_id(&nodes, [&healthy, &lost], 500);
+    let output = run(&nodes, "reverse 500");
+    let error = stdout_text(&output) + &stderr_text(&output);
+    assert!(!output.status.success(), "{error}");
+    assert!(payers.iter().all(|payer| error.contains(&format!("from account {payer}"))), "{error}");
+    for payer in &payers {
+        let reversed = run_ok(&nodes, &format!("reverse 500 --account {payer}"));
+        assert!(reversed.contains("created"), "{reversed}");
+    }
+
+    run_ok(&nodes, &format!("{} --id 501", healthy[0]));
+    run_ok(&nodes, "loan repay 1 10.00 --id 502");
+    nodes.kill(3);
+    run_ok(&nodes, "reverse 501");
+    run_ok(&nodes, "reverse 502");
+}
+
 #[test]
 fn only_commands_that_need_a_lost_shard_fail() {
-    let mut nodes = Nodes::new();
-    (1..=3).for_each(|node| nodes.add(node));
-    nodes.run_ok(&["cluster", "init", "node-1.toml", "node-2.toml", "node-3.toml"]);
-    run_ok(&nodes, "cluster rebalance --pause");
-    run_ok(&nodes, "cluster add-shard --nodes 3");
-    std::fs::copy(PRODUCT_FILE, nodes.directory().join("product.toml")).unwrap();
-    run_ok(&nodes, "product product.toml");
+    let mut nodes = start_two_shards();
     let (healthy, mut lost) = (prepare_commands(&nodes, 1), prepare_commands(&nodes, 2));
     lost.extend(["trial-balance", "portfolio"].map(String::from));
 

@@ -16,7 +16,7 @@ use axum::extract::Path;
 use fen_access::role::Permission;
 use fen_book::Amount;
 use fen_book::loan::event::{ChargeKind, WaivedDebtKind};
-use fen_book::loan::order::{LoanAction, Reschedule};
+use fen_book::loan::order::{LoanAction, LoanOperation, Reschedule};
 use fen_connection::Connection;
 use fen_json::loans::business_date;
 use fen_terms::Day;
@@ -423,7 +423,8 @@ impl LoanActionRequest {
             LoanForm::Reverse => {
                 let event = fen_workflows::formatting::parse_id(self.field_text("event"));
                 let event = event.map_err(|_| FormError::for_field("", strings.invalid_id))?;
-                return Ok(execute_loan_command(connection, build_loan_event_reversal(event).1)?);
+                let reversal = LoanOperation { loan_id: self.loan, ..build_loan_event_reversal(event).1 };
+                return Ok(execute_loan_command(connection, reversal)?);
             }
         };
         Ok(submit_loan_event(connection, self.form_id, self.loan, self.parse_optional_date("on")?, action)?)

@@ -372,7 +372,7 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
     let labels = &posted.session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
-        let paid = connection.transfer(TransferId::new(number))?;
+        let paid = payment::find_transfer_to_reverse(connection, number, None)?;
         let paid = paid
             .ok_or_else(|| FormError::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
         let (reversal, outcome) = payment::reverse_whole_operation(connection, &paid)?;

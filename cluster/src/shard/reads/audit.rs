@@ -9,7 +9,8 @@ use crate::shard::ShardMachine;
 use crate::shard::audit_cache::{SealedHistoryTotals, SharedSealedHistoryAudit};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
-use fen_api::wire;
+use fen_api::{records, wire};
+use fen_book::RecordNumber;
 use fen_ledger::{AUDIT_BATCH_LOANS, Audit, LedgerTotals, SealedAudit};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -51,7 +52,7 @@ impl ShardReader<'_> {
 
     async fn compute_sealed_totals(&self) -> Result<SealedHistoryTotals, ServeError> {
         let started = Instant::now();
-        let mut sealed_history_audit = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
+        let mut sealed_history_audit = self.read_state(|machine| start_audit(machine.books())).await?;
         loop {
             let known_accounts = sealed_history_audit.known_accounts();
             let position =
@@ -114,6 +115,12 @@ impl ShardReader<'_> {
     }
 }
 
+fn start_audit(books: &ShardLedger) -> SealedAudit {
+    let start = books.slot_ownership().and_then(|ownership| ownership.own_history_start);
+    let first_own_record = start.map_or(0, |start| start.first_own_record_number);
+    SealedAudit::for_cluster_shard(books.shard(), RecordNumber::new(first_own_record))
+}
+
 fn finish_replica_audit(
     machine: &ShardMachine,
     sealed: &SharedSealedHistoryAudit,
@@ -158,4 +165,10 @@ pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansR
         faults: shard.audit_loan_states(first),
         notes: findings.iter().map(ToString::to_string).collect(),
     }
+}
+
+/// Returns the ids that clients gave to the events of the loans that [`audit_loans`] checks.
+pub(super) fn loan_event_ids(books: &ShardLedger, first: u32) -> wire::Ids {
+    let ids = books.shard().book().loans().client_event_ids(first, AUDIT_BATCH_LOANS);
+    wire::Ids { ids: ids.into_iter().filter_map(records::u128_to_wire).collect() }
 }

@@ -2006,6 +2006,8 @@ help-fen-reverse = 冲正一笔付款，或一笔贷款业务，如还款、放�
         付款以一笔反向付款冲正，对账单上两笔都显示。贷款业务按其原起息日冲正，如同从未发生。可以安全地重复执行。
         退出码：0 已冲正，1 被拒绝。
     .arg-ID = 付款或贷款事件的编号
+    .arg-account = 付款账户，用于多个分片上的付款编号相同时
+    .arg-loan = 贷款，用于多个分片上的贷款事件编号相同时
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }

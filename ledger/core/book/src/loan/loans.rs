@@ -170,6 +170,13 @@ impl Loans {
         event.is_some_and(|event| !self.register.record(event.loan_slot).has_moved_to_other_shard())
     }
 
+    /// Returns the loan that an operation was applied to, unless that loan has moved to another shard.
+    pub fn loan_of_event(&self, id: EventId) -> Option<LoanId> {
+        let event = self.register.events.find_slot(id)?;
+        let loan = self.register.record(self.register.events.record(event).loan_slot);
+        (!loan.has_moved_to_other_shard()).then_some(loan.id)
+    }
+
     /// Returns a loan with its events.
     pub fn loan(&self, id: LoanId, accounts: &Accounts) -> Option<Cow<'_, Loan>> {
         self.register.slot_of(id).map(|slot| self.loan_at(slot, accounts))

@@ -4,6 +4,7 @@ cli-transfer-paid-back-from =
     Paid { $formatted_amount } back from { $credit_account_id } to { $debit_account_id }.
       payment { $payment }
 cli-transfer-release-it-fen-void-if-it-has = release it: fen void { $name }{ $books }. If it has been posted, reverse the resulting payment, which `fen statement` lists
+cli-transfer-no-payment-from-account = there is no payment { $name } from account { $account }
 cli-transfer-is-reservation = { $name } is a reservation
 cli-transfer-reversed-as-of-its-original-date = Reversed { $name }, as of its original date.
 cli-transfer-there-is-no-payment-or-loan-event = there is no payment or loan event { $event }
