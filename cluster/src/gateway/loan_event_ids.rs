@@ -1,5 +1,5 @@
 //! Finds loan events by id on all shards. An event id is unique only on its loan's shard, so a reversal or waiver
-//! that does not name the loan can be ambiguous. It is then rejected, and verification notes such ids.
+//! that does not name the loan can be ambiguous. It is then rejected.
 //!
 //! **Limit.** Once an event is found, a shard that does not respond in time is left out, so that an outage does not
 //! block other customers. An event with the same id on that shard goes unnoticed.
@@ -10,8 +10,6 @@ use crate::error::ServeError;
 use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use fen_api::{ErrorCause, records, wire};
-use fen_book::EVENTS_MAX;
-use fen_net::NodeId;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -19,8 +17,6 @@ use tokio::time::Instant;
 
 /// How long a search waits for all shards before it tries to do without some.
 const DUPLICATE_EVENT_WAIT: Duration = Duration::from_secs(1);
-/// The maximum number of duplicate ids to report for one batch of loans and one other shard.
-const DUPLICATES_REPORTED_MAX: usize = 10;
 
 fn ids_from_wire(message: wire::Ids) -> Vec<u128> {
     message.ids.into_iter().map(|id| records::u128_from_wire(Some(id))).collect()
@@ -107,72 +103,9 @@ impl Gateway {
 
     /// Returns the loan of an event on a shard, zero if the shard has no such event, or `None` if the query fails.
     async fn loan_of_event(&self, group: GroupId, id: u128, call: &CallContext) -> Option<u128> {
-        self.loans_of_events(group, &[id], call).await?.pop()
-    }
-
-    /// Like [`Self::loan_of_event`], for several events.
-    async fn loans_of_events(&self, group: GroupId, ids: &[u128], call: &CallContext) -> Option<Vec<u128>> {
-        let router = &self.node_context.shard_router;
-        let mut loans = Vec::with_capacity(ids.len());
-        for chunk in ids.chunks(EVENTS_MAX) {
-            let query = ShardQuery::LoansOfEvents(to_wire_ids(chunk.iter().copied()));
-            let read = (group, self.read_shard(group, &query, call));
-            let response = router.read_unless_shard_down(read).await?.ok()?;
-            loans.extend(ids_from_wire(peer_request::decode_message(response).ok()?));
-        }
-        Some(loans)
-    }
-
-    /// Describes the event ids of a batch of loans that another shard has too. Only a shard's first replica is compared,
-    /// and only with higher-numbered shards, so that each pair of shards is compared once.
-    pub(super) async fn describe_duplicate_loan_events(
-        &self,
-        request: wire::VerifyLoansRequest,
-        call: &CallContext,
-    ) -> Vec<String> {
-        let router = &self.node_context.shard_router;
-        let (directory, group) = (router.directory(), GroupId(request.group));
-        let first_replica =
-            directory.shard_entry(group).and_then(|shard| shard.replica_nodes.first().copied());
-        let others: Vec<GroupId> = directory
-            .shards
-            .iter()
-            .map(|shard| GroupId(shard.group))
-            .filter(|other| *other > group)
-            .collect();
-        if others.is_empty() || first_replica != Some(request.node) {
-            return Vec::new();
-        }
-        let not_checked =
-            format!("shard {}: not all loan event ids could be checked for duplicates", group.0);
-        let query = ShardQuery::LoanEventIds(request);
-        let response = router.query_replica(NodeId(request.node), group, &query, call.deadline).await;
-        let Ok(ids) = response.and_then(peer_request::decode_message::<wire::Ids>).map(ids_from_wire) else {
-            return vec![not_checked];
-        };
-        let (mut notes, mut is_complete) = (Vec::new(), true);
-        for other in others {
-            let loans = self.loans_of_events(other, &ids, call).await;
-            is_complete &= loans.is_some();
-            let mut duplicates: Vec<(u128, u128)> =
-                ids.iter().copied().zip(loans.unwrap_or_default()).collect();
-            duplicates.retain(|(_, loan)| *loan != 0);
-            duplicates.truncate(DUPLICATES_REPORTED_MAX);
-            for (id, other_loan) in duplicates {
-                let loan = self.loan_of_event(group, id, call).await;
-                // A split can move the loan between the two queries.
-                if loan != Some(0) && loan != Some(other_loan) {
-                    notes.push(format!(
-                        "loan event id {id} was used twice: for {} and for {}",
-                        describe_match(loan, group),
-                        describe_match(Some(other_loan), other)
-                    ));
-                }
-            }
-        }
-        if !is_complete {
-            notes.push(not_checked);
-        }
-        notes
+        let query = ShardQuery::LoansOfEvents(to_wire_ids([id]));
+        let read = (group, self.read_shard(group, &query, call));
+        let response = self.node_context.shard_router.read_unless_shard_down(read).await?.ok()?;
+        ids_from_wire(peer_request::decode_message(response).ok()?).pop()
     }
 }

@@ -108,9 +108,7 @@ impl Gateway {
         let shard_query = ShardQuery::AuditLives(request);
         let response =
             self.node_context.shard_router.query_replica(node, group, &shard_query, call.deadline).await?;
-        let mut reply: wire::VerifyLoansReply = peer_request::decode_message(response)?;
-        reply.notes.extend(self.describe_duplicate_loan_events(request, call).await);
-        Ok(reply)
+        peer_request::decode_message(response)
     }
 
     /// Returns the inconsistencies in the registry of payment files and standing instructions, which the

@@ -151,8 +151,6 @@ queries! {
     Quick LoansHere(ids: wire::Ids) = 72;
     /// Returns [`wire::Ids`] with the loan of each given event, or zero if this shard does not have the event.
     Quick LoansOfEvents(ids: wire::Ids);
-    /// The event ids of some loans, starting at a given position. Returns [`wire::Ids`].
-    Slow LoanEventIds(request: wire::VerifyLoansRequest);
     /// Checks whether the given loan ids are unused on this shard. Returns one byte; see `shard/new_ids.rs`.
     Quick LoanIdState(ids: wire::Ids);
     /// The same check for receivable ids.

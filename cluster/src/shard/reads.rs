@@ -143,9 +143,6 @@ impl ShardReader<'_> {
             ShardQuery::SecurityReplies(command) => self.read_loan_security_replies(command).boxed(),
             ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),
             ShardQuery::LoansOfEvents(ids) => self.read_loans_of_events(ids).boxed(),
-            ShardQuery::LoanEventIds(request) => {
-                self.read_encoded(move |shard| audit::loan_event_ids(shard.books(), request.first)).boxed()
-            }
             ShardQuery::LoanIdState(ids) => self.read_id_availability(IdKind::Loan, ids).boxed(),
             ShardQuery::ReceivableIdState(ids) => self.read_id_availability(IdKind::Receivable, ids).boxed(),
             ShardQuery::DecisionIdState(ids) => {

@@ -277,11 +277,6 @@ async fn ambiguous_loan_event_is_reversed_only_with_its_loan() {
     {
         assert_eq!(cluster.send(&Request::Json(line)).await.unwrap(), ["created"]);
     }
-    let (_, notes) = cluster.client.verify_with_notes(&|_loans| ()).await.unwrap();
-    assert_eq!(
-        notes,
-        ["loan event id 777 was used twice: for loan 111 on shard 1 and for loan 112 on shard 2"]
-    );
 
     let reverse = |fields: &str| Request::Json(format!(r#"{{"op":"reverse",{fields}}}"#));
     let error = cluster.send(&reverse(r#""id":"900","event_id":"777""#)).await.unwrap_err();

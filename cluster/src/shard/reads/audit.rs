@@ -9,7 +9,7 @@ use crate::shard::ShardMachine;
 use crate::shard::audit_cache::{SealedHistoryTotals, SharedSealedHistoryAudit};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
-use fen_api::{records, wire};
+use fen_api::wire;
 use fen_book::RecordNumber;
 use fen_ledger::{AUDIT_BATCH_LOANS, Audit, LedgerTotals, SealedAudit};
 use std::collections::BTreeMap;
@@ -165,10 +165,4 @@ pub(super) fn audit_loans(books: &ShardLedger, first: u32) -> wire::VerifyLoansR
         faults: shard.audit_loan_states(first),
         notes: findings.iter().map(ToString::to_string).collect(),
     }
-}
-
-/// Returns the ids that clients gave to the events of the loans that [`audit_loans`] checks.
-pub(super) fn loan_event_ids(books: &ShardLedger, first: u32) -> wire::Ids {
-    let ids = books.shard().book().loans().client_event_ids(first, AUDIT_BATCH_LOANS);
-    wire::Ids { ids: ids.into_iter().filter_map(records::u128_to_wire).collect() }
 }

@@ -6,14 +6,12 @@
 //! independently, so loans can be audited in batches while commands continue in between.
 
 use super::control::{Position, Role, control_account};
-use super::event::EventId;
 use super::loans::Loans;
 use super::money::Money;
 use super::product::ProductId;
 use super::register::{LoanSlot, to_usize};
 use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
-use crate::bank_ids::is_bank_generated_id;
 use fen_terms::Day;
 use num_traits::Zero;
 use std::collections::BTreeMap;
@@ -173,17 +171,6 @@ impl Loans {
         // Loans that moved to another shard are audited there.
         let slots = slots.filter(|slot| !self.register.has_moved_to_other_shard(*slot));
         slots.filter_map(|slot| self.audit_loan(slot, accounts)).collect()
-    }
-
-    /// Returns the ids that clients gave to the events of up to `count` loans, starting at `first` in creation order.
-    pub fn client_event_ids(&self, first: u32, count: u32) -> Vec<EventId> {
-        let slots = self.register.slots().skip(to_usize(first)).take(to_usize(count));
-        slots
-            .filter(|slot| !self.register.has_moved_to_other_shard(*slot))
-            .flat_map(|slot| self.register.event_slots(slot))
-            .map(|event| self.register.events.record(event).id)
-            .filter(|id| !is_bank_generated_id(*id))
-            .collect()
     }
 
     fn audit_loan(&self, slot: LoanSlot, accounts: &Accounts) -> Option<String> {
