@@ -15,7 +15,6 @@ mod agreements;
 mod all_shards;
 mod backup;
 pub mod backup_check;
-mod bank_reversals;
 mod batches;
 mod call_operations;
 mod claim_parties;

@@ -19,6 +19,7 @@ use fen_book::command::kind;
 use fen_book::home::{self, Home, SlotRoute};
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
+use fen_book::reversal::reversed_bank_payment_id;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Behaviour, ChainEnd, CreateTransferStatus, LimitChange,
     Timestamp, Transfer, TransferFlags, TransferId, first_difference,
@@ -200,11 +201,13 @@ pub struct SplitTransferBatch {
 }
 
 /// Splits a batch of transfers. `found` gives the shards of the pending transfers that the batch resolves
-/// without naming an account. `rejected` lists events that are known to reverse only part of an operation.
+/// without naming an account, and `reversed` those of the payments between the bank's own accounts that it
+/// reverses. `rejected` lists events that are known to reverse only part of an operation.
 pub fn split_transfers_by_shard(
     directory: &Directory,
     records: &[u8],
     found: &BTreeMap<TransferId, GroupId>,
+    reversed: &BTreeMap<TransferId, GroupId>,
     rejected: &BTreeSet<usize>,
 ) -> Result<SplitTransferBatch, BatchError> {
     let first_transfer =
@@ -216,7 +219,10 @@ pub fn split_transfers_by_shard(
             Transfer::read_from_bytes(record).map_err(|_| BatchError::InvalidTransferRecordSize)?;
         let shard = |slot| directory.shard_of_slot(slot).ok_or(BatchError::NotInitialised);
         let route = match home::slot_route(&transfer) {
-            SlotRoute::Within(slot) => TransferRoute::Local(shard(slot)?),
+            SlotRoute::Within(slot) => {
+                let payment_shard = reversed_bank_payment_id(&transfer).and_then(|id| reversed.get(&id));
+                TransferRoute::Local(payment_shard.copied().unwrap_or(shard(slot)?))
+            }
             SlotRoute::Between(debit, credit) => {
                 let (source, target) = (shard(debit)?, shard(credit)?);
                 if source == target {

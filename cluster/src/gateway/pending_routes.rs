@@ -11,6 +11,8 @@
 //! **Invariant.** An event that was reported as `pending_transfer_not_found` is never applied later,
 //! whichever shard receives the reservation and whichever shards are available for the retry.
 
+mod bank_reversals;
+
 use super::transfer_search::{TransferMatchesByShard, search_transfers};
 use super::{CallContext, Gateway, malformed_response};
 use crate::command_subjects;
@@ -19,6 +21,7 @@ use crate::directory::batch_split::{self, SplitTransferBatch};
 use crate::error::ServeError;
 use crate::join::try_join_all;
 use crate::shard::kind;
+use bank_reversals::BankReversalRoutes;
 use bytes::Bytes;
 use fen_api::{ErrorCause, records};
 use fen_book::clearing::{NO_TRANSFER, is_clearing};
@@ -47,6 +50,8 @@ pub(super) struct ReservationRoutes {
     ambiguous_event_indexes: BTreeSet<usize>,
     /// The events whose pending id no shard has, by index.
     unmatched_events: BTreeMap<usize, Transfer>,
+    /// The routes of the events that reverse a payment between the bank's own accounts.
+    bank_reversals: BankReversalRoutes,
 }
 
 impl ReservationRoutes {
@@ -57,13 +62,22 @@ impl ReservationRoutes {
         records: &[u8],
         partial_reversals: &BTreeSet<usize>,
     ) -> Result<SplitTransferBatch, ServeError> {
-        let rejected = partial_reversals | &self.ambiguous_event_indexes;
-        let mut split =
-            batch_split::split_transfers_by_shard(directory, records, &self.shard_by_pending_id, &rejected)?;
+        let BankReversalRoutes { shard_by_payment_id, status_by_event_index } = &self.bank_reversals;
+        let mut rejected = partial_reversals | &self.ambiguous_event_indexes;
+        rejected.extend(status_by_event_index.keys().copied());
+        let mut split = batch_split::split_transfers_by_shard(
+            directory,
+            records,
+            &self.shard_by_pending_id,
+            shard_by_payment_id,
+            &rejected,
+        )?;
         for unrouted in &mut split.unrouted_transfers {
-            if unrouted.failing_event_index.is_some_and(|event| self.ambiguous_event_indexes.contains(&event))
-            {
+            let Some(event) = unrouted.failing_event_index else { continue };
+            if self.ambiguous_event_indexes.contains(&event) {
                 unrouted.rejection_status = AMBIGUOUS_PENDING_ID_STATUS;
+            } else if let Some(status) = status_by_event_index.get(&event) {
+                unrouted.rejection_status = *status;
             }
         }
         Ok(split)
@@ -138,8 +152,22 @@ fn candidate_shards(
 }
 
 impl Gateway {
-    /// Finds the shards of the reservations that a batch of transfers resolves without naming the payer.
+    /// Finds the shards of the events that follow an earlier transfer: posts and voids that do not name the payer, and
+    /// reversals of payments between the bank's own accounts.
     pub(super) async fn route_posts_and_voids(
+        &self,
+        directory: &Directory,
+        records: &[u8],
+        call: &CallContext,
+    ) -> Result<ReservationRoutes, ServeError> {
+        let routes = self.locate_reservations(directory, records, call).await?;
+        let bank_reversals =
+            self.route_bank_reversals(directory, records, &routes.shard_by_pending_id, call).await?;
+        Ok(ReservationRoutes { bank_reversals, ..routes })
+    }
+
+    /// Finds the shards of the reservations that a batch of transfers resolves without naming the payer.
+    async fn locate_reservations(
         &self,
         directory: &Directory,
         records: &[u8],

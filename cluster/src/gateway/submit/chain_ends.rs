@@ -65,6 +65,7 @@ impl Gateway {
             &directory,
             transfers.as_bytes(),
             &routes.shard_by_pending_id,
+            &BTreeMap::new(),
             &BTreeSet::new(),
         )?;
         if !chains.is_empty() && !transfers.is_empty() {

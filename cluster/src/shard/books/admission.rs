@@ -13,6 +13,7 @@ use fen_book::command::kind as book;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
+use fen_book::reversal::reversed_bank_payment_id;
 use fen_book::{Account, AccountId, AccountOpening, ChainEnd, LimitChange, Transfer, TransferId};
 use std::io;
 
@@ -173,7 +174,9 @@ impl SlotAdmissionCheck<'_> {
 
     fn admits_transfer(&self, event: &Transfer) -> bool {
         match slot_route(event) {
-            SlotRoute::Within(slot) => self.slot_ownership.accepts_writes_in_slot(slot),
+            SlotRoute::Within(slot) => {
+                self.slot_ownership.accepts_writes_in_slot(slot) || self.is_routed_with_its_payment(event)
+            }
             SlotRoute::Between(payer, payee) => {
                 self.slot_ownership.accepts_writes_in_slot(payer)
                     && (steps::unmark_cross_shard(event).is_some()
@@ -181,6 +184,13 @@ impl SlotAdmissionCheck<'_> {
             }
             SlotRoute::WithPending => self.owns_pending_transfer(event.pending_id),
         }
+    }
+
+    /// Returns whether an event reverses a payment between the bank's own accounts. It belongs to the shard that posted
+    /// the payment, which no split changes.
+    fn is_routed_with_its_payment(&self, event: &Transfer) -> bool {
+        self.ledger.storage.book().behaviour().reverses_bank_payments_where_posted()
+            && reversed_bank_payment_id(event).is_some()
     }
 
     /// Returns whether this shard is responsible for posting or voiding a pending transfer, or `true` if none is

@@ -147,6 +147,12 @@ pub fn home(account: AccountId) -> Home {
     }
 }
 
+/// Returns whether both accounts of a transfer are the bank's own, which every shard has a part of.
+pub fn is_between_bank_accounts(transfer: &Transfer) -> bool {
+    home(transfer.debit_account_id) == Home::Everywhere
+        && home(transfer.credit_account_id) == Home::Everywhere
+}
+
 /// The slot that a transfer is routed to, or both slots if its accounts differ.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SlotRoute {
@@ -158,7 +164,8 @@ pub enum SlotRoute {
     WithPending,
 }
 
-/// Returns the hash slots that a transfer is routed to, which determine the shards that execute it.
+/// Returns the hash slots that a transfer is routed to, which determine the shards that execute it. The
+/// reversal of a payment between the bank's own accounts is an exception: it follows the payment.
 pub fn slot_route(transfer: &Transfer) -> SlotRoute {
     let resolving_flags = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     if transfer.flags.intersects(resolving_flags) {

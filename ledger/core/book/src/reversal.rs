@@ -12,8 +12,9 @@
 //! is an ordinary payment, and so is the reversal of a reversal. Only available funds can be returned.
 
 use crate::clearing::{Step, is_clearing, step_id};
+use crate::home::is_between_bank_accounts;
 use crate::quantity::TransferId;
-use crate::transfer::Transfer;
+use crate::transfer::{Transfer, TransferFlags};
 use uuid::Uuid;
 
 /// Returns the id of the reversal of a payment.
@@ -43,6 +44,20 @@ pub fn reversed_payment_id(transfer: &Transfer) -> Option<TransferId> {
     let is_candidate = may_be_reversal_id(transfer.id) && !payment.is_zero();
     (is_candidate && reversal_id_after_rejections(payment, transfer.user_data_64) == transfer.id)
         .then_some(payment)
+}
+
+/// Returns the payment that an immediate transfer between two of the bank's own accounts reverses. From behaviour
+/// version 6, a cluster routes such a transfer to that payment's shard. An imported transfer does not qualify, because
+/// its payment need not exist.
+pub fn reversed_bank_payment_id(transfer: &Transfer) -> Option<TransferId> {
+    let routed_by_slot = TransferFlags::PENDING
+        .with(TransferFlags::POST_PENDING_TRANSFER)
+        .with(TransferFlags::VOID_PENDING_TRANSFER)
+        .with(TransferFlags::IMPORTED);
+    if transfer.flags.intersects(routed_by_slot) || !is_between_bank_accounts(transfer) {
+        return None;
+    }
+    reversed_payment_id(transfer)
 }
 
 /// Returns the number of rejected attempts to reverse `payment` before the attempt with this id, or `None` if
