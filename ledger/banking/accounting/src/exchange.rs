@@ -11,7 +11,9 @@
 //! | revaluation | | equivalent <-> revaluation gain or loss |
 //!
 //! An exchange is one linked chain, so it is atomic. The bank's own accounts have a part on every shard, so
-//! only the two customer accounts must be on the same shard, as all accounts of one customer are.
+//! only the two customer accounts must be on the same shard, as all accounts of one customer are. A leg
+//! between two of the bank's accounts is routed by its id. The first leg has the id of the order, so it is a
+//! customer's leg if there is one, and the ids of the others route them to its shard.
 
 use crate::balances::{balances_by_mapping_key, opening_and_closing_balances, posted_debits_and_credits};
 use crate::chart::Chart;
@@ -24,9 +26,11 @@ use crate::late::{self, BackdatedEntryTotals};
 use crate::rates::{ExchangeRates, PARTS_PER_MILLION};
 use crate::statements::chart_index;
 use crate::sum::{DebitsAndCredits, PostingSide};
+use fen_book::home::{Home, home, is_between_bank_accounts};
 use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::{
     Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags, TransferId,
+    first_difference,
 };
 use fen_connection::Connection;
 use fen_messages::message;
@@ -414,15 +418,54 @@ impl ExchangeOrder {
                 base_currency.number(),
             );
         }
-        if let Some(last) = exchange.legs.last_mut() {
-            last.flags = TransferFlags::NONE;
-        }
+        exchange.complete_chain();
         Ok(exchange)
     }
 }
 
+/// Returns the customer's account of a leg, if it has one.
+fn customer_account(leg: &Transfer) -> Option<AccountId> {
+    [leg.debit_account_id, leg.credit_account_id].into_iter().find(|id| home(*id) != Home::Everywhere)
+}
+
+/// Returns an account id that hashes to the slot of a leg. The account need not exist.
+fn account_in_slot_of(leg: &Transfer) -> AccountId {
+    let id = leg.id.get();
+    customer_account(leg).unwrap_or(AccountId::new((id >> 64) ^ (id & u128::from(u64::MAX))))
+}
+
+/// Returns the id of a leg other than the first, which routes it like a transfer of `account`.
+fn leg_id(order: TransferId, number: u8, account: AccountId) -> TransferId {
+    internal::colocated_transfer_id(account, &[b"exchange", &order.get().to_le_bytes(), &[number]])
+}
+
 impl PlannedExchange {
-    /// Adds a leg that is linked to the next one.
+    /// Moves a customer's leg to the front if the bank pays, assigns the ids of the other legs and ends the chain.
+    fn complete_chain(&mut self) {
+        if self.legs.first().is_some_and(is_between_bank_accounts) {
+            self.legs.sort_by_key(is_between_bank_accounts);
+        }
+        if let Some((first, others)) = self.legs.split_first_mut() {
+            for (number, leg) in (1..EXCHANGE_LEGS_MAX).zip(others) {
+                leg.id = leg_id(first.id, number, account_in_slot_of(first));
+            }
+        }
+        if let Some(last) = self.legs.last_mut() {
+            last.flags = TransferFlags::NONE;
+        }
+    }
+
+    /// Returns whether the exchange was posted with the bank's payment as its first leg, as releases up to 0.3 do.
+    fn is_posted_with_payer_first(&self, books: &dyn Connection) -> Result<bool, AccountingError> {
+        let Some((first, others)) = self.legs.split_first() else { return Ok(false) };
+        let Some(posted) = books.transfer(first.id)?.filter(is_between_bank_accounts) else {
+            return Ok(false);
+        };
+        let payers_leg = others.first().map(|leg| Transfer { id: first.id, flags: first.flags, ..*leg });
+        Ok(payers_leg.is_some_and(|leg| first_difference(&leg, &posted).is_none()))
+    }
+
+    /// Adds a leg that is linked to the next one. It has the order's id until the chain is completed.
     fn add_linked_leg(
         &mut self,
         order: &ExchangeOrder,
@@ -430,14 +473,7 @@ impl PlannedExchange {
         amount: u128,
         ledger: u32,
     ) {
-        let number = [u8::try_from(self.legs.len()).unwrap_or(u8::MAX)];
-        let order_id_bytes = order.id.get().to_le_bytes();
-        let id = if self.legs.is_empty() {
-            order.id
-        } else {
-            internal::colocated_transfer_id(order.payer.id, &[b"exchange", &order_id_bytes, &number])
-        };
-        let leg = build_leg(id, sides, amount, ledger, internal::EXCHANGE_TRANSFER_CODE);
+        let leg = build_leg(order.id, sides, amount, ledger, internal::EXCHANGE_TRANSFER_CODE);
         self.legs.push(Transfer { flags: TransferFlags::LINKED, user_data_128: order.id.get(), ..leg });
     }
 
@@ -454,6 +490,11 @@ impl PlannedExchange {
         }
         // The chain is atomic, so the status of the first leg applies to all of it.
         if statuses.first() == Some(&CreateTransferStatus::Exists) {
+            return Ok(false);
+        }
+        if statuses.first() == Some(&CreateTransferStatus::ExistsWithDifferentDebitAccountId)
+            && self.is_posted_with_payer_first(books)?
+        {
             return Ok(false);
         }
         let cause = statuses.iter().find(|status| **status != CreateTransferStatus::LinkedEventFailed);
@@ -493,22 +534,25 @@ pub fn reversal_chain(
         if leg.code.get() == internal::EXCHANGE_TRANSFER_CODE { books.transfer(order)? } else { None };
     let Some(first) = first else { return Ok(None) };
     let (payer, order_id_bytes) = (first.debit_account_id, order.get().to_le_bytes());
-    let other_leg_ids = (1..EXCHANGE_LEGS_MAX)
-        .map(|n| internal::colocated_transfer_id(payer, &[b"exchange", &order_id_bytes, &[n]]));
+    // Releases up to 0.3 derive the ids from the payer, even if that is one of the bank's own accounts.
+    let accounts = [account_in_slot_of(&first), customer_account(&first).unwrap_or(payer)];
+    let mut other_leg_ids: Vec<TransferId> =
+        (1..EXCHANGE_LEGS_MAX).flat_map(|n| accounts.map(|account| leg_id(order, n, account))).collect();
+    other_leg_ids.dedup();
     let mut legs = vec![first];
-    legs.extend(books.transfers(other_leg_ids.collect())?.into_iter().flatten());
+    legs.extend(books.transfers(other_leg_ids)?.into_iter().flatten());
     if legs.iter().all(|known| known.id != leg.id) {
         return Ok(None);
     }
-    let is_internal = |account: AccountId| account.get() >> 64 == u128::from(u64::MAX);
+    let is_internal = |account: AccountId| home(account) == Home::Everywhere;
+    let routing_account = legs.iter().find_map(customer_account).unwrap_or(payer);
     let mut reversals: Vec<Transfer> = (0_u8..)
         .zip(&legs)
         .map(|(n, leg)| {
-            let is_between_internal = is_internal(leg.debit_account_id) && is_internal(leg.credit_account_id);
             // A failed chain consumes only the id of the rejected leg.
             let rejected_attempts = if is_internal(leg.credit_account_id) { 0 } else { rejected_attempts };
-            let id = if is_between_internal {
-                internal::colocated_transfer_id(payer, &[b"exchange back", &order_id_bytes, &[n]])
+            let id = if is_between_bank_accounts(leg) {
+                internal::colocated_transfer_id(routing_account, &[b"exchange back", &order_id_bytes, &[n]])
             } else {
                 reversal_id_after_rejections(leg.id, rejected_attempts)
             };

@@ -12,7 +12,8 @@ use fen_accounting::statements::{
     build_balance_sheets, chart_totals, in_base_currency, income_statement_totals,
 };
 use fen_accounting::{DebitsAndCredits, PostingSide, close, internal};
-use fen_book::{AccountId, Amount, TransferId};
+use fen_book::home::slot_route;
+use fen_book::{Account, AccountId, Amount, Code, LedgerCode, Transfer, TransferFlags, TransferId};
 use fen_connection::Connection;
 use fen_terms::Currency;
 
@@ -242,6 +243,81 @@ fn reversal_covers_all_legs_of_an_exchange() {
     }
     assert_eq!(balance(&books, AccountId::new(CUSTOMER.into())), 1_000_000);
     assert_eq!(reversal_legs(1, 0), None, "an ordinary payment");
+}
+
+/// Opens one of the bank's own accounts, which has a part on every shard.
+fn open_bank_account(books: &dyn Connection, number: u128, ledger: u32) -> Account {
+    let id = AccountId::new(u128::MAX << 64 | number << 32);
+    let account = Account { id, ledger: LedgerCode::new(ledger), code: Code::new(1), ..Account::default() };
+    assert_eq!(books.create_accounts(&[account]).unwrap()[0].status.name(), "created");
+    account
+}
+
+fn assert_in_one_slot(chain: &[Transfer]) {
+    assert!(chain.iter().all(|leg| slot_route(leg) == slot_route(&chain[0])), "{chain:?}");
+}
+
+/// Reverses an exchange twice, and checks that the chain has one slot and restores every account.
+fn assert_reversible(books: &dyn Connection, legs: &[Transfer]) {
+    let reversal = reversal_chain(books, &legs[0], 0).unwrap().unwrap();
+    assert_eq!(reversal.len(), legs.len());
+    assert_in_one_slot(&reversal);
+    for status in ["created", "exists"] {
+        assert_eq!(books.create_transfers(&reversal).unwrap()[0].status.name(), status);
+    }
+    for leg in legs {
+        assert_eq!([leg.debit_account_id, leg.credit_account_id].map(|id| balance(books, id)), [0, 0]);
+    }
+}
+
+#[test]
+fn exchange_with_a_bank_account_and_its_reversal_stay_in_one_slot() {
+    let books = books();
+    open(&books, DOLLARS, 840, 1);
+    let template = order(&books, 100, (CUSTOMER, DOLLARS), 720_000);
+    let [yuan, dollars, euros] =
+        [(1, 156), (2, 840), (3, 978)].map(|(number, ledger)| open_bank_account(&books, number, ledger));
+    let parties = [
+        (yuan, template.payee),
+        (euros, template.payee),
+        (template.payee, euros),
+        (dollars, yuan),
+        (dollars, euros),
+    ];
+    for (id, (payer, payee)) in (100..).map(TransferId::new).zip(parties) {
+        let planned =
+            ExchangeOrder { id, payer, payee, ..template }.plan(&rates("7.2"), day("2026-12-01")).unwrap();
+        assert_eq!(planned.legs[0].id, id);
+        assert_in_one_slot(&planned.legs);
+        assert!(planned.execute(&books).unwrap());
+        assert!(!planned.execute(&books).unwrap(), "a retry does not post twice");
+        assert_reversible(&books, &planned.legs);
+    }
+}
+
+#[test]
+fn exchange_that_release_0_3_paid_from_a_bank_account_is_retried_and_reversed() {
+    let books = books();
+    open(&books, DOLLARS, 840, 1);
+    let payer = open_bank_account(&books, 1, 156);
+    let bank_order = ExchangeOrder { payer, ..order(&books, 100, (CUSTOMER, DOLLARS), 720_000) };
+    let planned = bank_order.plan(&rates("7.2"), day("2026-12-01")).unwrap();
+    let released_id = |number: u8| {
+        internal::colocated_transfer_id(payer.id, &[b"exchange", &100_u128.to_le_bytes(), &[number]])
+    };
+    let legs = [
+        Transfer { id: bank_order.id, ..planned.legs[1] },
+        Transfer { id: released_id(1), ..planned.legs[0] },
+        Transfer { id: released_id(2), flags: TransferFlags::NONE, ..planned.legs[2] },
+    ];
+    assert_eq!(legs[0].debit_account_id, payer.id);
+    let connection: &dyn Connection = &books;
+    connection.create_accounts(&planned.accounts_to_create).unwrap();
+    assert_eq!(connection.create_transfers(&legs).unwrap()[0].status.name(), "created");
+    assert!(!planned.execute(&books).unwrap(), "a retry does not post twice");
+    let other = ExchangeOrder { amount: 7_200, ..bank_order }.plan(&rates("7.2"), day("2026-12-01")).unwrap();
+    other.execute(&books).unwrap_err();
+    assert_reversible(&books, &legs);
 }
 
 #[test]
