@@ -72,6 +72,7 @@ cli-remedy-exceeds_total_max = `fen rule show` shows the account's total limit
 cli-remedy-exceeds_payments_max = `fen rule show` shows how many payments the account may make
 cli-remedy-takes_back_a_part = the payment is linked to others that must be reversed with it: `fen reverse` reverses them all
 cli-remedy-takes_back_nothing = `fen account` shows whether the payment was made: its id may have been rejected
+cli-remedy-linked_events_cross_shards = the accounts are on different shards: pay each part with `fen pay`; to undo an exchange, convert the amount back into another of the payee's accounts with `fen gl exchange`, then pay it to the payer
 cli-remedy-later_events_rest_on_it = `fen loan` lists the later events, such as a recovery or a waiver: reverse those first
 cli-remedy-takes_back_the_banks_own = the bank posted this under the product's terms: refund it with a separate payment; `fen deposit value` corrects interest
 cli-remedy-transfer_is_the_banks_own = the product's terms set this value date: change the value date of the underlying payment

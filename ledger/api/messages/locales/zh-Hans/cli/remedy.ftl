@@ -72,6 +72,7 @@ cli-remedy-exceeds_total_max = `fen rule show` 显示总限额
 cli-remedy-exceeds_payments_max = `fen rule show` 显示最多付款笔数
 cli-remedy-takes_back_a_part = `fen reverse` 会将同一业务的各笔付款全部冲正
 cli-remedy-takes_back_nothing = `fen account` 显示付款是否已入账；其编号可能已被拒绝
+cli-remedy-linked_events_cross_shards = 这些账户位于不同分片：请用 `fen pay` 逐笔付款；要撤销货币兑换，先用 `fen gl exchange` 把款项兑回收款人的另一个账户，再付给付款人
 cli-remedy-later_events_rest_on_it = `fen loan` 列出之后的业务，如收回或减免；请先冲正这些业务
 cli-remedy-takes_back_the_banks_own = 它按产品条款产生；退款请另行付款，利息用 `fen deposit value` 更正
 cli-remedy-transfer_is_the_banks_own = 它按产品条款计算；请更改相关付款的起息日

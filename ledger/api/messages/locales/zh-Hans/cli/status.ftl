@@ -32,6 +32,7 @@ cli-status-date_out_of_range = 日期超出范围
 cli-status-period_is_closed = 该期间已结账
 cli-status-takes_back_a_part = 这笔付款须与同一业务的其他付款一并冲正
 cli-status-takes_back_nothing = 要冲正的付款并未入账
+cli-status-linked_events_cross_shards = 关联的业务不能跨分片
 cli-status-takes_back_the_banks_own = 系统自动记账的分录不能冲正
 cli-status-transfer_is_the_banks_own = 系统自动记账的分录不能改起息日
 cli-status-later_events_rest_on_it = 之后的业务以它为依据
