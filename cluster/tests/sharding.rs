@@ -7,6 +7,7 @@ mod collections;
 mod decisions;
 mod lending;
 mod random;
+mod random_splits;
 mod receivables;
 mod reservations;
 mod reversals;

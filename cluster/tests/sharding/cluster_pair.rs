@@ -161,10 +161,13 @@ impl SingleNodeCluster {
     }
 
     /// Describes the balances, the statements and the trial balance, without timestamps and the order of lines.
-    async fn state(&self, accounts: &[AccountId]) -> Vec<String> {
+    async fn state(&self, accounts: &[AccountId], includes_statements: bool) -> Vec<String> {
         let mut state = Vec::new();
         for account in self.client.lookup_accounts(accounts).await.unwrap().into_iter().flatten() {
             state.push(format!("{:?}", Account { timestamp: Timestamp::ZERO, ..account }));
+            if !includes_statements {
+                continue;
+            }
             let account_id = records::u128_to_wire(account.id.get());
             let request = wire::StatementRequest { account_id, limit: 1_000, ..Default::default() };
             let query = statements::decode_statement_request(&request);
@@ -255,12 +258,21 @@ impl SingleAndShardedClusters {
 
     /// Compares the state of the clusters. The payee's shard learns of an expiry later, so this waits for it.
     pub(super) async fn compare(&self, timeout: Duration) -> Result<(), String> {
+        self.compare_state(timeout, true).await
+    }
+
+    /// Compares the balances and the trial balance.
+    pub(super) async fn compare_balances(&self, timeout: Duration) -> Result<(), String> {
+        self.compare_state(timeout, false).await
+    }
+
+    async fn compare_state(&self, timeout: Duration, includes_statements: bool) -> Result<(), String> {
         let accounts: Vec<AccountId> = self.accounts.iter().copied().collect();
         let deadline = Instant::now() + timeout;
         loop {
             let (single, sharded) = (
-                self.single_shard_cluster.state(&accounts).await,
-                self.sharded_cluster.state(&accounts).await,
+                self.single_shard_cluster.state(&accounts, includes_statements).await,
+                self.sharded_cluster.state(&accounts, includes_statements).await,
             );
             let lines = 0..single.len().max(sharded.len());
             let mut pairs = lines.map(|line| (single.get(line), sharded.get(line)));

@@ -3,6 +3,8 @@
 //!
 //! A request that several shards reject by design is left out on both sides. `differences.txt` lists the
 //! scripts that still differ, each with the documented exception that explains it.
+//!
+//! The scripts that are not listed there also run on a cluster that starts with one shard and is split part-way.
 
 use super::cluster_pair::{Request, SingleAndShardedClusters};
 use fen_book::deposit::view::DepositView;
@@ -16,9 +18,12 @@ use fen_book::{
 };
 use fen_script::golden::{self, MismatchAction};
 use fen_script::{BookSubject, Subject};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+
+/// The scripts that run with a split by default.
+const SPLIT_SAMPLE: [&str; 4] = ["demand-deposit", "receivable-unpaid", "takings-loan", "tuition"];
 
 /// A book that records its commands, each with the clock after it.
 struct CommandRecorder<'a> {
@@ -108,8 +113,14 @@ async fn send_supported_events(
     clusters.send_to_single_and_compare(&request, sharded).await.map(drop)
 }
 
-/// Returns the first difference that a script shows.
-async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> {
+/// Returns the first difference that a script shows. With `split_percent`, a shard is added after that share of
+/// the script's requests.
+async fn run(
+    path: &Path,
+    shards: u32,
+    split_percent: Option<usize>,
+    timeout: Duration,
+) -> Result<(), String> {
     let mut requests = Vec::new();
     let recording = &mut requests;
     let recorded = golden::run_script(path, MismatchAction::ReportError, move |start| {
@@ -118,10 +129,16 @@ async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> 
     });
     recorded.unwrap();
     let mut clusters = SingleAndShardedClusters::start(shards, requests[0].0).await;
-    let mut result = Ok(());
+    let request_count = requests.iter().filter(|(_, request)| request.is_some()).count();
+    let split_position = split_percent.map(|percent| request_count * percent / 100);
+    let (mut result, mut position) = (Ok(()), 0);
     for (clock, request) in requests {
         clusters.clock.0.store(clock, Ordering::Relaxed);
         if let Some(request) = request.filter(|_| result.is_ok()) {
+            if split_position == Some(position) {
+                clusters.add_shard(shards + 1).await;
+            }
+            position += 1;
             result = send_supported_events(&mut clusters, request).await;
         }
     }
@@ -132,19 +149,26 @@ async fn run(path: &Path, shards: u32, timeout: Duration) -> Result<(), String> 
     result
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn golden_scripts_give_the_results_of_one_shard() {
+fn has_listed_difference(name: &str) -> bool {
     let listed = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/sharding/differences.txt");
-    let listed = std::fs::read_to_string(listed).unwrap();
-    let selection = std::env::var("FEN_SHARDING_SCRIPTS").ok();
+    std::fs::read_to_string(listed).unwrap().lines().any(|line| line.starts_with(&format!("{name}:")))
+}
+
+fn script_paths() -> Vec<PathBuf> {
     let scripts = [
         golden::transfer_script_paths(),
         golden::loan_script_paths(),
         golden::agreement_script_paths(),
         golden::deposit_script_paths(),
     ];
+    scripts.into_iter().flat_map(Result::unwrap).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn golden_scripts_give_the_results_of_one_shard() {
+    let selection = std::env::var("FEN_SHARDING_SCRIPTS").ok();
     let mut unexpected = Vec::new();
-    for path in scripts.into_iter().flat_map(Result::unwrap) {
+    for path in script_paths() {
         // The name determines the sample and the shards, so that adding a script affects no other.
         let name = path.file_stem().unwrap().to_str().unwrap().to_owned();
         let hash: u32 = name.bytes().map(u32::from).sum();
@@ -153,13 +177,36 @@ async fn golden_scripts_give_the_results_of_one_shard() {
         if !is_selected {
             continue;
         }
-        let is_listed = listed.lines().any(|line| line.starts_with(&format!("{name}:")));
+        let is_listed = has_listed_difference(&name);
         let (shards, timeout) = (2 + hash % 3, Duration::from_secs(if is_listed { 0 } else { 30 }));
-        let result = run(&path, shards, timeout).await;
+        let result = run(&path, shards, None, timeout).await;
         println!("{name} on {shards} shards: {result:?}");
         if result.is_err() != is_listed {
             unexpected.push(format!("{name} on {shards} shards: {result:?}"));
         }
     }
     assert!(unexpected.is_empty(), "differences.txt does not match:\n{}", unexpected.join("\n"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn golden_scripts_with_a_split_give_the_results_of_one_shard() {
+    let selection = std::env::var("FEN_SHARDING_SCRIPTS").ok();
+    let mut differences = Vec::new();
+    for path in script_paths() {
+        let name = path.file_stem().unwrap().to_str().unwrap();
+        let is_selected = selection
+            .as_ref()
+            .map_or(SPLIT_SAMPLE.contains(&name), |part| part == "all" || name.contains(part));
+        if !is_selected || has_listed_difference(name) {
+            continue;
+        }
+        for percent in [50, 75] {
+            let result = run(&path, 1, Some(percent), Duration::from_secs(30)).await;
+            println!("{name}, split after {percent} %: {result:?}");
+            if let Err(difference) = result {
+                differences.push(format!("{name}, split after {percent} %: {difference}"));
+            }
+        }
+    }
+    assert!(differences.is_empty(), "{}", differences.join("\n"));
 }
