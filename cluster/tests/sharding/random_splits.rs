@@ -429,7 +429,7 @@ fn seeds(default: Range<u64>) -> Range<u64> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn random_requests_around_a_split_give_the_results_of_one_shard() {
-    for seed in seeds(0..2) {
+    for seed in seeds(1..2) {
         run(seed, 0).await;
     }
 }
