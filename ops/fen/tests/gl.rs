@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
+use crate::nodes::Nodes;
 
 use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::Value;
@@ -274,4 +275,89 @@ fn unmapped_accounts_are_reported_with_the_lines_to_add() {
     assert!(stderr.contains("[[account]]") && stderr.contains("codes = [7777]"), "{stderr}");
     let (exit, _, stderr) = bank.try_run(&["gl", "day", "2027-01-01", "--chart", text(&chart)]);
     assert!(exit == 1 && stderr.contains("2027-01-01 is not closed"), "{stderr}");
+}
+
+/// The bank's own accounts, which have a part on every shard, and the accounts of a customer whose number replaces `#`.
+const SHARDED_ACCOUNTS: [(&str, &str, &str); 6] = [
+    ("CASH", "0xffffffffffffffff00000000000001aa", "CNY --bank --code 1001"),
+    ("FEES", "0xffffffffffffffff00000000000002aa", "CNY --bank --code 4101"),
+    ("WAGES", "0xffffffffffffffff00000000000003aa", "CNY --bank --code 5201"),
+    ("NOSTRO", "0xffffffffffffffff00000000000004aa", "USD --bank --code 1101"),
+    ("YUAN", "0x#0000000000000001", "CNY"),
+    ("DOLLARS", "0x#0000000000000002", "USD"),
+];
+
+/// Chains that have a leg between two of the bank's own accounts.
+const CHAINS_WITH_BANK_LEGS: [&str; 6] = [
+    "gl post --debit WAGES=10.00 --credit CASH=7.00 --credit FEES=3.00 --narrative own",
+    "gl post --debit WAGES=10.00 --credit CASH=7.00 --credit YUAN=3.00 --narrative last",
+    "gl post --debit WAGES=10.00 --credit YUAN=3.00 --credit CASH=7.00 --narrative first",
+    "gl exchange NOSTRO CASH 100.00 --rates rates.csv",
+    "gl exchange NOSTRO YUAN 100.00 --rates rates.csv --margin 1",
+    "gl exchange CASH DOLLARS 100.00 --rates rates.csv --margin 1",
+];
+
+/// Posts and reverses those chains for several customers, with a retry of each command. With `splits`, a shard is added
+/// before the retries and the reversals. Returns the outputs, and the turnover of the accounts after each step.
+fn post_and_reverse_chains(shards: &str, splits: bool) -> Vec<String> {
+    let mut nodes = Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", shards, "node-1.toml"]);
+    std::fs::copy(example("gl/small-bank.toml"), nodes.directory().join("chart.toml")).unwrap();
+    std::fs::copy(example("gl/rates.csv"), nodes.directory().join("rates.csv")).unwrap();
+    let endpoint = nodes.endpoints(&[1]).join(",");
+    let execute = |command: &str, customer: u32| {
+        let line =
+            SHARDED_ACCOUNTS.iter().fold(command.to_owned(), |line, (name, id, _)| line.replace(name, id));
+        let line = format!("{} --endpoint {endpoint}", line.replace('#', &customer.to_string()));
+        nodes.run_ok(&line.split(' ').collect::<Vec<_>>()).replace(&endpoint, "ENDPOINT")
+    };
+    execute("day-end run --through 2026-12-30", 0);
+    let customers = 1..=4;
+    for customer in customers.clone() {
+        for (name, _, currency) in SHARDED_ACCOUNTS {
+            execute(&format!("account open {name} --currency {currency}"), customer);
+        }
+    }
+    let mut outputs = Vec::new();
+    for (step, is_reversal) in [false, false, true, true].into_iter().enumerate() {
+        if splits && step == 1 {
+            execute("cluster add-shard --nodes 1", 0);
+        }
+        for customer in customers.clone() {
+            for (number, chain) in CHAINS_WITH_BANK_LEGS.iter().enumerate() {
+                let command = if is_reversal {
+                    format!("reverse 7#{number}")
+                } else {
+                    format!("{chain} --id 7#{number}")
+                };
+                let output = execute(&command, customer);
+                assert_eq!(output.contains("already done"), step % 2 == 1, "{command}: {output}");
+                outputs.push(output);
+            }
+        }
+        for customer in customers.clone() {
+            for (name, _, _) in SHARDED_ACCOUNTS {
+                let json: Value =
+                    serde_json::from_str(&execute(&format!("account {name} --json"), customer)).unwrap();
+                let [debits, credits] = ["debits_posted", "credits_posted"]
+                    .map(|field| json["position"]["account"][field].as_str().unwrap());
+                assert!(!is_reversal || debits == credits, "{name}: {json}");
+                outputs.push(format!("{name} {debits} {credits}"));
+            }
+        }
+    }
+    let list = execute("gl vouchers 2026-12-31 2026-12-31", 0);
+    // Each shard has its own clock, so the order of the list can differ.
+    let mut lines: Vec<String> = list.lines().map(str::to_owned).collect();
+    lines.sort();
+    assert_eq!(lines.iter().filter(|line| line.ends_with("reversed: last")).count(), customers.count());
+    [outputs, lines].concat()
+}
+
+#[test]
+fn vouchers_and_exchanges_of_bank_accounts_match_one_shard() {
+    let expected = post_and_reverse_chains("1", false);
+    assert_eq!(post_and_reverse_chains("4", false), expected, "four shards");
+    assert_eq!(post_and_reverse_chains("1", true), expected, "a split");
 }

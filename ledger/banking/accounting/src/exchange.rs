@@ -21,7 +21,7 @@ use crate::close::open;
 use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
 use crate::foreign_currency::unclosed_income;
-use crate::internal;
+use crate::internal::{self, account_in_slot_of, customer_account};
 use crate::late::{self, BackdatedEntryTotals};
 use crate::rates::{ExchangeRates, PARTS_PER_MILLION};
 use crate::statements::chart_index;
@@ -421,17 +421,6 @@ impl ExchangeOrder {
         exchange.complete_chain();
         Ok(exchange)
     }
-}
-
-/// Returns the customer's account of a leg, if it has one.
-fn customer_account(leg: &Transfer) -> Option<AccountId> {
-    [leg.debit_account_id, leg.credit_account_id].into_iter().find(|id| home(*id) != Home::Everywhere)
-}
-
-/// Returns an account id that hashes to the slot of a leg. The account need not exist.
-fn account_in_slot_of(leg: &Transfer) -> AccountId {
-    let id = leg.id.get();
-    customer_account(leg).unwrap_or(AccountId::new((id >> 64) ^ (id & u128::from(u64::MAX))))
 }
 
 /// Returns the id of a leg other than the first, which routes it like a transfer of `account`.

@@ -16,9 +16,10 @@
 //! Codes from 9,000 up to these belong to control accounts, which only the book itself posts to: loan control
 //! accounts by role, and deposit control accounts from 9,050.
 
+use fen_book::home::{Home, home};
 use fen_book::loan::codes::CONTROL_CODE;
 use fen_book::purpose::BACKDATED_ENTRY_CODE;
-use fen_book::{Account, AccountId, Code, LedgerCode, TransferId};
+use fen_book::{Account, AccountId, Code, LedgerCode, Transfer, TransferId};
 use fen_terms::Currency;
 use sha2::{Digest, Sha256};
 
@@ -221,12 +222,23 @@ pub fn colocated_transfer_id(customer: AccountId, parts: &[&[u8]]) -> TransferId
     TransferId::new(upper << 64 | (upper ^ customer))
 }
 
+/// Returns the customer's account of a leg, if it has one.
+pub(crate) fn customer_account(leg: &Transfer) -> Option<AccountId> {
+    [leg.debit_account_id, leg.credit_account_id].into_iter().find(|id| home(*id) != Home::Everywhere)
+}
+
+/// Returns an account id that hashes to the slot of a leg. The account need not exist.
+pub(crate) fn account_in_slot_of(leg: &Transfer) -> AccountId {
+    let id = leg.id.get();
+    customer_account(leg).unwrap_or(AccountId::new((id >> 64) ^ (id & LOW_64_BITS_MASK)))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::clearing;
     use fen_book::home::slot_route;
     use fen_book::loan::control::{Role, control_account};
-    use fen_book::{Transfer, clearing};
     use std::collections::BTreeSet;
 
     #[test]

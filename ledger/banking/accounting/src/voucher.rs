@@ -1,13 +1,18 @@
 //! Manual journal vouchers: several debit and credit lines that are posted atomically under one id.
 //!
 //! A voucher is a linked chain of ordinary transfers, its legs, which pair the debits with the credits in
-//! order. The first leg has the voucher's id, and the ids of the others are derived from it. Every leg carries
+//! order. The main leg has the voucher's id, and the ids of the others are derived from it. Every leg carries
 //! a checksum of the lines and the narrative, so a retry with different content is rejected.
+//!
+//! A leg between two of the bank's own accounts is routed by its id. The main leg is therefore the first one with a
+//! customer's account, if there is one, and the id of any other leg without a customer routes it to the same slot.
 //!
 //! **Limits.** The narrative is free text that may name people, so it is stored in the customer file like the
 //! purpose of a payment. Like any chain, a voucher with more than two lines cannot span shards.
 
+use crate::internal::{account_in_slot_of, colocated_transfer_id, customer_account};
 use crate::sum::PostingSide;
+use fen_book::home::is_between_bank_accounts;
 use fen_book::reversal::reversal_id_after_rejections;
 use fen_book::voucher::{VOUCHER_CODE, VOUCHER_USER_DATA_MARKER};
 use fen_book::{AccountId, Amount, Code, LedgerCode, Transfer, TransferFlags, TransferId};
@@ -78,10 +83,36 @@ impl VoucherError {
     }
 }
 
-/// Returns the ids that a voucher's legs can have, in order.
-pub fn leg_ids(voucher: u128) -> impl Iterator<Item = TransferId> {
-    let others = (2..LINES_MAX).map(move |leg| FileIds::derive_id(voucher, &format!("voucher leg {leg}")));
-    std::iter::once(voucher).chain(others).map(TransferId::new)
+/// Returns the id of a further leg with a customer's account. Legs are numbered from 1.
+fn customer_leg_id(main_leg: &Transfer, number: usize) -> TransferId {
+    TransferId::new(FileIds::derive_id(main_leg.id.get(), &format!("voucher leg {number}")))
+}
+
+/// Returns the id of a further leg between two of the bank's own accounts.
+fn bank_leg_id(main_leg: &Transfer, number: usize) -> TransferId {
+    let name = format!("voucher leg {number}");
+    colocated_transfer_id(account_in_slot_of(main_leg), &[name.as_bytes(), &main_leg.id.get().to_le_bytes()])
+}
+
+/// Returns the ids that a voucher's legs other than the main leg can have.
+pub fn further_leg_ids(main_leg: &Transfer) -> Vec<TransferId> {
+    (1..LINES_MAX)
+        .flat_map(|number| [customer_leg_id(main_leg, number), bank_leg_id(main_leg, number)])
+        .collect()
+}
+
+/// Chooses the main leg among legs that all have the voucher's id, and derives the ids of the others.
+fn assign_leg_ids(legs: &mut [Transfer]) {
+    let main_index = legs.iter().position(|leg| !is_between_bank_accounts(leg)).unwrap_or(0);
+    let Some(main_leg) = legs.get(main_index).copied() else { return };
+    for (index, leg) in legs.iter_mut().enumerate().filter(|(index, _)| *index != main_index) {
+        let number = index.saturating_add(1);
+        leg.id = if is_between_bank_accounts(leg) {
+            bank_leg_id(&main_leg, number)
+        } else {
+            customer_leg_id(&main_leg, number)
+        };
+    }
 }
 
 /// Links all transfers but the last to the next.
@@ -94,9 +125,21 @@ fn link_transfers(mut transfers: Vec<Transfer>) -> Vec<Transfer> {
 
 /// Returns the chain that reverses a voucher's legs, last leg first. A rejected chain uses up only the id of
 /// the transfer that caused it, so `rejected_attempts` has a count for each transfer of the new chain.
+///
+/// A cluster routes the reversal of a payment between the bank's own accounts to the shard that posted it, but a split
+/// can move the customer away from there. If the main leg has a customer, such a leg is therefore undone by an ordinary
+/// transfer in the customer's slot. It is linked to the main leg's reversal, which succeeds only once.
 pub fn build_reversal_chain(legs: &[Transfer], rejected_attempts: &[u64]) -> Vec<Transfer> {
+    let customer = legs.iter().find(|leg| leg.id.get() == leg.user_data_128).and_then(customer_account);
+    let reversal_id = |leg: &Transfer, rejected_attempts: u64| {
+        let id = reversal_id_after_rejections(leg.id, rejected_attempts);
+        let followed_account = customer.filter(|_| is_between_bank_accounts(leg));
+        followed_account.map_or(id, |account| {
+            colocated_transfer_id(account, &[b"voucher reversal", &id.get().to_le_bytes()])
+        })
+    };
     let reverse = |(leg, &rejected_attempts): (&Transfer, &u64)| Transfer {
-        id: reversal_id_after_rejections(leg.id, rejected_attempts),
+        id: reversal_id(leg, rejected_attempts),
         debit_account_id: leg.credit_account_id,
         credit_account_id: leg.debit_account_id,
         amount: leg.amount,
@@ -174,11 +217,10 @@ impl Voucher {
             (self.lines_on_side(PostingSide::Debit), self.lines_on_side(PostingSide::Credit));
         let (mut next_debit, mut next_credit) = (debits.next(), credits.next());
         let (mut legs, checksum) = (Vec::new(), self.checksum());
-        for id in leg_ids(self.id) {
-            let (Some(debit), Some(credit)) = (next_debit, next_credit) else { break };
+        while let (Some(debit), Some(credit)) = (next_debit, next_credit) {
             let amount = debit.amount.min(credit.amount);
             legs.push(Transfer {
-                id,
+                id: TransferId::new(self.id),
                 debit_account_id: debit.account,
                 credit_account_id: credit.account,
                 amount: Amount::new(amount),
@@ -196,6 +238,7 @@ impl Voucher {
             next_debit = rest(debit).or_else(|| debits.next());
             next_credit = rest(credit).or_else(|| credits.next());
         }
+        assign_leg_ids(&mut legs);
         Ok(link_transfers(legs))
     }
 }
@@ -203,7 +246,8 @@ impl Voucher {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::reversal::reversed_payment_id;
+    use fen_book::home::slot_route;
+    use fen_book::reversal::{reversed_bank_payment_id, reversed_payment_id};
     use fen_book::voucher::is_voucher;
 
     fn sample_voucher(debits: &[u128], credits: &[u128]) -> Voucher {
@@ -234,6 +278,36 @@ mod tests {
                 assert!(linked.iter().all(|leg| leg.flags == TransferFlags::LINKED));
                 assert!(!last.flags.contains(TransferFlags::LINKED));
                 assert!(chain.iter().all(is_voucher));
+            }
+        }
+    }
+
+    #[test]
+    fn legs_between_bank_accounts_follow_the_main_leg() {
+        for customer_line in [None, Some(0), Some(1), Some(2), Some(3), Some(4)] {
+            let mut voucher = sample_voucher(&[70, 30], &[10, 65, 25]);
+            for (index, line) in voucher.lines.iter_mut().enumerate() {
+                if Some(index) != customer_line {
+                    line.account = AccountId::new(u128::MAX << 64 | line.account.get());
+                }
+            }
+            let legs = voucher.build_legs().unwrap();
+            assert_eq!(lines_from_legs(&legs), voucher.lines);
+            let main_leg = legs.iter().find(|leg| leg.id.get() == voucher.id).unwrap();
+            let further_ids = further_leg_ids(main_leg);
+            assert_eq!(legs.iter().filter(|leg| further_ids.contains(&leg.id)).count(), legs.len() - 1);
+            assert!(legs.iter().all(|leg| slot_route(leg) == slot_route(main_leg)));
+
+            let attempts = [0, 1].map(|rejected| build_reversal_chain(&legs, &[rejected; LINES_MAX]));
+            let ids: BTreeSet<TransferId> = attempts.iter().flatten().map(|leg| leg.id).collect();
+            assert_eq!(ids.len(), 2 * legs.len());
+            for reversal in attempts {
+                assert!(reversal.iter().any(|leg| reversed_payment_id(leg) == Some(main_leg.id)));
+                for leg in &reversal {
+                    let follows_payment = reversed_bank_payment_id(leg).is_some();
+                    assert_eq!(follows_payment, customer_line.is_none());
+                    assert!(follows_payment || slot_route(leg) == slot_route(main_leg));
+                }
             }
         }
     }

@@ -6,7 +6,7 @@
 use crate::input::field_error;
 use crate::order::{CommandError, CommandOutcome};
 use fen_accounting::PostingSide;
-use fen_accounting::voucher::{Voucher, build_reversal_chain, leg_ids, lines_from_legs};
+use fen_accounting::voucher::{Voucher, build_reversal_chain, further_leg_ids, lines_from_legs};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
 use fen_book::voucher::{VOUCHER_CODE, is_voucher};
 use fen_book::{BusinessDate, Code, CreateTransferStatus, TimestampedStatus, Transfer, TransferId};
@@ -85,7 +85,8 @@ pub fn post_voucher(
         ));
     }
     let file = file.ok_or_else(|| field_error("narrative", "cannot be stored: there is no customer file"))?;
-    let payer = legs.first().map_or(0, |leg| crate::customer::customer_number(leg.debit_account_id.get()));
+    let main_leg = legs.iter().find(|leg| leg.id.get() == voucher.id);
+    let payer = main_leg.map_or(0, |leg| crate::customer::customer_number(leg.debit_account_id.get()));
     file.execute(CustomerRequest::SetPaymentPurpose {
         payment: payment_purpose_key(voucher.id),
         payer,
@@ -94,18 +95,20 @@ pub fn post_voucher(
     Ok(submit_linked_transfers(books, &legs)?.1)
 }
 
-/// Returns the legs of a voucher, or none if it does not exist.
+/// Returns the legs of a voucher in the order of their chain, or none if it does not exist.
 fn lookup_voucher_legs(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>, ConnectionError> {
-    let found = books.transfers(leg_ids(id).collect())?;
-    let legs =
-        found.into_iter().map_while(|leg| leg.filter(|leg| is_voucher(leg) && leg.user_data_128 == id));
-    let legs: Vec<Transfer> = legs.collect();
+    let is_leg = |leg: &Transfer| is_voucher(leg) && leg.user_data_128 == id;
+    let Some(main_leg) = books.transfer(TransferId::new(id))?.filter(is_leg) else { return Ok(Vec::new()) };
+    let found = books.transfers(further_leg_ids(&main_leg))?.into_iter().flatten();
     // A later transfer may have the id of a further leg, but it does not have the checksum.
-    let checksum = legs.first().map(|first| first.user_data_64);
-    Ok(legs.into_iter().take_while(|leg| Some(leg.user_data_64) == checksum).collect())
+    let mut legs: Vec<Transfer> =
+        found.filter(|leg| is_leg(leg) && leg.user_data_64 == main_leg.user_data_64).collect();
+    legs.push(main_leg);
+    legs.sort_by_key(|leg| leg.timestamp);
+    Ok(legs)
 }
 
-/// Returns the transfer that reversed the first leg of a voucher, if there is one.
+/// Returns the transfer that reversed the main leg of a voucher, if there is one.
 fn find_voucher_reversal(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
     let ids = (0..REVERSAL_ATTEMPTS_MAX)
         .map(|attempts| reversal_id_after_rejections(TransferId::new(id), attempts));
@@ -113,7 +116,7 @@ fn find_voucher_reversal(books: &dyn Connection, id: u128) -> Result<Option<Tran
 }
 
 /// Reverses all lines of a voucher atomically, on the business date. Returns the id of the transfer that
-/// reverses its first leg, and the outcome.
+/// reverses its main leg, and the outcome.
 ///
 /// # Errors
 /// Returns an error if the voucher does not exist, or if the reversal awaits approval or has no outcome. A
@@ -133,7 +136,10 @@ pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, Comman
         let attempts = rejected_attempts.get_mut(index).filter(|_| outcome.status == "id_already_failed");
         match attempts.filter(|attempts| **attempts + 1 < REVERSAL_ATTEMPTS_MAX) {
             Some(attempts) => *attempts += 1,
-            None => return Ok((chain.last().map_or(0, |leg| leg.id.get()), outcome)),
+            None => {
+                let of_main_leg = chain.iter().find(|reversal| reversal.user_data_128 == id);
+                return Ok((of_main_leg.map_or(0, |reversal| reversal.id.get()), outcome));
+            }
         }
     }
 }
@@ -150,9 +156,9 @@ fn booked_voucher_ids(books: &dyn Connection, first: Day, last: Day) -> Result<V
         if let Some(error) = found.faults.first() {
             return Err(ConnectionError::Unreachable(format!("history is corrupt: {error}")));
         }
-        let first_legs =
+        let main_legs =
             found.transfers.iter().filter(|leg| is_voucher(leg) && leg.id.get() == leg.user_data_128);
-        ids.extend(first_legs.map(|leg| leg.id.get()));
+        ids.extend(main_legs.map(|leg| leg.id.get()));
         cursor = next;
         if cursor.is_none() {
             return Ok(ids);
@@ -206,9 +212,10 @@ pub fn list_vouchers(
 mod tests {
     use super::*;
     use fen_accounting::voucher::VoucherLine;
-    use fen_book::AccountId;
+    use fen_book::{Account, AccountId, LedgerCode};
     use fen_customers::CustomerReply;
     use fen_ledger::{Ledger, Timestamp};
+    use fen_payments::ids::FileIds;
 
     /// A customer file that accepts every text and keeps none.
     struct DiscardingCustomerFile;
@@ -281,5 +288,44 @@ mod tests {
             );
         }
         assert!(reverse_voucher(books, 80).is_err(), "a payment is not a voucher");
+    }
+
+    #[test]
+    fn voucher_whose_bank_legs_are_not_colocated_is_retried_and_reversed() {
+        let ledger = Ledger::in_memory(Timestamp::new(1_000));
+        let books: &dyn Connection = &ledger;
+        let bank = u128::MAX << 64;
+        let (debit, credit) = (PostingSide::Debit, PostingSide::Credit);
+        let lines =
+            [(bank | 0x1aa, debit, 10), (bank | 0x2aa, credit, 5), (bank | 0x3aa, credit, 3), (4, credit, 2)]
+                .map(|(account, side, amount)| VoucherLine {
+                    account: AccountId::new(account),
+                    side,
+                    amount,
+                });
+        let accounts = lines.map(|line| Account {
+            id: line.account,
+            ledger: LedgerCode::new(156),
+            code: Code::new(1),
+            ..Account::default()
+        });
+        books.create_accounts(&accounts).unwrap();
+        let voucher = Voucher { id: 7, ledger: 156, lines: lines.to_vec(), narrative: "Rent".to_owned() };
+        let mut legs = voucher.build_legs().unwrap();
+        let ids = [7, FileIds::derive_id(7, "voucher leg 2"), FileIds::derive_id(7, "voucher leg 3")];
+        for (leg, id) in legs.iter_mut().zip(ids) {
+            leg.id = TransferId::new(id);
+        }
+        assert_eq!(submit_linked_transfers(books, &legs).unwrap().1.status, "created");
+
+        assert_eq!(post_voucher(books, Some(&DiscardingCustomerFile), &voucher).unwrap().status, "exists");
+        assert_eq!(lines_from_legs(&lookup_voucher_legs(books, 7).unwrap()), lines);
+        for expected in ["created", "exists"] {
+            assert_eq!(reverse_voucher(books, 7).unwrap().1.status, expected);
+        }
+        for line in lines {
+            let account = books.account(line.account).unwrap().unwrap();
+            assert_eq!([account.debits_posted.get(), account.credits_posted.get()], [line.amount; 2]);
+        }
     }
 }
