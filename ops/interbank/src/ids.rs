@@ -8,6 +8,10 @@ use sha2::{Digest as _, Sha256};
 use std::fmt;
 use uuid::{Builder, Uuid};
 
+/// The number of attempts that [`PaymentId::identify_transfer`] searches. A stalled posting consumes an id every 30
+/// seconds, so this covers a month.
+const SEARCHED_ATTEMPTS_MAX: u32 = 100_000;
+
 /// The id of a payment: 32 hexadecimal digits. It is the id of the payment's reservation in the ledger and, for
 /// an outgoing payment, the message id and transaction id.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Serialize, Deserialize)]
@@ -29,6 +33,11 @@ pub(crate) struct ConsumedTransferIdCounts {
 }
 
 impl ConsumedTransferIdCounts {
+    /// Returns the counts of an outgoing payment, from the rejected attempts of its cover and of the bank's payment.
+    pub(crate) const fn after_attempts(bank_cover_reservation: u32, in_doubt_settlement: u32) -> Self {
+        Self { bank_cover_reservation, in_doubt_settlement, suspense_credit: 0 }
+    }
+
     /// Advances a posting to its next transfer id. Returns `false` if the posting has no further id.
     pub(crate) fn try_advance_transfer_id(&mut self, posting: PaymentPosting) -> bool {
         use PaymentPosting as P;
@@ -110,6 +119,20 @@ impl PaymentId {
             PaymentPosting::RepayLoan => ("repay", 0),
         };
         TransferId::new(derive_uuid(&[name.as_bytes(), &self.to_bytes(), &attempt.to_le_bytes()]))
+    }
+
+    /// Returns the posting and the attempt that have a transfer id, if it is the id of this payment's cover, its void, the
+    /// bank's payment or a collection. The bank's payment is returned as `PayFromInDoubtAccount`, with or without a
+    /// cover.
+    pub(crate) fn identify_transfer(self, id: TransferId) -> Option<(PaymentPosting, u32)> {
+        use PaymentPosting as P;
+        (0..SEARCHED_ATTEMPTS_MAX).find_map(|attempt| {
+            let consumed = ConsumedTransferIdCounts::after_attempts(attempt, attempt);
+            [P::ReserveBankCover, P::VoidBankCover, P::PayFromInDoubtAccount, P::RecoverFromPayer(attempt)]
+                .into_iter()
+                .find(|posting| self.transfer_id(*posting, consumed) == id)
+                .map(|posting| (posting, attempt))
+        })
     }
 
     pub(crate) fn parse(text: &str) -> Option<Self> {

@@ -5,12 +5,14 @@
 
 use crate::config::SchemeAccounts;
 use crate::error::InterbankError;
+use crate::ids::ConsumedTransferIdCounts;
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
 use crate::payment::{PaymentReason, PaymentRecord, saturating_to_i128};
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferFlags,
+    Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, QueryFilter, Transfer,
+    TransferFlags,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -193,6 +195,7 @@ impl SchemeLedger {
                 PaymentEvent::ActionSucceeded
             }
             (P::Void | P::VoidBankCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
+            (P::RecoverFromPayer(_), S::IdAlreadyFailed) => PaymentEvent::IdAlreadyConsumed,
             _ if exists && posting != P::Reserve => PaymentEvent::ActionSucceeded,
             // The cover (the bank's own reservation) may still be open. A direct transfer in its place would leave it
             // reserved forever.
@@ -216,15 +219,70 @@ impl SchemeLedger {
         Ok((event, Some(reason).filter(|_| event != PaymentEvent::ActionSucceeded)))
     }
 
-    /// Finds out whether a reservation that already exists has been posted or voided.
+    /// Returns whether the ledger has the payment's reservation, in any state.
+    pub(crate) async fn has_reservation(&self, payment: &PaymentRecord) -> Result<bool, InterbankError> {
+        let found = self.client.lookup_transfers(&[payment.transfer_id(PaymentPosting::Reserve)]).await?;
+        Ok(found.iter().any(Option::is_some))
+    }
+
+    /// Finds out whether a reservation that already exists has been posted, voided or taken over by the bank.
     async fn find_reservation_outcome(
         &self,
-        payment: &PaymentRecord,
+        payment: &mut PaymentRecord,
     ) -> Result<Option<PaymentEvent>, InterbankError> {
         let ids = [PaymentPosting::Post, PaymentPosting::Void].map(|posting| payment.transfer_id(posting));
         let found = self.client.lookup_transfers(&ids).await?;
         let events = [PaymentEvent::AlreadyPosted, PaymentEvent::AlreadyVoided];
-        Ok(found.iter().zip(events).find(|(transfer, _)| transfer.is_some()).map(|(_, event)| event))
+        let outcome =
+            found.iter().zip(events).find(|(transfer, _)| transfer.is_some()).map(|(_, event)| event);
+        if outcome == Some(PaymentEvent::AlreadyPosted) || !payment.kind.is_outgoing() {
+            return Ok(outcome);
+        }
+        // A void does not imply a rejection: the payer is also released while the payment is in doubt.
+        Ok(self.find_in_doubt_outcome(payment).await?.or(outcome))
+    }
+
+    /// Finds an outgoing payment's transfers on the account for payments in doubt, and restores their attempt numbers,
+    /// so that repeating them posts nothing.
+    ///
+    /// A lookup by id is not enough, because it cannot distinguish an id that a rejection consumed from an unused one.
+    async fn find_in_doubt_outcome(
+        &self,
+        payment: &mut PaymentRecord,
+    ) -> Result<Option<PaymentEvent>, InterbankError> {
+        use PaymentPosting as P;
+        let filter = QueryFilter {
+            user_data_128: self.build_transfer(payment, P::Reserve).user_data_128,
+            limit: u32::try_from(fen_book::EVENTS_MAX).unwrap_or(u32::MAX),
+            ..QueryFilter::default()
+        };
+        let transfers = self.client.query_transfers(&filter).await?;
+        // Returns of the payment have the same user data, so only the derived id identifies a transfer.
+        let found: Vec<(PaymentPosting, u32)> = transfers
+            .iter()
+            .filter(|transfer| {
+                transfer.debit_account_id == self.accounts.in_doubt
+                    || (transfer.debit_account_id == AccountId::new(payment.account)
+                        && transfer.code == Code::new(IN_DOUBT_TRANSFER_CODE))
+            })
+            .filter_map(|transfer| payment.id.identify_transfer(transfer.id))
+            .collect();
+        let last_attempt = |is_wanted: fn(PaymentPosting) -> bool| {
+            found.iter().filter(|(posting, _)| is_wanted(*posting)).map(|(_, attempt)| *attempt).max()
+        };
+        let cover = last_attempt(|posting| posting == P::ReserveBankCover);
+        let is_cover_voided = last_attempt(|posting| posting == P::VoidBankCover).is_some();
+        let paid = last_attempt(|posting| posting == P::PayFromInDoubtAccount);
+        let collection = last_attempt(|posting| matches!(posting, P::RecoverFromPayer(_)));
+        payment.follow_up.consumed_ids =
+            ConsumedTransferIdCounts::after_attempts(cover.unwrap_or(0), paid.unwrap_or(0));
+        payment.state.rejected_attempts = collection.unwrap_or(0);
+        Ok(match (cover.is_some() && !is_cover_voided, paid.is_some()) {
+            (true, true) => Some(PaymentEvent::CoverAlreadyPosted),
+            (true, false) => Some(PaymentEvent::AlreadyCovered),
+            (false, true) => Some(PaymentEvent::AlreadyPaidByBank),
+            (false, false) => None,
+        })
     }
 
     async fn submit_loan_repayment(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {

@@ -15,6 +15,9 @@
 //!             Declined   Unconfirmed      Diverting -> Suspending -> Suspense <-> Assigning -> Credited
 //! ```
 //!
+//! An outgoing payment that the journal has lost starts again at `Reserving`, and resumes at the last transfer that the
+//! ledger has for it: `Covering`, `PostingCover` or `Booking`, or else `Settled` or `Rejected`.
+//!
 //! **Contract with the engine.**
 //! - A state is durable before its [`pending_action`](PaymentState::pending_action) runs. Actions are idempotent and run again
 //!   after a restart; the result is the next event.
@@ -153,6 +156,14 @@ pub enum PaymentEvent {
     AlreadyPosted,
     /// The reservation that was to be made turns out to be made and voided already.
     AlreadyVoided,
+    /// The reservation that was to be made exists, and so does the bank's cover for it, without a result.
+    AlreadyCovered,
+    /// The reservation that was to be made exists, and the bank's cover for it is posted.
+    CoverAlreadyPosted,
+    /// The reservation that was to be made exists, and the bank has paid without a cover.
+    AlreadyPaidByBank,
+    /// An earlier collection, whose rejection the journal does not have, has consumed the transfer id.
+    IdAlreadyConsumed,
     /// The payment must wait for an approval, a review or a list.
     HoldRequired,
     /// The clearing house reports settlement.
@@ -358,6 +369,9 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
         }
         // The ledger already has this payment's reservation, although the journal has no record of the payment.
         (P::Reserving, E::AlreadyVoided) => known.with_phase(P::Rejected),
+        (P::Reserving, E::AlreadyCovered) => known.with_phase(P::ReservingBankCover),
+        (P::Reserving, E::CoverAlreadyPosted) => known.with_phase(P::PostingCover),
+        (P::Reserving, E::AlreadyPaidByBank) => known.with_phase(P::PayingFromInDoubtAccount),
         (P::Reserving | P::VoidingUnpostableDebit, E::AlreadyPosted)
         | (P::Posting | P::RecoveringFromPayer, E::ActionSucceeded) => known.with_phase(P::Settled),
         (P::Screening, E::ActionSucceeded) => known.with_phase(P::Sent),
@@ -381,6 +395,9 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
         }
         (P::PostingCover | P::PayingFromInDoubtAccount, E::ActionSucceeded) | (P::OwedByPayer, E::Retry) => {
             state.with_phase(P::RecoveringFromPayer)
+        }
+        (P::RecoveringFromPayer, E::IdAlreadyConsumed) => {
+            PaymentState { rejected_attempts: state.rejected_attempts.checked_add(1)?, ..state }
         }
         (P::RecoveringFromPayer, E::ActionRejected) => PaymentState {
             rejected_attempts: state.rejected_attempts.checked_add(1)?,

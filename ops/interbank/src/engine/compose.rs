@@ -42,6 +42,11 @@ pub(super) fn record_posting_result(
             let result = match event {
                 PaymentEvent::AlreadyPosted => "the ledger has already posted it",
                 PaymentEvent::AlreadyVoided => "the ledger has already voided it",
+                PaymentEvent::AlreadyCovered => "the bank has already taken over the reservation",
+                PaymentEvent::CoverAlreadyPosted | PaymentEvent::AlreadyPaidByBank => {
+                    "the bank has already paid from its account for payments in doubt"
+                }
+                PaymentEvent::IdAlreadyConsumed => "the ledger has already rejected this attempt",
                 PaymentEvent::ActionSucceeded
                 | PaymentEvent::ActionRejected
                 | PaymentEvent::HoldRequired

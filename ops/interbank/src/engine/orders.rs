@@ -79,7 +79,8 @@ impl PaymentEngine {
             .await
     }
 
-    /// Rejects a new outgoing payment that would exceed the position limit.
+    /// Rejects a new outgoing payment that would exceed the position limit. A payment that the ledger has already
+    /// reserved is not new, even if the journal has lost it.
     pub(super) async fn admit_within_position_limit(
         &self,
         edit: &mut PaymentEdit<'_>,
@@ -89,6 +90,7 @@ impl PaymentEngine {
             .position_limit
             .try_admit_payment(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit)
             .await?
+            && !self.ledger.has_reservation(&edit.payment).await?
         {
             let text = "the settlement position would exceed its limit";
             edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT_EXCEEDED, text));

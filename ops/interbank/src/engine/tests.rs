@@ -152,6 +152,101 @@ async fn repeated_order_pays_once_even_without_the_state_directory() {
     );
 }
 
+/// Orders a payment and lets its deadlines pass, until the bank has taken over the reservation.
+async fn submit_covered_order(bank: &mut TestSchemeBank, id: &str, amount: &str) {
+    bank.submit_sample_order(id, amount).await;
+    bank.expire_deadlines(id).await;
+    bank.expire_deadlines(id).await;
+}
+
+/// Loses the state directory and repeats an order, which must report `status`, post nothing and send no payment.
+async fn assert_status_after_state_loss(bank: &mut TestSchemeBank, id: &str, amount: &str, status: &str) {
+    let observe = |bank: &mut TestSchemeBank| {
+        let sent =
+            bank.sent_messages().iter().filter(|message| message.body.kind() == Kind::Transfer).count();
+        (sent, [ANN_ACCOUNT, SETTLEMENT_ACCOUNT, IN_DOUBT_ACCOUNT].map(|id| bank.posted_and_reserved(id)))
+    };
+    let before = observe(bank);
+    bank.restart_with_empty_state().await;
+    assert_eq!(bank.submit_sample_order(id, amount).await.status_name(), status, "{id}");
+    assert_eq!(observe(bank), before, "{id}");
+}
+
+#[tokio::test]
+async fn repeated_order_reports_a_late_result_without_the_state_directory() {
+    for failure in [None, Some(WriteFailure::BeforeApply), Some(WriteFailure::AfterApply)] {
+        for (rejection, status, paid) in [(None, "settled", 10_000), (Some("AB05"), "rejected", 0)] {
+            let mut bank = TestSchemeBank::new("", failure).await;
+            submit_covered_order(&mut bank, "rent", "100.00").await;
+            assert_status_after_state_loss(&mut bank, "rent", "100.00", "in_doubt").await;
+            bank.expire_deadlines("rent").await;
+            assert_eq!(bank.receive_status_report("rent", rejection).await.status_name(), status);
+            assert_status_after_state_loss(&mut bank, "rent", "100.00", status).await;
+            assert_eq!(
+                [ANN_ACCOUNT, SETTLEMENT_ACCOUNT, IN_DOUBT_ACCOUNT].map(|id| bank.posted_and_reserved(id)),
+                [(100_000 - paid, 0), (paid, 0), (0, 0)]
+            );
+        }
+    }
+}
+
+#[tokio::test]
+async fn repeated_order_reports_a_settlement_after_a_rejection_without_the_state_directory() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    bank.submit_sample_order("plain", "10.00").await;
+    submit_covered_order(&mut bank, "covered", "10.00").await;
+    for id in ["plain", "covered"] {
+        bank.submit_sample_order(id, "10.00").await;
+        bank.receive_status_report(id, Some("AB05")).await;
+        assert_status_after_state_loss(&mut bank, id, "10.00", "rejected").await;
+        bank.receive_status_report(id, None).await;
+        assert_status_after_state_loss(&mut bank, id, "10.00", "settled").await;
+    }
+    assert_eq!([ANN_ACCOUNT, IN_DOUBT_ACCOUNT].map(|id| bank.posted_and_reserved(id)), [(98_000, 0), (0, 0)]);
+}
+
+#[tokio::test]
+async fn repeated_order_collects_a_debt_once_without_the_state_directory() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    submit_covered_order(&mut bank, "rent", "800.00").await;
+    bank.post_transfer(2, ANN_ACCOUNT, CASH_ACCOUNT, 50_000);
+    bank.receive_status_report("rent", None).await;
+    bank.expire_deadlines("rent").await;
+    assert_status_after_state_loss(&mut bank, "rent", "800.00", "owed").await;
+    assert_eq!(status_and_reason_code(&bank.payment_after_action("rent").await), ("owed", "AM04"));
+    // The funds would cover a second collection.
+    bank.post_transfer(3, CASH_ACCOUNT, ANN_ACCOUNT, 150_000);
+    assert_eq!(bank.expire_deadlines("rent").await.status_name(), "settled");
+    assert_status_after_state_loss(&mut bank, "rent", "800.00", "settled").await;
+    assert_eq!(
+        [ANN_ACCOUNT, IN_DOUBT_ACCOUNT].map(|id| bank.posted_and_reserved(id)),
+        [(120_000, 0), (0, 0)]
+    );
+}
+
+#[tokio::test]
+async fn repeated_order_finds_a_cover_that_stalled_without_the_state_directory() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    bank.submit_sample_order("rent", "100.00").await;
+    bank.expire_deadlines("rent").await;
+    apply_with_closed_account(&mut bank, "rent", PaymentEvent::PayerFundsReleaseDue, (10, IN_DOUBT_ACCOUNT))
+        .await;
+    bank.payment_after_action("rent").await;
+    assert_status_after_state_loss(&mut bank, "rent", "100.00", "in_doubt").await;
+    apply_with_closed_account(&mut bank, "rent", PaymentEvent::Settled, (20, SETTLEMENT_ACCOUNT)).await;
+    bank.payment_after_action("rent").await;
+    assert_status_after_state_loss(&mut bank, "rent", "100.00", "settled").await;
+}
+
+#[tokio::test]
+async fn position_limit_does_not_reject_a_repeated_order_without_the_state_directory() {
+    let mut bank = TestSchemeBank::new("position_limit = '50.00'", None).await;
+    bank.submit_sample_order("rent", "50.00").await;
+    bank.receive_status_report("rent", None).await;
+    assert_status_after_state_loss(&mut bank, "rent", "50.00", "settled").await;
+    assert_eq!(status_and_reason_code(&bank.submit_sample_order("new", "0.01").await), ("rejected", "AM23"));
+}
+
 /// Applies an event to a payment while one of the bank's accounts is closed, and then opens that account again.
 async fn apply_with_closed_account(
     bank: &mut TestSchemeBank,

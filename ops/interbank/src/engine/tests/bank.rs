@@ -12,8 +12,8 @@ use crate::store::PaymentStore;
 use fen_api::ClientError;
 use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, Timestamp, TimestampedStatus,
-    Transfer, TransferId,
+    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, QueryFilter, Timestamp,
+    TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::Connection;
 use fen_ledger::Ledger;
@@ -47,6 +47,8 @@ pub(super) enum WriteFailure {
 #[derive(Clone)]
 struct FailingLedger {
     ledger: Arc<dyn Connection>,
+    /// The same ledger, for the queries that `Connection` does not have.
+    embedded: Arc<Ledger>,
     write_count: Arc<AtomicUsize>,
     failure: Option<WriteFailure>,
 }
@@ -83,6 +85,10 @@ impl LedgerClient for FailingLedger {
         Box::pin(async { Ok(self.ledger.transfers(ids.to_vec()).unwrap()) })
     }
 
+    fn query_transfers<'a>(&'a self, filter: &'a QueryFilter) -> LedgerCallFuture<'a, Vec<Transfer>> {
+        Box::pin(std::future::ready(Ok(self.embedded.query_transfers(filter).unwrap())))
+    }
+
     fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
         let loan =
             |id: &LoanId| self.ledger.loan(*id).unwrap().map(|loan| serde_json::to_string(&loan).unwrap());
@@ -115,7 +121,8 @@ impl TestSchemeBank {
             accounts = {{ settlement = {SETTLEMENT_ACCOUNT}, in_doubt = {IN_DOUBT_ACCOUNT}, suspense = {SUSPENSE_ACCOUNT} }}"
         );
         let config = InterbankConfig::parse(&config, directory.path()).unwrap();
-        let ledger = FailingLedger { ledger, write_count: Arc::default(), failure };
+        let ledger =
+            FailingLedger { embedded: Arc::clone(&ledger), ledger, write_count: Arc::default(), failure };
         let mut bank = Self {
             ledger,
             config,
