@@ -54,6 +54,8 @@ rules! {
     authorises_reads_on_shards since V6;
     /// A receivable's payment to another shard carries its value date and is made before the next day is closed.
     pays_remote_holders_on_the_due_date since V6;
+    /// A spending rule's remainder that is paid to another shard carries its value date.
+    value_dates_cross_shard_remainders since V6;
 
     /// The shard to which a loan, receivable or decision id hashes (its home shard) holds either the object or a
     /// forwarding record that points to it.

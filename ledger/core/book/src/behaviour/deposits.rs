@@ -75,4 +75,7 @@ rules! {
     /// A backdated transfer earns, in each period, the rate of the product version that the period was posted
     /// under.
     backdates_at_rates_of_each_period since V6;
+    /// Day-end posts interest after it has paid remainders, receivables and takings loans, so that a period's
+    /// last closing balance includes them.
+    posts_interest_after_day_end_payments since V6;
 }
