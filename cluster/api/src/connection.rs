@@ -102,11 +102,15 @@ impl ClusterConnection {
     fn shard_count_and_behaviour(&self) -> Option<(usize, Behaviour)> {
         let mut cached = self.cached_status.lock().unwrap_or_else(PoisonError::into_inner);
         if cached.is_none() {
-            let status = self.block_on(self.client().status()).ok()?;
-            let behaviour = Behaviour::new(u16::try_from(status.behaviour).unwrap_or(u16::MAX));
-            *cached = Some((usize::try_from(status.shards_last).unwrap_or(1).max(1), behaviour));
+            *cached = self.fetch_shard_count_and_behaviour();
         }
         *cached
+    }
+
+    fn fetch_shard_count_and_behaviour(&self) -> Option<(usize, Behaviour)> {
+        let status = self.block_on(self.client().status()).ok()?;
+        let behaviour = Behaviour::new(u16::try_from(status.behaviour).unwrap_or(u16::MAX));
+        Some((usize::try_from(status.shards_last).unwrap_or(1).max(1), behaviour))
     }
 
     fn from_parts(runtime: Handle, clients: Vec<Client>) -> Self {
@@ -320,6 +324,17 @@ impl Connection for ClusterConnection {
 
     fn shard_count(&self) -> Option<usize> {
         Some(self.shard_count_and_behaviour().map_or(1, |(shards, _)| shards))
+    }
+
+    fn may_have_several_shards(&self) -> bool {
+        let mut cached = self.cached_status.lock().unwrap_or_else(PoisonError::into_inner);
+        // Shards are never removed, so only a count of one can be outdated.
+        if cached.is_some_and(|(shards, _)| shards > 1) {
+            return true;
+        }
+        let current = self.fetch_shard_count_and_behaviour();
+        *cached = current.or(*cached);
+        current.is_none_or(|(shards, _)| shards > 1)
     }
 
     fn limits_sandboxes_across_shards(&self) -> bool {

@@ -1,8 +1,9 @@
 //! The balancer, and cancelled and restarted splits, on node processes and through the `fen` program.
 
 use crate::nodes::{Nodes, wait_until};
-use fen_api::{Client, ClientOptions};
+use fen_api::{Client, ClientOptions, ClusterConnection};
 use fen_book::{Account, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, Transfer, TransferId};
+use fen_connection::Connection as _;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -228,6 +229,25 @@ async fn add_shard_with_a_shard_number_is_idempotent() {
     }
     assert_eq!(cluster.client.rebalance_plan().await.unwrap().shards.len(), 2);
     cluster.pay().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn connection_from_before_the_first_split_reports_several_shards() {
+    let cluster = ZonedCluster::start("1", "").await;
+    let connection =
+        ClusterConnection::from_client(tokio::runtime::Handle::current(), cluster.client.clone());
+    assert!(!tokio::task::block_in_place(|| connection.may_have_several_shards()));
+    cluster.run("add-shard --nodes 1,2,3");
+    assert!(tokio::task::block_in_place(|| connection.may_have_several_shards()));
+}
+
+#[test]
+fn unknown_shard_count_counts_as_several() {
+    let silent_node = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let endpoints = [silent_node.local_addr().unwrap().to_string()];
+    let connect =
+        || Client::new(&endpoints, ClientOptions::default().with_timeout(Duration::from_millis(200)));
+    assert!(ClusterConnection::connect(1, connect).unwrap().may_have_several_shards());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -73,6 +73,12 @@ pub trait Connection: Send + Sync {
     /// Returns the number of shards that process commands in parallel, or `None` for an embedded ledger.
     fn shard_count(&self) -> Option<usize>;
 
+    /// Returns whether the ledger has several shards, or its number of shards is unknown. Unlike
+    /// [`Connection::shard_count`], this reflects a split after the connection was opened, so it may send a request.
+    fn may_have_several_shards(&self) -> bool {
+        self.shard_count().is_some_and(|shards| shards > 1)
+    }
+
     /// Returns whether a cluster applies a credit model's sandbox limits to the sum of its shards. Otherwise each
     /// shard applies them to its own approvals.
     fn limits_sandboxes_across_shards(&self) -> bool {

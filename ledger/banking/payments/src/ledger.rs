@@ -126,7 +126,7 @@ pub trait PaymentLedger {
     /// Returns the limits on how many items are sent at a time.
     fn batch_limits(&self) -> BatchLimits;
 
-    /// Returns whether the ledger has several shards, between which the events of a command keep no order.
+    /// Returns whether the ledger may have several shards, between which the events of a command keep no order.
     fn is_sharded(&self) -> bool {
         false
     }
@@ -265,7 +265,7 @@ impl<'b, B: Deref<Target = dyn fen_connection::Connection + 'b>> PaymentLedger f
     }
 
     fn is_sharded(&self) -> bool {
-        self.0.shard_count().is_some_and(|shards| shards > 1)
+        self.0.may_have_several_shards()
     }
 
     fn command_count(&self) -> u64 {
