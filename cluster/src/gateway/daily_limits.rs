@@ -102,6 +102,9 @@ impl Gateway {
         let first = directory.shards.first().map(|shard| GroupId(shard.group));
         // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
+        if let Some(caller) = Caller::current() {
+            caller.set_relies_on_single_shard(has_limit && totals_shard.is_none());
+        }
         // Check an approver here first. A rejection by the shard would end the proposal, although another user
         // could have approved it.
         let is_approval = has_daily_limits && approval == ApprovalRole::Checker;

@@ -277,11 +277,18 @@ impl Gateway {
         };
         let allowed = match decoded.as_ref().and_then(DecodedProposal::command_content) {
             Some(content) if directory.access_control.enforcement_mode() == EnforcementMode::Enforced => {
-                Box::pin(self.authorise_approval(&directory, (&proposal, &content), (&approver, &hash), call))
-                    .await?
+                Box::pin(self.authorise_approval(
+                    &directory,
+                    (&proposal, &content),
+                    (&approver, &hash, at),
+                    call,
+                ))
+                .await?
             }
             Some(_) | None => None,
         };
+        // A shard relies on this version to decide whether the approver's daily limit was reserved.
+        let grants_version = known_grants_version(&directory);
         if let Err(error) = self
             .change_access(AccessChange::ApproveProposal { id, hash, by: approver.clone(), at }, call)
             .await
@@ -312,12 +319,9 @@ impl Gateway {
             self.node_context.access_control.audit_approval(&proposal, &approver, "done", "answered");
             return Ok(AccessReply::Done { text: format!("proposal {id} approved: done") });
         };
-        let maker = Arc::new(Caller::from_approved_proposal(
-            &proposal.requester,
-            &approver,
-            known_grants_version(&directory),
-        ));
+        let maker = Arc::new(Caller::from_approved_proposal(&proposal.requester, &approver, grants_version));
         maker.set_allowance(allowed);
+        maker.set_relies_on_single_shard(Caller::take_current_reliance_on_single_shard());
         let outcome = match Box::pin(maker.run_in_scope(self.execute_approved(decoded, call))).await {
             Err(
                 error @ (ServeError::InvalidRequest(_)
@@ -353,16 +357,17 @@ impl Gateway {
         ))
     }
 
-    /// Authorises the approver of a proposal, given the hash that they reviewed. Returns any reserved allowance.
+    /// Authorises the approver of a proposal, given the hash that they reviewed and the time that the approval is
+    /// logged with. Returns any reserved allowance.
     async fn authorise_approval(
         &self,
         directory: &Directory,
         (proposal, content): (&Proposal, &CommandContent<'_>),
-        (approver, hash): (&Principal, &str),
+        (approver, hash, at): (&Principal, &str, u64),
         call: &CallContext,
     ) -> Result<Option<CommandDailyLimitShare>, ServeError> {
         // Such a proposal is not executed again, and today's totals may already include it.
-        if !matches!(proposal.status_at(self.now_ms()), "waiting" | "released") {
+        if !matches!(proposal.status_at(at), "waiting" | "released") {
             return self.check_may_decide(directory, content, approver, call).await.map(|()| None);
         }
         if hash == redacted(proposal).approval_hash() {

@@ -8,6 +8,7 @@ mod rounds;
 pub(super) use merging::TransferMerger;
 pub(super) use rounds::BatchRounds;
 
+use super::new_shards::check_daily_limit_covers_shards;
 use super::shard_parts::{ShardPart, encode_by_shard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::command_subjects::iter_packed_records;
@@ -79,6 +80,7 @@ impl Gateway {
     ) -> SubmitReply {
         let events = records.len() / RECORD_BYTES;
         let directory = self.node_context.shard_router.directory();
+        check_daily_limit_covers_shards(&directory)?;
         let creates_bank_account = kind_number == kind::CREATE_ACCOUNTS
             && iter_packed_records::<Account>(&records).any(|account| home(account.id) == Home::Everywhere);
         let reply = match &directory.shards[..] {

@@ -67,6 +67,8 @@ pub(crate) struct Caller {
     was_retried: AtomicBool,
     /// The part of a daily limit that was allotted to the caller's command.
     daily_allowance: Mutex<Option<CommandDailyLimitShare>>,
+    /// Whether the command's daily limit has no allowance because the cluster had one shard when it was authorised.
+    relies_on_single_shard: AtomicBool,
     /// The caller's identity in the ledger's log, or `None` if the log does not record callers yet.
     logged_identity: Mutex<Option<LoggedIdentity>>,
     audit_details: Mutex<AuditDetails>,
@@ -137,6 +139,7 @@ impl Caller {
             fails_fast: false,
             was_retried,
             daily_allowance,
+            relies_on_single_shard: AtomicBool::new(false),
             logged_identity,
             audit_details,
         }
@@ -198,6 +201,16 @@ impl Caller {
     /// Records the part of a daily limit that was allotted to the caller's next command.
     pub(crate) fn set_allowance(&self, allowance: Option<CommandDailyLimitShare>) {
         *self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner) = allowance;
+    }
+
+    /// Records whether the daily limit of the caller's next command is left to the cluster's only shard.
+    pub(crate) fn set_relies_on_single_shard(&self, relies: bool) {
+        self.relies_on_single_shard.store(relies, Ordering::Relaxed);
+    }
+
+    /// Returns and clears the value that [`Self::set_relies_on_single_shard`] recorded for the current task's caller.
+    pub(crate) fn take_current_reliance_on_single_shard() -> bool {
+        Self::current().is_some_and(|caller| caller.relies_on_single_shard.swap(false, Ordering::Relaxed))
     }
 
     /// Records that a shard has executed a part of the caller's command, or may have.
