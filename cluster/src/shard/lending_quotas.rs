@@ -158,12 +158,8 @@ impl LendingQuotas {
         )
     }
 
-    /// Returns the products and sandboxes that have had a round. No shard holds a grant for any other.
-    pub(crate) fn products(&self) -> impl Iterator<Item = ProductId> {
-        self.0.keys().copied()
-    }
-
-    /// Returns whether this shard uses more of a limit than the other shards' grants leave room for.
+    /// Returns whether this shard uses more of a limit than the other shards' grants leave room for. No shard holds a
+    /// grant for a product that has had no round.
     pub(crate) fn is_exceeded(&self, product: ProductId, limits: UsageLimits, usage: ProductUsage) -> bool {
         self.0.get(&product).is_some_and(|quota| {
             (0..2).any(|index| limits[index].is_some() && usage[index] > quota.reserved_usage[index])

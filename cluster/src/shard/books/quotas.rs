@@ -73,10 +73,9 @@ impl ShardLedger {
     /// Returns an empty demand for each product whose quota this shard exceeds.
     pub(crate) fn exceeded_quotas(&self) -> impl Iterator<Item = QuotaDemand> {
         let (book, quotas) = (self.storage.book(), &self.lending_quotas);
-        quotas.products().filter_map(move |product| {
+        book.limited_products().filter_map(move |product| {
             let limits = book.product_limits(product);
-            let is_exceeded =
-                limits != [None; 2] && quotas.is_exceeded(product, limits, book.product_usage(product));
+            let is_exceeded = quotas.is_exceeded(product, limits, book.product_usage(product));
             is_exceeded.then_some(QuotaDemand { product, limits, added_usage_max: [0; 2] })
         })
     }

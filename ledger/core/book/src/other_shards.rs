@@ -50,9 +50,11 @@ impl Book {
 
     /// Returns whether any product has such a limit.
     pub fn has_product_limits(&self) -> bool {
-        self.loans.products.values().any(|versions| {
-            let limits = &versions.current().limits;
-            limits.exposure.is_some() || limits.borrowers.is_some()
-        })
+        !self.loans.limited_products.is_empty()
+    }
+
+    /// Returns the products that have such a limit, in id order.
+    pub fn limited_products(&self) -> impl Iterator<Item = ProductId> {
+        self.loans.limited_products.iter().copied()
     }
 }

@@ -69,6 +69,8 @@ impl ProductVersions {
 #[derive(Default)]
 pub struct Loans {
     pub(crate) products: BTreeMap<ProductId, ProductVersions>,
+    /// The products whose current version limits the total exposure or the number of borrowers. Derived from `products`.
+    pub(crate) limited_products: BTreeSet<ProductId>,
     /// The set of product bits in use: the part of a control account's id that identifies its product.
     pub(crate) control_account_product_bits: BTreeSet<u64>,
     /// Products that were not activated because an account already exists with the id of one of their control
@@ -362,6 +364,11 @@ impl Loans {
         entry.has_rate_changes |=
             product.pricing.floating_rate.is_some() || product.pricing.repricing.is_some();
         entry.versions.push(product.clone());
+        if product.limits.exposure.is_some() || product.limits.borrowers.is_some() {
+            self.limited_products.insert(product.id);
+        } else {
+            self.limited_products.remove(&product.id);
+        }
         Some(())
     }
 
