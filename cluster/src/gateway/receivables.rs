@@ -22,6 +22,7 @@ use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::home::{Home, home};
+use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
@@ -359,23 +360,39 @@ impl Gateway {
         }
     }
 
-    /// Value-dates each due payment to the day at whose end the debtor's shard requested it, as within a
-    /// single shard. It is posted later, by which time more days may have been closed. Accounts that earn no
-    /// interest need no value date, and the interest of a closed month does not change.
-    async fn set_value_dates(&self, paid: Vec<&Transfer>, call: &CallContext) -> Result<(), ServeError> {
-        let claims: BTreeSet<u128> = paid.iter().map(|payment| payment.user_data_128).collect();
+    /// Returns the value dates of the receivable payments that do not carry one, by transfer id. Such payments
+    /// were requested before behaviour version 6.
+    async fn look_up_missing_value_dates(
+        &self,
+        paid: &[&Transfer],
+        call: &CallContext,
+    ) -> Result<BTreeMap<u128, Day>, ServeError> {
+        let claims: BTreeSet<u128> = paid
+            .iter()
+            .filter(|payment| matches!(payment.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE))
+            .filter(|payment| explicit_value_date(payment).is_none())
+            .map(|payment| payment.user_data_128)
+            .collect();
         if claims.is_empty() {
-            return Ok(());
+            return Ok(BTreeMap::new());
         }
         let claims = report_query::Receivables(claims.into_iter().collect());
         let found = self.run_unfiltered_report(claims, &call.with_leader_only_reads()).await?;
         let assignments = found.into_iter().flatten().flat_map(|claim| claim.handovers);
         let day = |document: AssignmentResponse| Some((document.id.parse().ok()?, Day::parse(&document.on)?));
-        let days: BTreeMap<u128, Day> = assignments.filter_map(day).collect();
+        Ok(assignments.filter_map(day).collect())
+    }
+
+    /// Value-dates each amount due and each remainder to the day at whose end a shard requested it, as within a
+    /// single shard. It is posted later, by which time more days may have been closed. Accounts that earn no
+    /// interest need no value date, and the interest of a closed month does not change.
+    async fn set_value_dates(&self, paid: Vec<&Transfer>, call: &CallContext) -> Result<(), ServeError> {
+        let days = self.look_up_missing_value_dates(&paid, call).await?;
         let directory = self.node_context.shard_router.directory();
         let mut orders = Vec::new();
         for payment in paid {
-            let Some(value_on) = days.get(&payment.id.get()).copied() else { continue };
+            let value_on = explicit_value_date(payment).or_else(|| days.get(&payment.id.get()).copied());
+            let Some(value_on) = value_on else { continue };
             for account_id in [payment.debit_account_id, payment.credit_account_id] {
                 let Home::Slot(slot) = home(account_id) else { continue };
                 let Some(group) = directory.shard_of_slot(slot) else { continue };
@@ -385,6 +402,9 @@ impl Gateway {
                     AgreementOperation { account_id, effective_on: BusinessDate::default(), act: action };
                 orders.push((group, order));
             }
+        }
+        if orders.is_empty() {
+            return Ok(());
         }
         let encode = |orders| AgreementCommand::Orders(orders).encode();
         self.submit_routed_commands(orders, kind::AGREEMENTS, encode, call).await.map(drop)
@@ -422,13 +442,11 @@ impl Gateway {
                 }),
             });
         }
+        let is_posted = |payment: &&Transfer| payments.get(&payment.id.get()).copied().is_some_and(is_paid);
+        self.set_value_dates(due.iter().filter(is_posted).collect(), call).await?;
         if orders.is_empty() {
             return Ok(payments);
         }
-        let is_due =
-            |payment: &&Transfer| matches!(payment.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE);
-        let is_posted = |payment: &&Transfer| payments.get(&payment.id.get()).copied().is_some_and(is_paid);
-        self.set_value_dates(due.iter().filter(is_due).filter(is_posted).collect(), call).await?;
         let body = Bytes::from(AgreementCommand::Orders(orders).encode());
         self.submit_to_shard(group, kind::AGREEMENTS, body, call).await?;
         Ok(payments)

@@ -99,6 +99,57 @@ async fn cross_shard_remainder_is_paid_once_and_leaves_held_funds() {
     clusters.stop().await;
 }
 
+/// Starts on 19 May with a payer who has `amount` and a payee who has nothing. Both are deposits that earn 10 %,
+/// posted monthly, and the first split separates them.
+async fn start_with_deposits(amount: u128) -> (SingleAndShardedClusters, [AccountId; 2]) {
+    let [payer, payee] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &[payer], amount).await;
+    open_account(&mut clusters, payee, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS).await;
+    run(&mut clusters, day_end("2026-05-18")).await;
+    let product = r#"{"op":"put_deposit_product","id":301,"ledger":156,"annual_rate":"10","posting":{"every":"month"}}"#;
+    run(&mut clusters, product.to_owned()).await;
+    for account in [payer, payee] {
+        run(&mut clusters, format!(r#"{{"op":"open_deposit","account_id":"{account}","product_id":301}}"#))
+            .await;
+    }
+    (clusters, [payer, payee])
+}
+
+/// 365,000.00 earns 100.00 a day: on 19 May for the payer, and from 20 to 31 May for the payee.
+#[tokio::test(flavor = "multi_thread")]
+async fn cross_shard_remainder_earns_interest_from_the_last_day_of_its_rule() {
+    for first_closed_day in [19, 31] {
+        let (mut clusters, [payer, payee]) = start_with_deposits(36_500_000).await;
+        let rule =
+            format!(r#"{{"op":"set_rule","account_id":"{payer}","until":"2026-05-20","rest_to":"{payee}"}}"#);
+        run(&mut clusters, rule).await;
+        clusters.add_shard(2).await;
+        for day in first_closed_day..=31 {
+            run(&mut clusters, day_end(&format!("2026-05-{day}"))).await;
+        }
+        assert_balance(&clusters, payer, 10_000).await;
+        assert_balance(&clusters, payee, 36_620_000).await;
+        clusters.stop().await;
+    }
+}
+
+/// 365,000.00 earns 100.00 a day: from 19 to 30 May for the debtor, and on 31 May for the supplier. June adds
+/// 30 days on 1,200.00 and on 365,100.00.
+#[tokio::test(flavor = "multi_thread")]
+async fn receivable_due_on_the_last_day_of_an_interest_period_earns_that_day() {
+    let (mut clusters, [debtor, supplier]) = start_with_deposits(36_500_000).await;
+    run(&mut clusters, confirm_receivable_request(5, debtor, supplier, 36_500_000, "2026-05-31")).await;
+    clusters.add_shard(2).await;
+    for (through, balances) in [("2026-05-31", [120_000, 36_510_000]), ("2026-06-30", [120_986, 36_810_082])]
+    {
+        run(&mut clusters, day_end(through)).await;
+        for (account, balance) in [debtor, supplier].into_iter().zip(balances) {
+            assert_balance(&clusters, account, balance).await;
+        }
+    }
+    clusters.stop().await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn bank_account_pays_its_remainder_to_another_shard() {
     let (fund, payee) = (AccountId::new(BANK.get() + 1), customer_on_shard(2, 2, 0));

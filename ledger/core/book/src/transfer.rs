@@ -12,6 +12,8 @@ pub const BACKDATED_ENTRY_CODE: u16 = 9_903;
 pub const EXCHANGE_CODE: u16 = 9_902;
 /// The `user_data_128` of all backdated entries, which lets an index find them: the bytes of `fen late`.
 pub const BACKDATED_ENTRY_USER_DATA_MARKER: u128 = 0x6665_6e20_6c61_7465;
+/// The code of the transfer that moves the remaining balance when a rule ends.
+pub const RULE_REMAINDER_TRANSFER_CODE: u16 = 9_411;
 /// The code of the transfer that pays a holder when a claim is due.
 pub const CLAIM_DUE_PAYMENT_CODE: u16 = 9_421;
 /// The code of the transfer by which a party liable under recourse pays a part's holder.

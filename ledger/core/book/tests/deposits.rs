@@ -3,6 +3,7 @@
 
 mod bank_postings;
 mod certificates;
+mod day_end_payments;
 mod scenarios;
 
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};

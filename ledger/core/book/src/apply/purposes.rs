@@ -250,7 +250,8 @@ impl Book {
 
     /// Transfers the remaining balance of accounts whose rule has expired, up to the given budget, and
     /// returns the budget consumed. Held or reserved funds stay and are checked again at each day-end until they
-    /// can be moved. A payment to another shard ends the chunk, so that the gateway makes it before the next one.
+    /// can be moved. Interest that this day-end posts to the account is moved by the next one. A payment to
+    /// another shard ends the chunk, so that the gateway makes it before the next one.
     pub(crate) fn transfer_expired_rule_balances(
         &mut self,
         starting_day: Day,
@@ -277,7 +278,9 @@ impl Book {
                     .get(slot)
                     .map_or(0, AccountRestrictions::total_held)
                     .min(remainder);
-                is_deferred = held > 0 || !account.debits_pending.is_zero();
+                let awaits_interest = self.behaviour().posts_interest_after_day_end_payments()
+                    && self.deposits.has_posting_due_by(slot, starting_day);
+                is_deferred = held > 0 || !account.debits_pending.is_zero() || awaits_interest;
                 remainder = remainder.saturating_sub(held);
             }
             // The transfer is attempted only once, whatever the result, so an account that rejects it cannot
@@ -295,7 +298,11 @@ impl Book {
                 continue;
             };
             if self.behaviour().pays_remainders_across_shards() && self.accounts.slot_of(to).is_none() {
-                let payment = SpendingRuleRemainderPayment { from: slot, to, amount: Amount::new(remainder) };
+                let value_on = starting_day
+                    .plus_days(-1)
+                    .filter(|_| self.behaviour().value_dates_cross_shard_remainders());
+                let payment =
+                    SpendingRuleRemainderPayment { from: slot, to, amount: Amount::new(remainder), value_on };
                 let is_part = counts_queued && home(account.id) == Home::Everywhere;
                 let part = self.accounts.served_hash_slots.as_deref().filter(|_| is_part);
                 let id = remainder_payment_id(account.id, part, starting_day);

@@ -301,6 +301,12 @@ impl Deposits {
         Some(index)
     }
 
+    /// Returns whether an account is a deposit with a posting due by the given day.
+    pub(crate) fn has_posting_due_by(&self, slot: AccountSlot, by: Day) -> bool {
+        let due_on = self.index_of_account(slot).map(|index| self.record(index).next_processing_day);
+        due_on.is_some_and(|on| on != NO_PROCESSING_DAY && on <= by.number())
+    }
+
     /// Returns the next deposits with a posting due by the given day, for prefetching.
     pub(crate) fn deposits_due_by(&self, by: Day) -> impl Iterator<Item = u32> {
         self.day_end_schedule.iter().take_while(move |(on, _)| *on <= by.number()).map(|(_, index)| *index)

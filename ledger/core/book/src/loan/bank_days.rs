@@ -12,8 +12,8 @@
 
 use crate::quantity::{BusinessDate, NANOSECONDS_PER_SECOND, Timestamp};
 use crate::transfer::{
-    BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, Transfer,
-    VALUE_DATE_USER_DATA_MARKER,
+    BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE,
+    RULE_REMAINDER_TRANSFER_CODE, Transfer, VALUE_DATE_USER_DATA_MARKER,
 };
 use fen_terms::Day;
 
@@ -39,14 +39,15 @@ fn end_of_calendar_day(day: Day) -> Timestamp {
 }
 
 /// Returns a transfer's explicit value date. Loan transfers, backdated entries and cross-shard payments of
-/// receivables have one. A plain transfer takes effect on its booking date.
+/// receivables and remainders have one. A plain transfer takes effect on its booking date.
 pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
     use super::codes::{DAY_END_CODE, EVENT_CODE};
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
     let is_late =
         record.code.get() == BACKDATED_ENTRY_CODE && record.user_data_128 == BACKDATED_ENTRY_USER_DATA_MARKER;
-    let is_due = matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE)
-        && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER;
+    let is_due =
+        matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
+            && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER;
     let is_explicit = (is_loan_transfer || is_late || is_due) && record.user_data_32 != 0;
     if is_explicit { Day::from_number(record.user_data_32.cast_signed()) } else { None }
 }

@@ -17,10 +17,9 @@ pub mod register;
 pub mod rule;
 
 use crate::quantity::{AccountId, Code, Timestamp, TransferId};
-pub use crate::transfer::{BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER};
-
-/// The code of the transfer that moves the remaining balance when a rule ends.
-pub const RULE_REMAINDER_TRANSFER_CODE: u16 = 9_411;
+pub use crate::transfer::{
+    BACKDATED_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER, RULE_REMAINDER_TRANSFER_CODE,
+};
 
 /// The payee of a transfer, when that payee is on another shard.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

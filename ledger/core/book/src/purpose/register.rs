@@ -60,6 +60,8 @@ pub(crate) struct SpendingRuleRemainderPayment {
     pub(crate) from: AccountSlot,
     pub(crate) to: AccountId,
     pub(crate) amount: Amount,
+    /// The day at whose end the payment was queued. `None` before behaviour version 6.
+    pub(crate) value_on: Option<Day>,
 }
 
 impl AccountRestrictions {
@@ -227,6 +229,11 @@ impl AccountRestrictionRegister {
             writer.u128(remainder.to.get());
             writer.amount(remainder.amount);
         });
+        if self.cross_shard_remainders.values().any(|remainder| remainder.value_on.is_some()) {
+            for remainder in self.cross_shard_remainders.values() {
+                writer.optional(remainder.value_on, FieldWriter::day);
+            }
+        }
     }
 
     fn read_fields_added_later(&mut self, reader: &mut FieldReader<'_>) -> Option<()> {
@@ -242,8 +249,13 @@ impl AccountRestrictionRegister {
         self.cross_shard_remainders = reader.map(|reader| {
             let id = TransferId::new(reader.u128()?);
             let (from, to) = (AccountSlot::new(reader.u32()?), reader.account()?);
-            Some((id, SpendingRuleRemainderPayment { from, to, amount: reader.amount()? }))
+            Some((id, SpendingRuleRemainderPayment { from, to, amount: reader.amount()?, value_on: None }))
         })?;
+        if !reader.has_only_zeros() {
+            for remainder in self.cross_shard_remainders.values_mut() {
+                remainder.value_on = reader.optional(FieldReader::day)?;
+            }
+        }
         Some(())
     }
 
@@ -316,3 +328,23 @@ fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions
 pub use self::{
     AccountHold as Held, AccountRestrictionRegister as Purposes, AccountRestrictions as Standing,
 };
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn queued_remainders_are_restored_with_their_value_dates() {
+        let day = Day::parse("2026-05-20");
+        for value_dates in [[None, None], [None, day], [day, None]] {
+            let mut register = AccountRestrictionRegister::default();
+            for (id, value_on) in [1, 2].into_iter().zip(value_dates) {
+                let (from, to, amount) = (AccountSlot::new(3), AccountId::new(4), Amount::new(5));
+                let payment = SpendingRuleRemainderPayment { from, to, amount, value_on };
+                register.cross_shard_remainders.insert(TransferId::new(id), payment);
+            }
+            let restored = AccountRestrictionRegister::restore(&register.to_bytes()).unwrap();
+            assert_eq!(restored.cross_shard_remainders, register.cross_shard_remainders);
+        }
+    }
+}

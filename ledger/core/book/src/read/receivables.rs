@@ -85,6 +85,8 @@ impl Book {
                 debit_account_id: account.id,
                 credit_account_id: remainder.to,
                 amount: remainder.amount,
+                user_data_64: remainder.value_on.map_or(0, |_| VALUE_DATE_USER_DATA_MARKER),
+                user_data_32: remainder.value_on.map_or(0, |day| day.number().cast_unsigned()),
                 ledger: account.ledger,
                 code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
                 flags: TransferFlags::BALANCING_DEBIT,

@@ -208,8 +208,8 @@ impl Book {
         core::iter::successors(first, move |end| running.end_after(end.to))
     }
 
-    /// Runs sweeps, posts the amounts due before a day starts, and detects dormant deposits, within one
-    /// shared limit on the number of deposits. Returns how many were processed.
+    /// Posts the amounts due before a day starts, and detects dormant deposits, within one shared limit on
+    /// the number of deposits. Returns how many were processed.
     pub(crate) fn run_deposit_day_end(
         &mut self,
         next_day: Day,
@@ -218,7 +218,7 @@ impl Book {
         prefetch: &Prefetch,
     ) -> usize {
         let Some(yesterday) = next_day.plus_days(-1) else { return 0 };
-        let mut count = self.execute_due_balance_sweeps(next_day, budget, timestamp, prefetch);
+        let mut count = 0_usize;
         let mut prefetched = 0_usize;
         while count < budget {
             if prefetched == 0 {

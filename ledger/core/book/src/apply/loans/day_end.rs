@@ -81,20 +81,7 @@ impl Book {
             if self.loans.earliest_processing_day().is_some_and(|next| next <= day) {
                 continue;
             }
-            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, &mut timestamp, prefetch));
-            budget = budget.saturating_sub(self.transfer_expired_rule_balances(
-                day,
-                budget,
-                &mut timestamp,
-                prefetch,
-            ));
-            budget = budget.saturating_sub(self.collect_receivables(
-                day,
-                budget,
-                (&mut timestamp, last),
-                prefetch,
-            ));
-            budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, &mut timestamp));
+            budget = self.run_day_end_for_accounts(day, budget, (&mut timestamp, last), prefetch);
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
                 self.loans.earliest_processing_day(),
@@ -133,6 +120,32 @@ impl Book {
         };
         self.begin_business_date(target, before);
         reply(self, LoanStatus::Created, true, loans)
+    }
+
+    /// Makes the payments and interest postings that are due before `day` starts, and returns the remaining
+    /// budget. An unfinished step leaves no budget, so the order of the steps does not depend on the chunk size.
+    ///
+    /// Interest comes last, because it is calculated from closing balances that the other steps change.
+    fn run_day_end_for_accounts(
+        &mut self,
+        day: Day,
+        mut budget: usize,
+        (timestamp, last): (&mut Timestamp, Timestamp),
+        prefetch: &Prefetch,
+    ) -> usize {
+        let posts_interest_last = self.behaviour().posts_interest_after_day_end_payments();
+        budget = budget.saturating_sub(self.execute_due_balance_sweeps(day, budget, timestamp, prefetch));
+        if !posts_interest_last {
+            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, timestamp, prefetch));
+        }
+        budget = budget.saturating_sub(self.transfer_expired_rule_balances(day, budget, timestamp, prefetch));
+        budget =
+            budget.saturating_sub(self.collect_receivables(day, budget, (&mut *timestamp, last), prefetch));
+        budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, timestamp));
+        if posts_interest_last {
+            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, timestamp, prefetch));
+        }
+        budget
     }
 
     /// Skips idle days by advancing the business date to the day before `day`. The postings that start `day`
