@@ -17,6 +17,7 @@ use crate::lookup::{accounts_of, customer_of, sealed_transfers};
 use crate::past::HistorySource;
 use crate::statement::{LINES_MAX, Period, StatementQuery, period_timestamp_range, statement};
 use fen_book::clearing::to_submitted_transfer;
+use fen_book::home::home;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Book, Code, LedgerCode, QueryFilter,
     TimeoutSeconds, Timestamp, Transfer, TransferFlags, TransferId,
@@ -130,7 +131,7 @@ impl TransferSearch {
     /// Returns whether a transfer matches. A cross-shard transfer is returned by the payer's shard, and by
     /// the payee's shard if the search names the payee's account.
     pub fn matches(&self, transfer: &Transfer) -> bool {
-        let names_account = self.account_id.or(self.debit_account_id).or(self.credit_account_id).is_some();
+        let names_account = self.named_accounts().next().is_some();
         if transfer.flags.contains(TransferFlags::FROM_OTHER_SHARD) && !names_account {
             return false;
         }
@@ -152,6 +153,15 @@ impl TransferSearch {
             && transfer.flags.contains(self.flags)
             && !transfer.flags.intersects(self.flags_without)
             && self.timestamp.contains(&transfer.timestamp)
+    }
+
+    /// Returns the first customer's account that the search names. Its entries include every match.
+    pub fn customer_account(&self) -> Option<AccountId> {
+        self.named_accounts().find(|account| home(*account).slot().is_some())
+    }
+
+    fn named_accounts(&self) -> impl Iterator<Item = AccountId> {
+        [self.account_id, self.debit_account_id, self.credit_account_id].into_iter().flatten()
     }
 
     fn capped_limit(&self) -> u32 {
@@ -380,7 +390,7 @@ pub fn transfers(history: &impl HistorySource, search: &TransferSearch) -> Ledge
     if search.matches_nothing() {
         return Ok(FoundTransfers::default());
     }
-    let account = search.account_id.or(search.debit_account_id).or(search.credit_account_id);
+    let account = search.customer_account().or_else(|| search.named_accounts().next());
     if let Some(account) = account {
         return search_account_entries(history, account, search);
     }

@@ -7,7 +7,7 @@
 //! **Invariants.** Consecutive pages return every record exactly once. Each shard's part of an export
 //! reflects a single point in time: when the first page was requested.
 
-use super::transfer_search::search_transfers;
+use super::transfer_search::search_responding_shards;
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
@@ -200,16 +200,16 @@ impl Gateway {
     }
 
     /// Returns every transfer with an id. It uses the id index, and leaves out shards that do not respond in time once it
-    /// has a match, because a reversal depends on it.
+    /// has a match, because a reversal depends on it. Also returns an error message for each such shard.
     async fn transfers_with_id(
         &self,
         id: TransferId,
         call: &CallContext,
-    ) -> Result<Vec<(SearchCursor, wire::Transfer)>, ServeError> {
+    ) -> Result<(Vec<(SearchCursor, wire::Transfer)>, Vec<String>), ServeError> {
         let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
         let (router, ids) = (&self.node_context.shard_router, [id]);
-        let matches =
-            search_transfers(router, &ids, is_payers, DUPLICATE_TRANSFER_WAIT, call.deadline).await?;
+        let (matches, omitted) =
+            search_responding_shards(router, &ids, is_payers, DUPLICATE_TRANSFER_WAIT, call.deadline).await?;
         let mut found: Vec<(SearchCursor, wire::Transfer)> = Vec::new();
         for (group, record) in matches.into_iter().flatten() {
             let transfer = records::encode_transfer(&to_submitted_transfer(&record));
@@ -218,7 +218,8 @@ impl Gateway {
                 found.push((SearchCursor { timestamp: transfer.timestamp, shard: group.0 }, transfer));
             }
         }
-        Ok(found)
+        let errors = omitted.iter().map(|group| format!("shard {}: not searched: no response", group.0));
+        Ok((found, errors.collect()))
     }
 
     pub(crate) async fn search_transfers(
@@ -229,23 +230,39 @@ impl Gateway {
         Self::set_audit_subject(|| describe_transfer_search(&request));
         let scope = self.caller_reading_scope(Operation::Search);
         if let Some(id) = only_searched_id(&request).filter(|_| !call.allows_replica_reads) {
-            let mut found = self.transfers_with_id(id, call).await?;
+            let (mut found, errors) = self.transfers_with_id(id, call).await?;
             if let Some(scope) = &scope {
                 found.retain(|(_, transfer)| scope.allows_transfer(transfer));
             }
             let (transfers, next) = paginate_results(found, request.newest_first, request.limit);
-            return Ok(wire::FoundTransfers { transfers, next, faults: Vec::new() });
+            return Ok(wire::FoundTransfers { transfers, next, faults: errors });
         }
         if let Some(scope) = &scope {
             request.ledger = scope.resolve_ledger_range(request.ledger)?;
         }
         let last = SearchCursor::parse(&request.after)?;
-        let query_for_shard = |shard| {
+        let (search, _period) =
+            search::decode_transfer_search(&request).map_err(ServeError::invalid_input)?;
+        let customer = search.customer_account();
+        let customer_shard = match customer {
+            Some(account) => self.home_shards(account.get())?.first().copied(),
+            None => None,
+        };
+        let query_for_shard = |shard: u32| {
+            // A customer's records keep their timestamps if a split moves the customer between two pages.
+            let shard = customer.and(last).map_or(shard, |last| last.shard);
             let after = SearchCursor::start_timestamp_for_shard(last, shard, request.newest_first);
             ShardQuery::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
         };
+        let responses = self.query_each_shard(customer_shard, &query_for_shard, call).await?;
+        if let Some((account, group)) = customer.zip(customer_shard) {
+            // A shard finds nothing for a customer who has moved, because earlier releases search all shards. This
+            // lookup returns `Busy` in that case.
+            let ids = wire::Ids { ids: records::u128_to_wire(account.get()).into_iter().collect() };
+            self.read_shard(group, &ShardQuery::Accounts(ids), call).await?;
+        }
         let (mut found, mut errors) = (Vec::new(), Vec::new());
-        for (shard, response) in self.query_each_shard(None, &query_for_shard, call).await? {
+        for (shard, response) in responses {
             let part: wire::FoundTransfers = peer_request::decode_message(response)?;
             errors.extend(part.faults.iter().map(|error| format!("shard {shard}: {error}")));
             let with_position =

@@ -26,8 +26,11 @@ use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::{ErrorDetail, ServeError};
-use crate::join::try_join_all;
-use crate::peer_request::cut::{CutRequest, InFlightTransfer, InFlightTransfers, ShardStateAtCut};
+use crate::join::{join_all, try_join_all};
+use crate::node::router::gather::require_all_shard_results;
+use crate::peer_request::cut::{
+    CutRequest, InFlightTransfer, InFlightTransfers, PastDayRequest, ShardStateAtCut,
+};
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::cut::sum_by_ledger;
 use crate::shard::kind;
@@ -35,7 +38,7 @@ use bytes::Bytes;
 use fen_api::records::{self, u128_from_wire, u128_to_wire};
 use fen_api::{ErrorCause, reports, wire};
 use fen_book::clearing::is_clearing;
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, SLOTS, Slot, Slots, home};
 use fen_book::{AccountId, Amount, Behaviour, EVENTS_MAX};
 use fen_ledger::reports::TrialBalanceLine;
 use fen_raft::GroupId;
@@ -43,6 +46,7 @@ use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
+use zerocopy::IntoBytes;
 
 /// The lead time of the first attempt to read accounts: how far in the future the cut is. It must cover one
 /// request to a shard's leader.
@@ -118,19 +122,50 @@ impl Gateway {
             Some(_past_day) => None,
         };
         let Some(cut) = cut else {
-            let mut parts = self.query_all_shards_and_decode(&query, call).await?;
+            let directory = self.node_context.shard_router.directory();
+            let is_upgraded = Behaviour::new(directory.behaviour_version).reads_consistent_cuts();
+            let mut parts = match request.as_of.filter(|_| is_upgraded) {
+                Some(day) => self.past_general_ledger_parts(&directory, day, call).await?,
+                None => self.query_all_shards_and_decode(&query, call).await?,
+            };
             // Clearing accounts are netted only once the cluster is upgraded, so that until then nodes of all
             // releases report the same lines. A day that was closed before the upgrade keeps its original
             // amounts.
-            let directory = self.node_context.shard_router.directory();
             let is_final = request.as_of.is_some_and(|day| Some(day) <= directory.last_gross_clearing_day);
-            if Behaviour::new(directory.behaviour_version).reads_consistent_cuts() && !is_final {
+            if is_upgraded && !is_final {
                 net_clearing_accounts(&mut parts);
             }
             return Ok(parts);
         };
         let part = |part: ShardStateAtCut| wire::ShardGeneralLedger { lines: part.lines, own: part.accounts };
         Ok(cut.into_iter().map(|(group, cut_part)| (group, part(cut_part))).collect())
+    }
+
+    /// Returns each shard's part of the trial balance of a past day. One version of the directory assigns all
+    /// slots, so each customer is counted once, even during a split.
+    async fn past_general_ledger_parts(
+        &self,
+        directory: &Directory,
+        day: i32,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
+        let mut reads = Vec::with_capacity(directory.shards.len());
+        for shard in &directory.shards {
+            let (group, mut slots) = (GroupId(shard.group), Slots::NONE);
+            for slot in (0..SLOTS).filter_map(Slot::from_number) {
+                if directory.shard_of_slot(slot) == Some(group) {
+                    slots.add(slot.number());
+                }
+            }
+            let query =
+                ShardQuery::PastGeneralLedger(PastDayRequest { day, slots: slots.as_bytes().to_vec() });
+            reads.push(async move { self.read_shard(group, &query, call).await.map(|part| (group, part)) });
+        }
+        if reads.is_empty() {
+            return Err(super::not_bootstrapped_error());
+        }
+        let responses = require_all_shard_results(join_all(reads).await)?.into_iter();
+        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
     }
 
     /// Returns each shard's part of the totals by ledger.

@@ -19,6 +19,17 @@ pub struct CutRequest {
     pub accounts: Vec<wire::Uint128>,
 }
 
+/// Requests a shard's part of the trial balance at the end of a business date.
+#[derive(Clone, PartialEq, Message)]
+pub struct PastDayRequest {
+    /// The business date, in days since 1970-01-01.
+    #[prost(int32, tag = "1")]
+    pub day: i32,
+    /// The slots that the cluster directory assigns to the shard, as the bytes of [`fen_book::home::Slots`].
+    #[prost(bytes = "vec", tag = "2")]
+    pub slots: Vec<u8>,
+}
+
 /// A shard's state at a cut.
 #[derive(Clone, PartialEq, Message)]
 pub struct ShardStateAtCut {

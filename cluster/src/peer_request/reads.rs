@@ -4,7 +4,7 @@
 //! client's message. Released nodes use an earlier protocol that identifies queries by number. Those numbers
 //! stay next to the names for as long as upgrades from such nodes are supported.
 
-use super::cut::{CutRequest, InFlightTransfers};
+use super::cut::{CutRequest, InFlightTransfers, PastDayRequest};
 use super::decode_request_message;
 use super::error::PeerRequestError;
 use bytes::{Buf as _, BufMut as _, Bytes, BytesMut};
@@ -209,6 +209,8 @@ queries! {
     Quick IsDuplicate(preview: wire::PackedLoanCommand);
     /// Returns [`wire::ShardGeneralLedger`].
     BlocksStateMachine GeneralLedger(request: wire::GeneralLedgerRequest) = 79;
+    /// The same for a past day, with the customers of the given slots. Since behaviour version 6.
+    BlocksStateMachine PastGeneralLedger(request: PastDayRequest);
     /// Accounts at a consistent cut. Returns a [`ShardStateAtCut`](super::cut::ShardStateAtCut).
     Slow AccountsAtCut(request: CutRequest);
     /// The same for the sums by ledger and code.

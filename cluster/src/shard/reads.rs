@@ -19,6 +19,7 @@ mod security;
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 
 use crate::error::ServeError;
+use crate::peer_request::cut::PastDayRequest;
 use crate::peer_request::local_responses::respond_with_json;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
@@ -33,7 +34,7 @@ use bytes::Bytes;
 use fen_access::Principal;
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, Slots, home};
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Account, AccountId, Amount, Book, CreateTransferStatus, EVENTS_MAX, Transfer, TransferId};
 use fen_json::report::Report;
@@ -43,7 +44,7 @@ use futures_util::future::BoxFuture;
 use prost::Message;
 use std::any::Any;
 
-use zerocopy::IntoBytes;
+use zerocopy::{FromBytes, IntoBytes};
 
 /// Maximum number of ids per lookup.
 const IDS_PER_LOOKUP_MAX: usize = EVENTS_MAX;
@@ -171,7 +172,8 @@ impl ShardReader<'_> {
             ShardQuery::Reservations(ids) => self.read_reservations(ids).boxed(),
             ShardQuery::Authorisation(preview) => self.preview_authorisation(preview).boxed(),
             ShardQuery::IsDuplicate(preview) => self.preview_duplicate(preview).boxed(),
-            ShardQuery::GeneralLedger(request) => self.read_general_ledger(request).boxed(),
+            ShardQuery::GeneralLedger(request) => self.read_general_ledger(request.as_of, None).boxed(),
+            ShardQuery::PastGeneralLedger(request) => self.read_past_general_ledger(request).boxed(),
             ShardQuery::AccountsAtCut(request) => {
                 self.read_at_consistent_cut(request, ConsistentReadContent::RequestedAccounts).boxed()
             }
@@ -209,6 +211,12 @@ impl ShardReader<'_> {
         read: impl FnOnce(&ShardMachine) -> T + Send + 'static,
     ) -> Result<Bytes, ServeError> {
         Ok(encode_protobuf(&self.read_state(read).await?))
+    }
+
+    async fn read_past_general_ledger(&self, request: PastDayRequest) -> Result<Bytes, ServeError> {
+        let slots = Slots::read_from_bytes(&request.slots)
+            .map_err(|_| ServeError::invalid_input("wrong number of slots"))?;
+        self.read_general_ledger(Some(request.day), Some(slots)).await
     }
 
     async fn read_receivable_payments(&self) -> Result<Bytes, ServeError> {

@@ -49,12 +49,20 @@ pub(crate) struct ShardHistoryStart {
     /// The timestamp of the last record before the split.
     #[serde(rename = "last_stamp")]
     pub(crate) last_inherited_timestamp: u64,
-    /// An unused timestamp that precedes all timestamps assigned by this shard.
+    /// An unused timestamp that precedes all timestamps assigned by this shard. Imported records may be older.
     #[serde(rename = "since")]
     pub(crate) start_timestamp: u64,
 }
 
 impl ShardHistoryStart {
+    /// Returns the earliest timestamp that one of the shard's own transfers can have, or zero if it inherited none.
+    pub(crate) fn first_own_timestamp(&self) -> Timestamp {
+        match self.last_inherited_timestamp {
+            0 => Timestamp::ZERO,
+            last => Timestamp::new(last.saturating_add(1)),
+        }
+    }
+
     /// Returns the position at which the shard's change feed starts.
     pub(crate) fn feed_start_position(&self) -> FeedPosition {
         FeedPosition::after(
@@ -166,7 +174,24 @@ impl SlotOwnership {
     }
 
     /// Returns whether this shard reports an account as of a timestamp.
-    pub(crate) fn reports_account_at(&self, account: AccountId, at: Timestamp) -> bool {
+    ///
+    /// With `assigned_slots`, it reports their customers at any time, because only a customer's current shard has
+    /// the transfers that were imported after a split with earlier timestamps. Without them, the time of the
+    /// split determines the shard, as nodes before behaviour version 6 expect.
+    pub(crate) fn reports_account_at(
+        &self,
+        account: AccountId,
+        at: Timestamp,
+        assigned_slots: Option<&Slots>,
+    ) -> bool {
+        if let Some(assigned_slots) = assigned_slots {
+            return match home(account) {
+                Home::Slot(slot) => assigned_slots.has(slot),
+                Home::Everywhere | Home::Inherited => {
+                    self.own_history_start.is_none_or(|start| at >= start.first_own_timestamp())
+                }
+            };
+        }
         if self.own_history_start.is_some_and(|shard_split| at.get() < shard_split.start_timestamp) {
             return false;
         }
@@ -177,7 +202,9 @@ impl SlotOwnership {
     }
 
     fn epoch_at(&self, at: Timestamp) -> Option<&ReportingEpoch> {
-        self.reporting_epochs.iter().rev().find(|epoch| epoch.start_timestamp <= at.get())
+        let started = self.reporting_epochs.iter().rev().find(|epoch| epoch.start_timestamp <= at.get());
+        // A child's first epoch also covers the transfers that it imported with timestamps before the split.
+        started.or_else(|| self.own_history_start.and(self.reporting_epochs.first()))
     }
 
     /// Returns the share of an account's balances that this shard reports.

@@ -21,7 +21,6 @@ fn settled_clearing_totals(
 ) -> LedgerResult<ClearingAccountTotals> {
     let mut sums = tally.lock_sums();
     let totals = sums.entry((account_id, begin)).or_default();
-    // No record has the start timestamp itself.
     let (period, direction) = (Period::Stamps { min: begin, max: end }, Direction::OldestFirst);
     loop {
         let after = totals.last_included_entry;

@@ -71,8 +71,8 @@ pub(super) fn restrict_period(
     }
     let (min, max) =
         booking_timestamp_bounds(past, period)?.ends().unwrap_or((Timestamp::ZERO, Timestamp::MAX));
-    // No record has the start timestamp itself.
-    Ok(Period::Stamps { min: min.max(begin), max: max.max(begin) })
+    // A period that ends earlier becomes the empty range at `begin`, which has the balances at that time.
+    Ok(Period::Stamps { min: min.max(begin), max: max.max(Timestamp::new(begin.get() - 1)) })
 }
 
 impl ShardHistory<'_> {
@@ -101,9 +101,7 @@ impl ShardReader<'_> {
         let shard_split = self.proposer.group().read_local(|machine| {
             machine.books().slot_ownership().and_then(|slot_ownership| slot_ownership.own_history_start)
         });
-        Ok(shard_split
-            .await?
-            .map_or(Timestamp::ZERO, |shard_split| Timestamp::new(shard_split.start_timestamp)))
+        Ok(shard_split.await?.map_or(Timestamp::ZERO, |shard_split| shard_split.first_own_timestamp()))
     }
 
     /// Runs a history query.

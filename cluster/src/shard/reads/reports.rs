@@ -10,7 +10,7 @@ use bytes::Bytes;
 use fen_api::{ErrorCause, feed, records, reports, statements, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::clearing::{is_clearing, to_submitted_transfer};
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, Slots, home};
 use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
 use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, TransferFlags, TransferId};
@@ -118,9 +118,10 @@ impl ShardReader<'_> {
 
     pub(super) async fn read_general_ledger(
         &self,
-        message: wire::GeneralLedgerRequest,
+        as_of_day: Option<i32>,
+        slots: Option<Slots>,
     ) -> Result<Bytes, ServeError> {
-        let part = match message.as_of.map(BusinessDate::new) {
+        let part = match as_of_day.map(BusinessDate::new) {
             Some(date) => {
                 let slot_ownership = self
                     .proposer
@@ -132,9 +133,9 @@ impl ShardReader<'_> {
                     let Some(slot_ownership) = &slot_ownership else {
                         return summarise_shard_accounts(snapshot.accounts());
                     };
-                    let visible = snapshot
-                        .accounts()
-                        .filter(|account| slot_ownership.reports_account_at(account.id, as_of_time));
+                    let visible = snapshot.accounts().filter(|account| {
+                        slot_ownership.reports_account_at(account.id, as_of_time, slots.as_ref())
+                    });
                     summarise_shard_accounts(
                         visible.map(|account| slot_ownership.reported_account(account, as_of_time)),
                     )

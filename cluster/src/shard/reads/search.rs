@@ -29,7 +29,13 @@ const INTERNAL_ACCOUNTS_MAX: usize = 65_536;
 impl ShardReader<'_> {
     pub(super) async fn search_transfers(&self, message: wire::TransferSearch) -> Result<Bytes, ServeError> {
         let (search, period) = search::decode_transfer_search(&message).map_err(ServeError::invalid_input)?;
-        let (after, begin) = (parse_cursor(&message.after)?, self.own_history_start().await?);
+        let after = parse_cursor(&message.after)?;
+        // A customer's entire history is reported by the shard that serves them. Other shards find nothing.
+        let begin = if search.customer_account().is_some() {
+            Timestamp::ZERO
+        } else {
+            self.own_history_start().await?
+        };
         let find = move |past: &ShardHistory<'_>| {
             let period = restrict_period(past, period, begin)?;
             let timestamp = bounds_after_cursor(
