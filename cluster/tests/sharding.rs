@@ -12,5 +12,6 @@ mod receivables;
 mod reservations;
 mod reversals;
 mod scripts;
+mod split_history;
 mod takings;
 mod trial_balance;
