@@ -376,6 +376,52 @@ fn automatic_postings_are_reproduced_after_import() {
     );
 }
 
+/// The first attempt to reverse each payment is rejected, and the export omits its id.
+#[test]
+fn payments_reversed_at_the_second_attempt_stay_reversed_once() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let (old, new) = (path("old"), path("new"));
+    let run_in = |data: &Path, command: &str| {
+        let mut arguments: Vec<&str> = command.split(' ').collect();
+        arguments.extend(["--data", text(data)]);
+        run(&arguments, b"")
+    };
+    for (command, expected) in [
+        ("day-end run --through 2026-06-30", 0),
+        ("account open 1 --currency CNY --bank", 0),
+        ("account open 70 --currency CNY --bank --code 1801", 0),
+        ("account open 2001 --currency CNY", 0),
+        ("account open 3001 --currency CNY", 0),
+        ("receivable confirm 2001 3001 900.00 --due 2026-08-31 --id 8002", 0),
+        ("receivable sell 8002 3001 70 600.00 --rate 3.6 --id 501", 0),
+        ("pay 1 3001 100.00 --id 502", 0),
+        ("pay 3001 1 650.00", 0),
+        ("reverse 501", 1),
+        ("reverse 502", 1),
+        ("pay 1 3001 5000.00", 0),
+        ("reverse 501", 0),
+        ("reverse 502", 0),
+    ] {
+        let output = run_in(&old, command);
+        assert_eq!(code(&output), expected, "{command}: {}", stderr_text(&output));
+    }
+    let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
+    for (kind, file) in &files {
+        let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    }
+    let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
+    for _ in 0..2 {
+        let output = run(&["import", loans, transfers, accounts, "--data", text(&new)], b"");
+        assert_eq!(code(&output), 0, "{} {}", stdout_text(&output), stderr_text(&output));
+    }
+    let error = stderr_text(&run_in(&new, "reverse 502"));
+    assert!(error.contains("exists with different flags"), "{error}");
+    assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
+    assert_eq!(code(&run_in(&new, "verify")), 0);
+}
+
 #[test]
 fn file_with_unknown_columns_needs_a_mapping() {
     let directory = tempfile::tempdir().unwrap();

@@ -16,17 +16,19 @@ use crate::error::ImportError;
 use crate::posting::exists_in_same_ledger;
 use crate::target::ImportTarget;
 use fen_book::agreement::command::AgreementCommand;
+use fen_book::clearing::NO_TRANSFER;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::status::LoanStatus;
 use fen_book::non_money::NonMoneyCommand;
 use fen_book::receivables;
+use fen_book::reversal::{earlier_attempt_ids, reversed_payment_id};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, BusinessDate, CreateAccountStatus, CreateTransferStatus,
     EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags, TransferId,
 };
 use fen_connection::report_query;
 use serde_json::{Value, json};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::path::{Path, PathBuf};
 
 /// The temporary limit of every account with a limit while transfers are replayed. Historical limits are
@@ -115,6 +117,12 @@ impl<'a> Replay<'a> {
         }
         if let (Some(transfers), Some(_)) = (transfers, self.clock) {
             self.expiring_reservations = unresolved_expiring_reservations(transfers)?;
+        }
+        if let Some(transfers) = transfers {
+            // Each void is rejected, which uses up its id and leaves the timestamps of imported records free.
+            for voids in voids_of_rejected_attempts(transfers)?.chunks(EVENTS_MAX) {
+                self.target.create_transfers(voids)?;
+            }
         }
         self.replay_all(accounts, transfers, loans)?;
         if let Some(accounts) = accounts {
@@ -505,6 +513,40 @@ fn next_command(lines: &mut Option<LoanExportReader>) -> Result<Option<ExportedC
             None => return Ok(None),
         }
     }
+}
+
+/// Returns a void of a nonexistent reservation for each rejected attempt that preceded an exported reversal, including
+/// the payment of a reversed sale. An export omits rejected ids. Unless they are used up again, the ledger rejects the
+/// reversal as out of sequence, or accepts an earlier attempt as a second reversal.
+fn voids_of_rejected_attempts(path: &Path) -> Result<Vec<Transfer>, ImportError> {
+    let mut voids: BTreeMap<TransferId, Transfer> = BTreeMap::new();
+    let mut rows = ExportedRows::open(path)?;
+    while let Some(record) = rows.next()? {
+        let transfer = rows.parse_transfer(&record)?.transfer;
+        if reversed_payment_id(&transfer).is_none() {
+            continue;
+        }
+        for id in earlier_attempt_ids(&transfer) {
+            // The accounts route the void to the reversal's shard.
+            let void = Transfer {
+                id,
+                debit_account_id: transfer.debit_account_id,
+                credit_account_id: transfer.credit_account_id,
+                pending_id: NO_TRANSFER,
+                flags: TransferFlags::VOID_PENDING_TRANSFER,
+                ..Transfer::default()
+            };
+            voids.insert(id, void);
+        }
+    }
+    // An earlier attempt may have a record: a voided reservation, or any transfer before behaviour version 6.
+    let mut rows = ExportedRows::open(path)?;
+    while !voids.is_empty()
+        && let Some(record) = rows.next()?
+    {
+        voids.remove(&rows.parse_transfer(&record)?.transfer.id);
+    }
+    Ok(voids.into_values().collect())
 }
 
 /// Returns the timestamps of reservations that have a timeout and were never ended. Only those open at the
