@@ -11,7 +11,7 @@ use fen_book::{Transfer, TransferId};
 use fen_raft::GroupId;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
 
@@ -27,9 +27,21 @@ pub(super) async fn search_transfers(
     grace: Duration,
     deadline: Instant,
 ) -> Result<Vec<TransferMatchesByShard>, ServeError> {
+    search_responding_shards(router, ids, is_wanted, grace, deadline).await.map(|(found, _omitted)| found)
+}
+
+/// Like [`search_transfers`], but also returns the shards that were left out.
+pub(super) async fn search_responding_shards(
+    router: &ShardRouter,
+    ids: &[TransferId],
+    is_wanted: fn(&Transfer) -> bool,
+    grace: Duration,
+    deadline: Instant,
+) -> Result<(Vec<TransferMatchesByShard>, BTreeSet<GroupId>), ServeError> {
     let mut found = vec![TransferMatchesByShard::new(); ids.len()];
+    let mut omitted = BTreeSet::new();
     if ids.is_empty() {
-        return Ok(found);
+        return Ok((found, omitted));
     }
     let directory = router.directory();
     if !directory.is_initialised() {
@@ -40,6 +52,7 @@ pub(super) async fn search_transfers(
     let mut responses = FuturesUnordered::new();
     for shard in &directory.shards {
         let (group, request) = (GroupId(shard.group), &request);
+        omitted.insert(group);
         responses.push(async move { (group, router.request_from_leader(group, request, deadline).await) });
     }
     let (mut first_error, mut grace_end) = (None, None::<Instant>);
@@ -54,6 +67,7 @@ pub(super) async fn search_transfers(
             Some((group, Ok(response))) => {
                 let part = peer_request::decode_message(response.bytes)?;
                 add_matches(&mut found, group, part)?;
+                omitted.remove(&group);
             }
         }
         if grace_end.is_none() && found.iter().all(|matches| matches.values().any(is_wanted)) {
@@ -65,7 +79,7 @@ pub(super) async fn search_transfers(
     match first_error {
         // An overloaded shard is still serving, so the caller retries instead of leaving it out.
         Some(error) if grace_end.is_none() || !error.is_outcome_unknown() => Err(error),
-        Some(_) | None => Ok(found),
+        Some(_) | None => Ok((found, omitted)),
     }
 }
 

@@ -268,7 +268,14 @@ pub(crate) fn run_void_reservation(
 /// Runs `fen reverse`.
 pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
-    let find = |id, payer| payment::find_transfer_to_reverse(connection.as_ref(), id, payer);
+    let find = |id: u128, payer: Option<u128>| -> Result<_, Failure> {
+        let (found, warnings) = payment::find_transfer_to_reverse(connection.as_ref(), id, payer)?;
+        let name = print::format_id(id);
+        for warning in warnings {
+            eprintln!("fen: {}", translate!("cli-transfer-search-incomplete", name, warning));
+        }
+        Ok(found)
+    };
     let found = if arguments.loan.is_some() { None } else { find(arguments.id, arguments.account)? };
     let name = print::format_id(arguments.id);
     let Some(mut paid) = found.filter(|transfer| fen_ledger::loan_posting(transfer).is_none()) else {

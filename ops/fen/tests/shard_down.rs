@@ -86,7 +86,12 @@ fn ambiguous_reversal_is_rejected_and_a_lost_shard_blocks_no_other() {
     run_ok(&nodes, &format!("{} --id 501", healthy[0]));
     run_ok(&nodes, "loan repay 1 10.00 --id 502");
     nodes.kill(3);
-    run_ok(&nodes, "reverse 501");
+    for (command, is_success) in [("search transfers --id 501", false), ("reverse 501", true)] {
+        let output = run(&nodes, command);
+        let printed = stdout_text(&output) + &stderr_text(&output);
+        assert_eq!(output.status.success(), is_success, "{command}: {printed}");
+        assert!(printed.contains("shard 2: not searched"), "{command}: {printed}");
+    }
     run_ok(&nodes, "reverse 502");
 }
 

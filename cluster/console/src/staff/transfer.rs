@@ -372,17 +372,21 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
     let labels = &posted.session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
-        let paid = payment::find_transfer_to_reverse(connection, number, None)?;
+        let (paid, warnings) = payment::find_transfer_to_reverse(connection, number, None)?;
         let paid = paid
             .ok_or_else(|| FormError::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
         let (reversal, outcome) = payment::reverse_whole_operation(connection, &paid)?;
         let outcome = check_outcome(outcome)?;
         let formatted_amount = show::money(paid.ledger.get(), paid.amount.get());
         let (from, to) = (show::name(paid.credit_account_id.get()), show::name(paid.debit_account_id.get()));
-        Ok((
-            reversal,
-            confirmation_message(&outcome, &fill!(labels.payment_reversed, formatted_amount, from, to)),
-        ))
+        let mut confirmation =
+            confirmation_message(&outcome, &fill!(labels.payment_reversed, formatted_amount, from, to));
+        if !warnings.is_empty() {
+            let warning = warnings.join("; ");
+            confirmation.push(' ');
+            confirmation.push_str(&fill!(labels.payment_search_incomplete, warning));
+        }
+        Ok((reversal, confirmation))
     });
     respond_with_result(&posted, &raw_id, result.await?)
 }

@@ -21,6 +21,7 @@ use fen_connection::{Connection, ConnectionError, report_query};
 use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{Period, TransferSearch, loan_posting};
 use fen_payments::ids::{FileIds, derive_reversal_id};
+use std::sync::Arc;
 
 /// The transfer code of an ordinary payment.
 const DEFAULT_PAYMENT_CODE: u16 = 1;
@@ -111,6 +112,7 @@ pub fn build_void_transfer(reservation: u128) -> (u128, Transfer) {
 
 /// Returns the transfer with this id, for a reversal. An id is unique only on its payer's shard, so `payer` chooses among
 /// the transfers of several shards. Loan postings are not compared, because a loan event's reversal has its own check.
+/// Also returns a warning for each shard that was not searched and may have another match.
 ///
 /// # Errors
 /// Returns an error that names the matches if the id is ambiguous. Otherwise the same as [`Connection::read`].
@@ -118,9 +120,9 @@ pub fn find_transfer_to_reverse(
     books: &dyn Connection,
     id: u128,
     payer: Option<u128>,
-) -> Result<Option<Transfer>, ConnectionError> {
-    let Some(first) = books.transfer(TransferId::new(id))? else { return Ok(None) };
-    let mut matches = vec![first];
+) -> Result<(Option<Transfer>, Vec<Arc<str>>), ConnectionError> {
+    let Some(first) = books.transfer(TransferId::new(id))? else { return Ok((None, Vec::new())) };
+    let (mut matches, mut warnings) = (vec![first], Vec::new());
     if books.shard_count().is_some() {
         let search = TransferSearch {
             id: Bounds::only(first.id),
@@ -132,6 +134,7 @@ pub fn find_transfer_to_reverse(
             (other.debit_account_id, other.timestamp) != (first.debit_account_id, first.timestamp)
         };
         matches.extend(found.transfers.into_iter().filter(is_other));
+        warnings = found.faults;
     }
     matches.retain(|transfer| payer.is_none_or(|payer| transfer.debit_account_id.get() == payer));
     if matches.len() > 1 && matches.iter().any(|transfer| loan_posting(transfer).is_none()) {
@@ -153,7 +156,7 @@ pub fn find_transfer_to_reverse(
              separate payment",
         ));
     }
-    Ok(matches.first().copied())
+    Ok((matches.first().copied(), warnings))
 }
 
 fn describe_match(transfer: &Transfer) -> String {

@@ -5,6 +5,7 @@ cli-transfer-paid-back-from =
       payment { $payment }
 cli-transfer-release-it-fen-void-if-it-has = release it: fen void { $name }{ $books }. If it has been posted, reverse the resulting payment, which `fen statement` lists
 cli-transfer-no-payment-from-account = there is no payment { $name } from account { $account }
+cli-transfer-search-incomplete = warning: another transfer may have the id { $name }: { $warning }
 cli-transfer-is-reservation = { $name } is a reservation
 cli-transfer-reversed-as-of-its-original-date = Reversed { $name }, as of its original date.
 cli-transfer-there-is-no-payment-or-loan-event = there is no payment or loan event { $event }

@@ -121,6 +121,7 @@ console-staff-rest-released = Released { $released }.
 console-staff-released = released
 console-staff-released-of = Released { $formatted_amount } of { $debit_account_id }.
 console-staff-paid-of = paid of
+console-staff-payment-search-incomplete = Another transfer may have the same id: { $warning }.
 console-staff-payment-reversed = Reversed: paid { $formatted_amount } back from { $from } to { $to }.
 console-staff-reverse-confirm = Yes, reverse it
 console-staff-reversed-by = Reversed by

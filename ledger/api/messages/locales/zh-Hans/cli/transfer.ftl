@@ -5,6 +5,7 @@ cli-transfer-paid-back-from =
       付款编号 { $payment }
 cli-transfer-release-it-fen-void-if-it-has = 释放预留：fen void { $name }{ $books }。若已付出，请冲正付款本身：其编号见 `fen statement`
 cli-transfer-no-payment-from-account = 账户 { $account } 没有编号为 { $name } 的付款
+cli-transfer-search-incomplete = 注意：可能还有其他转账的编号为 { $name }：{ $warning }
 cli-transfer-is-reservation = { $name } 是预留，不是付款
 cli-transfer-reversed-as-of-its-original-date = 已冲正 { $name }，按其原起息日计。
 cli-transfer-there-is-no-payment-or-loan-event = 没有编号为 { $event } 的付款或贷款事件

@@ -121,6 +121,7 @@ console-staff-rest-released = 已释放 { $released }。
 console-staff-released = 已释放
 console-staff-released-of = 已释放 { $formatted_amount }，来自 { $debit_account_id }。
 console-staff-paid-of = 已付，共
+console-staff-payment-search-incomplete = 可能还有其他转账的编号相同：{ $warning }。
 console-staff-payment-reversed = 已冲正：{ $formatted_amount } 从 { $from } 退回 { $to }。
 console-staff-reverse-confirm = 是，冲正
 console-staff-reversed-by = 冲正交易
