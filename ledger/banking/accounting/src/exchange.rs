@@ -454,6 +454,38 @@ impl PlannedExchange {
         Ok(payers_leg.is_some_and(|leg| first_difference(&leg, &posted).is_none()))
     }
 
+    /// Returns the legs to post. Without a customer, and with no shard boundary to cross, they get the ids of releases
+    /// up to 0.3, which would otherwise find and reverse only the first leg.
+    fn legs_to_post(&self, books: &dyn Connection) -> Vec<Transfer> {
+        let mut legs = self.legs.clone();
+        if let Some((first, others)) = legs.split_first_mut()
+            && is_between_bank_accounts(first)
+            && !books.may_have_several_shards()
+        {
+            for (number, leg) in (1..EXCHANGE_LEGS_MAX).zip(others) {
+                leg.id = leg_id(first.id, number, first.debit_account_id);
+            }
+        }
+        legs
+    }
+
+    /// Returns how the payer's leg differs from that of the posted exchange, if the bank pays a customer. The first leg
+    /// then names neither the payer nor the amount paid.
+    fn bank_payer_difference(
+        &self,
+        books: &dyn Connection,
+    ) -> Result<Option<CreateTransferStatus>, AccountingError> {
+        let [first, payers_leg, ..] = self.legs.as_slice() else { return Ok(None) };
+        if home(first.debit_account_id) != Home::Everywhere || is_between_bank_accounts(first) {
+            return Ok(None);
+        }
+        let Some(posted) = books.transfer(payers_leg.id)? else {
+            return Ok(Some(CreateTransferStatus::ExistsWithDifferentDebitAccountId));
+        };
+        // Whether the leg is linked depends on the margin.
+        Ok(first_difference(&Transfer { flags: posted.flags, ..*payers_leg }, &posted))
+    }
+
     /// Adds a leg that is linked to the next one. It has the order's id until the chain is completed.
     fn add_linked_leg(
         &mut self,
@@ -472,14 +504,15 @@ impl PlannedExchange {
     /// Returns an error if a ledger request fails or is rejected.
     pub fn execute(&self, books: &dyn Connection) -> Result<bool, AccountingError> {
         open(books, &self.accounts_to_create)?;
-        let outcomes = books.create_transfers(&self.legs)?;
-        let statuses: Vec<CreateTransferStatus> = outcomes.iter().map(|outcome| outcome.status).collect();
+        let outcomes = books.create_transfers(&self.legs_to_post(books))?;
+        let mut statuses: Vec<CreateTransferStatus> = outcomes.iter().map(|outcome| outcome.status).collect();
         if statuses.iter().all(|status| *status == CreateTransferStatus::Created) {
             return Ok(true);
         }
         // The chain is atomic, so the status of the first leg applies to all of it.
         if statuses.first() == Some(&CreateTransferStatus::Exists) {
-            return Ok(false);
+            let Some(difference) = self.bank_payer_difference(books)? else { return Ok(false) };
+            statuses = vec![difference];
         }
         if statuses.first() == Some(&CreateTransferStatus::ExistsWithDifferentDebitAccountId)
             && self.is_posted_with_payer_first(books)?
@@ -494,7 +527,7 @@ impl PlannedExchange {
                 "the accounts belong to two customers on different shards: exchange into one of the \
                  payer's own accounts, then pay from that account"
             }
-            "exists_with_different_amount" => {
+            "exists_with_different_amount" | "exists_with_different_debit_account_id" => {
                 "this id was used for another exchange, or at different rates: omit --id"
             }
             _ => "nothing was exchanged",
@@ -534,7 +567,10 @@ pub fn reversal_chain(
         return Ok(None);
     }
     let is_internal = |account: AccountId| home(account) == Home::Everywhere;
-    let routing_account = legs.iter().find_map(customer_account).unwrap_or(payer);
+    // The reversal goes to the slot of the other legs, whose shard holds the bank's funds.
+    let follows_first_leg = legs.get(1).is_some_and(|second| second.id == leg_id(order, 1, accounts[0]));
+    let routing_account =
+        if follows_first_leg { accounts[0] } else { legs.iter().find_map(customer_account).unwrap_or(payer) };
     let mut reversals: Vec<Transfer> = (0_u8..)
         .zip(&legs)
         .map(|(n, leg)| {

@@ -296,6 +296,49 @@ fn exchange_with_a_bank_account_and_its_reversal_stay_in_one_slot() {
 }
 
 #[test]
+fn exchange_between_bank_accounts_is_reversed_in_the_slot_of_its_legs() {
+    let books = books();
+    let connection: &dyn Connection = &books;
+    let [payee, payer] =
+        [(1, 156), (2, 840)].map(|(number, ledger)| open_bank_account(&books, number, ledger));
+    let plan = |id: u128| {
+        let order =
+            ExchangeOrder { id: TransferId::new(id), payer, payee, amount: 10_000, margin_ppm: 5_000 };
+        order.plan(&rates("7.2"), day("2026-12-01")).unwrap()
+    };
+    // Several shards get the legs as planned.
+    let sharded = plan(100);
+    connection.create_accounts(&sharded.accounts_to_create).unwrap();
+    assert_eq!(connection.create_transfers(&sharded.legs).unwrap()[0].status.name(), "created");
+    let reversal = reversal_chain(&books, &sharded.legs[0], 0).unwrap().unwrap();
+    assert_in_one_slot(&[sharded.legs.as_slice(), reversal.as_slice()].concat());
+    assert_reversible(&books, &sharded.legs);
+
+    // One book gets the ids that release 0.3 looks up.
+    let single = plan(101);
+    assert!(single.execute(&books).unwrap());
+    let released_id =
+        internal::colocated_transfer_id(payer.id, &[b"exchange", &101_u128.to_le_bytes(), &[1]]);
+    assert!(connection.transfer(released_id).unwrap().is_some());
+    assert_reversible(&books, &single.legs);
+}
+
+#[test]
+fn exchange_id_is_not_reused_with_another_bank_payer() {
+    let books = books();
+    open(&books, DOLLARS, 840, 1);
+    let template = order(&books, 100, (CUSTOMER, DOLLARS), 720_000);
+    let [first, second] = [1, 2].map(|number| {
+        let payer = open_bank_account(&books, number, 156);
+        ExchangeOrder { payer, ..template }.plan(&rates("7.2"), day("2026-12-01")).unwrap()
+    });
+    assert!(first.execute(&books).unwrap());
+    let error = second.execute(&books).unwrap_err().to_string();
+    assert!(error.contains("exists with different debit account id"), "{error}");
+    assert!(!first.execute(&books).unwrap(), "a retry does not post twice");
+}
+
+#[test]
 fn exchange_that_release_0_3_paid_from_a_bank_account_is_retried_and_reversed() {
     let books = books();
     open(&books, DOLLARS, 840, 1);
