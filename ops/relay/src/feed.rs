@@ -174,7 +174,7 @@ impl EventReader {
         events: &mut Vec<RelayEvent>,
     ) {
         let crossed = loop {
-            match self.threshold_tracker.apply_transfer(message.shard, record).await {
+            match self.threshold_tracker.apply_transfer(record).await {
                 Ok(crossed) => break crossed,
                 Err(error) => {
                     self.status.set_cluster_error(Some(format!(

@@ -1,21 +1,34 @@
 //! Balance thresholds ("marks"): detects the transfer that moves a balance across one.
 //!
-//! No state is persisted. The balance before an account's first transfer in the stream comes from its
-//! statement, and later transfers are added to it. Threshold events therefore depend only on history and are
+//! No state is persisted. The balance after a transfer comes from its line in the account's statement, which the
+//! account's own shard serves. The feed cannot supply it: a cross-shard payment is reported by the payer's shard, in
+//! no particular order with the payee's other transfers. Threshold events therefore depend only on history and are
 //! identical on redelivery.
 
 use crate::config::{BalanceThreshold, ThresholdConfig};
 use fen_api::{Client, ClientError};
 use fen_book::movement::Movement;
-use fen_ledger::{AccountId, Amount, Direction, Period, StatementQuery, Timestamp, Transfer};
-use std::collections::BTreeMap;
+use fen_ledger::{
+    AccountId, Amount, Balances, Direction, Period, StatementLine, StatementQuery, Timestamp, Transfer,
+    TransferId,
+};
+use std::collections::{BTreeMap, VecDeque};
 
-/// The thresholds and, where known, the shard and running balance of their accounts.
+/// The page size for statements. At most two pages are cached for each account.
+const STATEMENT_LINES_PER_READ: u32 = 256;
+
+/// A transfer's id and payer. Payers on different shards can use the same id.
+type TransferKey = (TransferId, AccountId);
+
+/// An account's balance (posted credits minus posted debits) after some of its transfers.
+type BalancesByTransfer = BTreeMap<TransferKey, i128>;
+
+/// The thresholds, and the most recently read balances of their accounts.
 #[derive(Clone)]
 pub(crate) struct ThresholdTracker {
     client: Client,
     thresholds: Vec<(String, BalanceThreshold)>,
-    balances: BTreeMap<u128, (u32, i128)>,
+    balances: BTreeMap<AccountId, BalancesByTransfer>,
 }
 
 /// A threshold that a balance has crossed.
@@ -52,50 +65,83 @@ impl ThresholdTracker {
         Self { client, thresholds: marks.collect(), balances: BTreeMap::new() }
     }
 
-    /// Applies a transfer and returns the thresholds that its accounts crossed. Safe to retry after an error.
+    /// Returns the thresholds that a transfer's accounts crossed with it. Safe to retry after an error.
     pub(crate) async fn apply_transfer(
         &mut self,
-        shard: u32,
         record: &Transfer,
     ) -> Result<Vec<CrossedThreshold>, ClientError> {
         let delta = saturating_to_i128(
             Movement::from_flags_and_amounts(record.flags, record.amount, Amount::default()).posted,
         );
-        let sides = [(record.debit_account_id.get(), -delta), (record.credit_account_id.get(), delta)];
-        let is_marked = |account: u128| self.thresholds.iter().any(|(_, level)| level.account == account);
-        let sides: Vec<_> =
-            sides.into_iter().filter(|(account, delta)| *delta != 0 && is_marked(*account)).collect();
         let mut crossed = Vec::new();
-        let mut balances = Vec::new();
-        for (account, delta) in sides {
-            let balance_before = match self.balances.get(&account) {
-                Some((known_shard, balance)) if *known_shard == shard => *balance,
-                _ => self.balance_before(account, record.timestamp).await?,
-            };
-            let after = balance_before.saturating_add(delta);
-            crossed.extend(crossed_thresholds(&self.thresholds, account, balance_before, after));
-            balances.push((account, (shard, after)));
+        for (account, delta) in [(record.debit_account_id, -delta), (record.credit_account_id, delta)] {
+            if delta == 0 || self.thresholds.iter().all(|(_, level)| level.account != account.get()) {
+                continue;
+            }
+            let (key, balances) = (transfer_key(record), self.balances.entry(account).or_default());
+            if !balances.contains_key(&key) {
+                *balances = read_balances_around(&self.client, account, record).await?;
+            }
+            if let Some(&after) = balances.get(&key) {
+                let before = after.saturating_sub(delta);
+                crossed.extend(crossed_thresholds(&self.thresholds, account.get(), before, after));
+            } else {
+                tracing::warn!(
+                    account = %account,
+                    transfer = %record.id,
+                    "skipping the balance thresholds for a transfer that is not in the account's statement"
+                );
+            }
         }
-        self.balances.extend(balances);
         Ok(crossed)
     }
+}
 
-    /// Returns an account's balance (credits minus debits) just before a timestamp.
-    async fn balance_before(&self, account: u128, timestamp: Timestamp) -> Result<i128, ClientError> {
-        let max = Timestamp::new(timestamp.get().saturating_sub(1));
-        let request = StatementQuery {
-            account_id: AccountId::new(account),
-            period: Period::Stamps { min: max, max },
-            direction: Direction::NewestFirst,
-            after: None,
-            limit: 1,
-        };
-        let closing = self.client.statement(&request, "").await?.and_then(|(statement, _)| statement.closing);
-        let closing = closing.ok_or(ClientError::Garbled(
-            "the statement of an account with a balance threshold has no closing balance",
-        ))?;
-        Ok(saturating_to_i128(closing.credits_posted) - saturating_to_i128(closing.debits_posted))
+/// Returns the balances after a transfer and its neighbours in an account's statement, or none if the statement does
+/// not have the transfer.
+///
+/// The payee's line of a cross-shard payment has a timestamp from another clock, so the search proceeds from the
+/// record's timestamp in both directions. That line is written before the payer's record, which the feed reports.
+async fn read_balances_around(
+    client: &Client,
+    account_id: AccountId,
+    record: &Transfer,
+) -> Result<BalancesByTransfer, ClientError> {
+    const UNREADABLE: &str = "the statement of an account with a balance threshold is missing or incomplete";
+    let query = |direction, min, max| StatementQuery {
+        account_id,
+        period: Period::Stamps { min, max },
+        direction,
+        after: None,
+        limit: STATEMENT_LINES_PER_READ,
+    };
+    let mut reads = VecDeque::from([
+        (query(Direction::OldestFirst, record.timestamp, Timestamp::ZERO), String::new()),
+        (query(Direction::NewestFirst, Timestamp::ZERO, record.timestamp), String::new()),
+    ]);
+    let (mut previous_page, mut is_complete) = (BalancesByTransfer::new(), true);
+    while let Some((request, after)) = reads.pop_front() {
+        let (page, next) =
+            client.statement(&request, &after).await?.ok_or(ClientError::Garbled(UNREADABLE))?;
+        let mut balances: BalancesByTransfer = page.lines.iter().map(balance_after_line).collect();
+        if balances.contains_key(&transfer_key(record)) {
+            balances.append(&mut previous_page);
+            return Ok(balances);
+        }
+        previous_page = balances;
+        is_complete &= page.faults.is_empty();
+        reads.extend(next.map(|next| (request, next)));
     }
+    if is_complete { Ok(BalancesByTransfer::new()) } else { Err(ClientError::Garbled(UNREADABLE)) }
+}
+
+fn transfer_key(record: &Transfer) -> TransferKey {
+    (record.id, record.debit_account_id)
+}
+
+fn balance_after_line(line: &StatementLine) -> (TransferKey, i128) {
+    let Balances { credits_posted, debits_posted, .. } = line.balances;
+    (transfer_key(&line.transfer), saturating_to_i128(credits_posted) - saturating_to_i128(debits_posted))
 }
 
 #[cfg(test)]

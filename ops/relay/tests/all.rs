@@ -4,6 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod compatibility;
+mod thresholds;
 
 use std::path::Path;
 use std::process::{Command, Output};

@@ -17,11 +17,11 @@ const RELAY_BINARY: &str = env!("CARGO_BIN_EXE_fen-relay");
 /// The first node's client port, which is stored in the fixture.
 const CLUSTER_PORT: &str = "21651";
 /// The webhook's address in the fixture's configuration. The test replaces it with a free port.
-const RECORDED_WEBHOOK: &str = "127.0.0.1:21659";
+pub(crate) const RECORDED_WEBHOOK: &str = "127.0.0.1:21659";
 const TIMEOUT: Duration = Duration::from_mins(2);
 
 /// A child process, interrupted and awaited on drop.
-struct Process(Child);
+pub(crate) struct Process(Child);
 
 impl Drop for Process {
     fn drop(&mut self) {
@@ -43,21 +43,23 @@ fn release_directories() -> Vec<PathBuf> {
     releases
 }
 
-fn start_cluster(directory: &Path) -> Process {
+pub(crate) fn fen(directory: &Path) -> Command {
     let program = Path::new(RELAY_BINARY).with_file_name("fen");
     assert!(program.is_file(), "{} is missing: run `cargo build --package fen`", program.display());
-    let fen = || {
-        let mut command = Command::new(&program);
-        command.current_dir(directory).env_remove("FEN_TOKEN").env("FEN_TEST_SLOW_ELECTIONS", "1");
-        command
-    };
-    let dev = ["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", CLUSTER_PORT];
-    let mut cluster = Process(fen().args(dev).spawn().unwrap());
-    let probe = ["trial-balance", "--endpoint", &format!("127.0.0.1:{CLUSTER_PORT}")];
+    let mut command = Command::new(&program);
+    command.current_dir(directory).env_remove("FEN_TOKEN").env("FEN_TEST_SLOW_ELECTIONS", "1");
+    command
+}
+
+/// Runs `fen dev` with the flags in `size`, and waits until the cluster responds.
+pub(crate) fn start_cluster(directory: &Path, port: &str, size: &[&str]) -> Process {
+    let dev = ["dev", "--data", "cluster", "--plaintext", "--port", port];
+    let mut cluster = Process(fen(directory).args(dev).args(size).spawn().unwrap());
+    let probe = ["trial-balance", "--endpoint", &format!("127.0.0.1:{port}")];
     let deadline = Instant::now() + TIMEOUT;
-    while !fen().args(probe).output().unwrap().status.success() {
-        assert!(cluster.0.try_wait().unwrap().is_none(), "the released cluster exited");
-        assert!(Instant::now() < deadline, "the released cluster did not start");
+    while !fen(directory).args(probe).output().unwrap().status.success() {
+        assert!(cluster.0.try_wait().unwrap().is_none(), "the cluster exited");
+        assert!(Instant::now() < deadline, "the cluster did not start");
         std::thread::sleep(Duration::from_millis(200));
     }
     cluster
@@ -65,7 +67,7 @@ fn start_cluster(directory: &Path) -> Process {
 
 /// Serves a webhook that accepts every event, and points the fixture's configuration at it. Returns the
 /// request bodies.
-fn start_webhook(runtime: &Runtime, directory: &Path) -> Receiver<String> {
+pub(crate) fn start_webhook(runtime: &Runtime, directory: &Path) -> Receiver<String> {
     let (sender, bodies) = channel();
     let accept = move |body: String| {
         sender.send(body).unwrap();
@@ -81,7 +83,7 @@ fn start_webhook(runtime: &Runtime, directory: &Path) -> Receiver<String> {
     bodies
 }
 
-fn relay(directory: &Path) -> Command {
+pub(crate) fn relay(directory: &Path) -> Command {
     let mut command = Command::new(RELAY_BINARY);
     command.current_dir(directory).env_remove("FEN_TOKEN").args(["--config", "relay.toml"]);
     command
@@ -178,7 +180,7 @@ fn released_position_is_resumed_and_dead_letters_are_replayed() {
         let tar =
             Command::new("tar").arg("-xJf").arg(release.join("relay.tar.xz")).current_dir(directory).status();
         assert!(tar.unwrap().success());
-        let _cluster = start_cluster(directory);
+        let _cluster = start_cluster(directory, CLUSTER_PORT, &["--nodes", "3"]);
         let bodies = start_webhook(&runtime, directory);
         assert_resumes(&release, directory, &bodies);
         assert_replays_once(&release, directory, &bodies);
