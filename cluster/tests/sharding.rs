@@ -5,6 +5,7 @@ mod approvals;
 mod cluster_pair;
 mod collections;
 mod decisions;
+mod feed;
 mod lending;
 mod random;
 mod random_splits;

@@ -186,9 +186,12 @@ impl Gateway {
         let resolved =
             cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
                 .await?;
-        // An undecided payment is returned as stored.
-        let payments =
-            records.into_values().zip(resolved).map(|(record, resolved)| resolved.unwrap_or(record));
+        let payments = records.into_values().zip(resolved).map(|(record, resolved)| match resolved {
+            // Unlike a lookup, the feed names the client's reservation if a split has carried it over.
+            Some(found) if found.id == record.id => Transfer { pending_id: record.pending_id, ..found },
+            // An undecided payment is returned as stored.
+            other => other.unwrap_or(record),
+        });
         reply.transfers = payments.map(|payment| records::encode_transfer(&payment)).collect();
         Ok(reply)
     }

@@ -5,6 +5,7 @@
 //! journal on a thread that may block on disk I/O.
 
 mod audit;
+mod carried_reservations;
 mod chunks;
 mod clearing;
 mod cross_shard_turnover;

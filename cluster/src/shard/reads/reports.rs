@@ -11,9 +11,13 @@ use fen_api::{ErrorCause, feed, records, reports, statements, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::clearing::{is_clearing, to_submitted_transfer};
 use fen_book::home::{Home, Slots, home};
-use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
+use fen_book::loan::sale::is_sale_result_account;
+use fen_book::non_money::{DEPOSIT_PRODUCT_CODE, NonMoneyCommand, NonMoneyRecord, PRODUCT_CODE};
 use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
-use fen_book::{Account, AccountId, Balances, Book, BusinessDate, Timestamp, TransferFlags, TransferId};
+use fen_book::receivables::is_discount_account;
+use fen_book::{
+    Account, AccountId, Balances, Book, BusinessDate, Timestamp, Transfer, TransferFlags, TransferId,
+};
 use fen_json::report::Report;
 use fen_ledger::reports::TrialBalance;
 use fen_ledger::search::booking_timestamp_bounds;
@@ -24,6 +28,9 @@ use std::time::Duration;
 
 /// How long a shard waits for new changes before returning an empty feed page.
 const FEED_LONG_POLL_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// The shard whose feed reports the changes that every shard applies. Every cluster has it from the start.
+const BANK_WIDE_CHANGES_SHARD: u32 = 1;
 
 impl ShardReader<'_> {
     pub(super) async fn read_statement_page(
@@ -39,8 +46,13 @@ impl ShardReader<'_> {
         let page = if home(account) == Home::Everywhere {
             self.read_internal_statement_part(request).await?
         } else {
-            let page = self.run_history_query(move |past| statement::statement(past, &request)).await?;
+            let mut page = self.run_history_query(move |past| statement::statement(past, &request)).await?;
             self.check_account_still_served(account).await?;
+            if let Some(page) = &mut page {
+                let records: Vec<Transfer> = page.lines.iter().map(|line| line.transfer).collect();
+                let carried = self.find_carried_reservations(records).await?;
+                page.lines.retain_mut(|line| carried.convert_record(&mut line.transfer));
+            }
             page
         };
         let shard = self.proposer.group().id().0;
@@ -109,7 +121,7 @@ impl ShardReader<'_> {
         let search =
             move |past: &ShardHistory<'_>| loan_postings::loan_postings(past, loan, direction, limit);
         let postings = self.run_history_query(search).await?;
-        let posting = |transfer: &fen_book::Transfer| wire::LoanPosting {
+        let posting = |transfer: &Transfer| wire::LoanPosting {
             event: loan_posting(transfer).unwrap_or_default().to_owned(),
             transfer: Some(records::encode_transfer(transfer)),
         };
@@ -160,7 +172,8 @@ impl ShardReader<'_> {
         let page = move |past: &ShardHistory<'_>| fen_ledger::feed::page(past, &request);
         let group = self.proposer.group();
         let applied = group.status().last_applied;
-        let page = move |past: &ShardHistory<'_>| Ok(deduplicate_cross_shard(page(past)?));
+        let shard = group.id().0;
+        let page = move |past: &ShardHistory<'_>| Ok(deduplicate_across_shards(shard, page(past)?));
         let mut feed_page = self.run_history_query(page).await?;
         let has_changes = feed_page.next != request.from || !feed_page.gaps.is_empty();
         if message.follow && !has_changes && feed_page.is_end {
@@ -170,7 +183,13 @@ impl ShardReader<'_> {
                 feed_page = self.run_history_query(page).await?;
             }
         }
-        Ok(encode_protobuf(&feed::encode_feed_page(group.id().0, &feed_page)))
+        let records: Vec<Transfer> =
+            feed_page.changes.iter_mut().filter_map(|(_, change)| transfer_of(change).copied()).collect();
+        let carried = self.find_carried_reservations(records).await?;
+        feed_page.changes.retain_mut(|(_, change)| {
+            transfer_of(change).is_none_or(|record| carried.convert_record(record))
+        });
+        Ok(encode_protobuf(&feed::encode_feed_page(shard, &feed_page)))
     }
 
     pub(super) async fn read_loan_portfolio(&self) -> Result<Bytes, ServeError> {
@@ -205,15 +224,40 @@ fn is_consent_copy(record: &NonMoneyRecord) -> bool {
             if orders.iter().all(|order| matches!(order.act, AgreementAction::WithdrawConsent { .. })))
 }
 
-/// Reports each cross-shard payment only on the payer's shard, from payer to payee, and each consent withdrawal only on
-/// its account's shard.
-fn deduplicate_cross_shard(mut page: FeedPage) -> FeedPage {
-    page.changes.retain(|(_, change)| !matches!(change, Change::Applied(record) if is_consent_copy(record)));
-    page.changes.retain_mut(|(_, change)| {
-        let Change::Transfer(record) = change else { return true };
-        let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
-        *record = to_submitted_transfer(record);
-        !is_payees
+/// Returns whether each shard opens its part of one of the bank's own accounts when it first posts to it. The first
+/// shard may have no part of such an account.
+fn is_opened_on_first_use(account: AccountId) -> bool {
+    is_discount_account(account) || is_sale_result_account(account)
+}
+
+/// Returns the record of a transfer or an expiry.
+fn transfer_of(change: &mut Change) -> Option<&mut Transfer> {
+    match change {
+        Change::Transfer(record) | Change::Expired(record) => Some(record),
+        Change::Opened(_) | Change::Burned(_) | Change::Applied(_) => None,
+    }
+}
+
+/// Reports each cross-shard payment only on the payer's shard, from payer to payee, each consent withdrawal only on
+/// its account's shard, and products and the bank's own accounts only on the first shard. Omits clearing accounts.
+fn deduplicate_across_shards(shard: u32, mut page: FeedPage) -> FeedPage {
+    let reports_bank_wide_changes = shard == BANK_WIDE_CHANGES_SHARD;
+    page.changes.retain_mut(|(_, change)| match change {
+        Change::Opened(account) => {
+            let is_on_every_shard =
+                home(account.id) == Home::Everywhere && !is_opened_on_first_use(account.id);
+            !is_clearing(account.id) && (reports_bank_wide_changes || !is_on_every_shard)
+        }
+        Change::Applied(record) => {
+            let is_product = matches!(record.code.get(), PRODUCT_CODE | DEPOSIT_PRODUCT_CODE);
+            !is_consent_copy(record) && (reports_bank_wide_changes || !is_product)
+        }
+        Change::Transfer(record) => {
+            let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
+            *record = to_submitted_transfer(record);
+            !is_payees
+        }
+        Change::Expired(_) | Change::Burned(_) => true,
     });
     page
 }
