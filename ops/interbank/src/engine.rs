@@ -370,6 +370,7 @@ impl PaymentEngine {
         let _posting = self.reconciliation_lock.read().await;
         if let PaymentAction::Post(posting) = action {
             let (event, reason) = self.ledger.submit_posting(&mut edit.payment, posting).await?;
+            let recorded_credit = self.ledger.find_recorded_credit(&edit.payment, posting, event).await?;
             let payment = &mut edit.payment;
             if next_state(payment.state, event).is_none() {
                 return Err(self.record_stalled_posting(edit, posting, reason).await);
@@ -379,6 +380,9 @@ impl PaymentEngine {
                 self.position_limit.finish(payment.id, event != PaymentEvent::ActionRejected);
             }
             compose::record_posting_result(payment, posting, (event, reason));
+            if let Some(credit) = recorded_credit {
+                return self.resume_recorded_credit(edit, credit).await;
+            }
             self.apply(edit, event);
         }
         // Screening has no external effects, so its result is committed together with the previous step.

@@ -121,18 +121,29 @@ impl PaymentId {
         TransferId::new(derive_uuid(&[name.as_bytes(), &self.to_bytes(), &attempt.to_le_bytes()]))
     }
 
-    /// Returns the posting and the attempt that have a transfer id, if it is the id of this payment's cover, its void, the
-    /// bank's payment or a collection. The bank's payment is returned as `PayFromInDoubtAccount`, with or without a
-    /// cover.
+    /// Returns the posting and the attempt that have a transfer id, if it is the id of this payment's cover, its void,
+    /// the bank's payment, a collection or an assignment. The bank's payment is returned as `PayFromInDoubtAccount`,
+    /// with or without a cover.
     pub(crate) fn identify_transfer(self, id: TransferId) -> Option<(PaymentPosting, u32)> {
         use PaymentPosting as P;
         (0..SEARCHED_ATTEMPTS_MAX).find_map(|attempt| {
             let consumed = ConsumedTransferIdCounts::after_attempts(attempt, attempt);
-            [P::ReserveBankCover, P::VoidBankCover, P::PayFromInDoubtAccount, P::RecoverFromPayer(attempt)]
-                .into_iter()
-                .find(|posting| self.transfer_id(*posting, consumed) == id)
-                .map(|posting| (posting, attempt))
+            [
+                P::ReserveBankCover,
+                P::VoidBankCover,
+                P::PayFromInDoubtAccount,
+                P::RecoverFromPayer(attempt),
+                P::AssignFromSuspense(attempt),
+            ]
+            .into_iter()
+            .find(|posting| self.transfer_id(*posting, consumed) == id)
+            .map(|posting| (posting, attempt))
         })
+    }
+
+    /// Returns the attempt to return this payment whose reservation has a transfer id.
+    pub(crate) fn identify_return(self, id: TransferId) -> Option<u32> {
+        (0..SEARCHED_ATTEMPTS_MAX).find(|attempt| self.for_return_attempt(*attempt).0 == id.get())
     }
 
     pub(crate) fn parse(text: &str) -> Option<Self> {

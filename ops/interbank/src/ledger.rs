@@ -9,13 +9,14 @@ use crate::ids::ConsumedTransferIdCounts;
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
-use crate::payment::{PaymentReason, PaymentRecord, saturating_to_i128};
+use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, saturating_to_i128};
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, QueryFilter, Transfer,
     TransferFlags,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// The first of the payments' transfer codes, which follow the order of `PaymentKind`. The next two constants are the
 /// codes for transfers between a customer and the bank's own accounts.
@@ -39,6 +40,17 @@ pub(crate) struct SettlementPosition {
     pub(crate) posted_balance: i128,
     /// The sum reserved for outgoing payments.
     pub(crate) reserved_for_outgoing: i128,
+}
+
+/// What the ledger has for an incoming payment or return that is posted.
+#[derive(Debug)]
+pub(crate) struct RecordedCredit {
+    /// The account that the settlement account paid.
+    pub(crate) account: AccountId,
+    /// The attempt that moved the money out of the suspense account, and the account that received it.
+    pub(crate) assignment: Option<(u32, AccountId)>,
+    /// The last attempt to return the payment that has a reservation, and that reservation.
+    pub(crate) latest_return: Option<(u32, Transfer)>,
 }
 
 /// The result of a posting: the event for the state machine, and the reason if the ledger rejected it.
@@ -196,6 +208,7 @@ impl SchemeLedger {
             }
             (P::Void | P::VoidBankCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
             (P::RecoverFromPayer(_), S::IdAlreadyFailed) => PaymentEvent::IdAlreadyConsumed,
+            (P::CreditSuspense, _) if exists => PaymentEvent::AlreadyPosted,
             _ if exists && posting != P::Reserve => PaymentEvent::ActionSucceeded,
             // The cover (the bank's own reservation) may still be open. A direct transfer in its place would leave it
             // reserved forever.
@@ -206,6 +219,13 @@ impl SchemeLedger {
             }
             _ => PaymentEvent::ActionRejected,
         };
+        // A payment without a usable reservation can have settled into the suspense account all the same.
+        if payment.kind == PaymentKind::Incoming
+            && posting == P::Reserve
+            && (event == PaymentEvent::AlreadyVoided || status == S::IdAlreadyFailed)
+        {
+            payment.state.is_presettled = self.has_suspense_credit(payment).await?;
+        }
         // If the closed account is the bank's own, do not report to the other bank that the customer's account is
         // closed.
         let own_account_closed = if payment.kind.is_outgoing() {
@@ -219,10 +239,77 @@ impl SchemeLedger {
         Ok((event, Some(reason).filter(|_| event != PaymentEvent::ActionSucceeded)))
     }
 
-    /// Returns whether the ledger has the payment's reservation, in any state.
-    pub(crate) async fn has_reservation(&self, payment: &PaymentRecord) -> Result<bool, InterbankError> {
-        let found = self.client.lookup_transfers(&[payment.transfer_id(PaymentPosting::Reserve)]).await?;
-        Ok(found.iter().any(Option::is_some))
+    /// Returns one of the payment's transfers. A reservation is returned in any state.
+    pub(crate) async fn find_transfer(
+        &self,
+        payment: &PaymentRecord,
+        posting: PaymentPosting,
+    ) -> Result<Option<Transfer>, InterbankError> {
+        Ok(self.client.lookup_transfers(&[payment.transfer_id(posting)]).await?.pop().flatten())
+    }
+
+    /// Returns the transfers of a payment and of its returns. This needs every shard.
+    async fn query_linked_transfers(&self, user_data_128: u128) -> Result<Vec<Transfer>, InterbankError> {
+        let limit = u32::try_from(fen_book::EVENTS_MAX).unwrap_or(u32::MAX);
+        let filter = QueryFilter { user_data_128, limit, ..QueryFilter::default() };
+        Ok(self.client.query_transfers(&filter).await?)
+    }
+
+    /// Returns whether an incoming payment was credited to the suspense account without a reservation.
+    async fn has_suspense_credit(&self, payment: &PaymentRecord) -> Result<bool, InterbankError> {
+        let transfers = self.query_linked_transfers(payment.id.get()).await?;
+        Ok(transfers.iter().any(|transfer| {
+            transfer.debit_account_id == self.accounts.settlement
+                && transfer.credit_account_id == self.accounts.suspense
+                && !transfer
+                    .flags
+                    .intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER))
+        }))
+    }
+
+    /// Finds where the money of an incoming payment or return went, if the result of a posting shows that the ledger
+    /// had credited it before.
+    pub(crate) async fn find_recorded_credit(
+        &self,
+        payment: &PaymentRecord,
+        posting: PaymentPosting,
+        event: PaymentEvent,
+    ) -> Result<Option<RecordedCredit>, InterbankError> {
+        use PaymentPosting as P;
+        if event != PaymentEvent::AlreadyPosted
+            || payment.kind.is_outgoing()
+            || !matches!(posting, P::Reserve | P::CreditSuspense)
+        {
+            return Ok(None);
+        }
+        let credit = self.find_transfer(payment, posting).await?;
+        let credit = credit.ok_or_else(|| InterbankError::unavailable("ledger", "no earlier credit"))?;
+        // The transfers of an incoming return have the id of its payment only if the journal had that payment.
+        let links = BTreeSet::from([
+            credit.user_data_128,
+            payment.id.get(),
+            self.build_transfer(payment, posting).user_data_128,
+        ]);
+        let mut transfers = Vec::new();
+        for user_data_128 in links {
+            transfers.append(&mut self.query_linked_transfers(user_data_128).await?);
+        }
+        let assignment = transfers
+            .iter()
+            .filter(|transfer| transfer.code == Code::new(SUSPENSE_TO_CUSTOMER_CODE))
+            .find_map(|transfer| {
+                let (_, attempt) = payment.id.identify_transfer(transfer.id)?;
+                Some((attempt, transfer.credit_account_id))
+            });
+        let return_code = Code::new(FIRST_PAYMENT_TRANSFER_CODE + PaymentKind::OutgoingReturn as u16);
+        let latest_return = transfers
+            .iter()
+            .filter(|transfer| {
+                transfer.code == return_code && transfer.flags.contains(TransferFlags::PENDING)
+            })
+            .filter_map(|transfer| Some((payment.id.identify_return(transfer.id)?, *transfer)))
+            .max_by_key(|(attempt, _)| *attempt);
+        Ok(Some(RecordedCredit { account: credit.credit_account_id, assignment, latest_return }))
     }
 
     /// Finds out whether a reservation that already exists has been posted, voided or taken over by the bank.
@@ -251,12 +338,8 @@ impl SchemeLedger {
         payment: &mut PaymentRecord,
     ) -> Result<Option<PaymentEvent>, InterbankError> {
         use PaymentPosting as P;
-        let filter = QueryFilter {
-            user_data_128: self.build_transfer(payment, P::Reserve).user_data_128,
-            limit: u32::try_from(fen_book::EVENTS_MAX).unwrap_or(u32::MAX),
-            ..QueryFilter::default()
-        };
-        let transfers = self.client.query_transfers(&filter).await?;
+        let transfers =
+            self.query_linked_transfers(self.build_transfer(payment, P::Reserve).user_data_128).await?;
         // Returns of the payment have the same user data, so only the derived id identifies a transfer.
         let found: Vec<(PaymentPosting, u32)> = transfers
             .iter()

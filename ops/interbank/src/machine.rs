@@ -16,7 +16,8 @@
 //! ```
 //!
 //! An outgoing payment that the journal has lost starts again at `Reserving`, and resumes at the last transfer that the
-//! ledger has for it: `Covering`, `PostingCover` or `Booking`, or else `Settled` or `Rejected`.
+//! ledger has for it: `Covering`, `PostingCover` or `Booking`, or else `Settled` or `Rejected`. An incoming one
+//! starts again at `Announcing`, goes to the account that the ledger has credited, and repeats its assignment, if any.
 //!
 //! **Contract with the engine.**
 //! - A state is durable before its [`pending_action`](PaymentState::pending_action) runs. Actions are idempotent and run again
@@ -152,7 +153,7 @@ pub enum PaymentEvent {
     ActionSucceeded,
     /// The ledger rejected the posting for good. For screening or a held payment: blocked or cancelled.
     ActionRejected,
-    /// The reservation turns out to be posted already.
+    /// The reservation, or the credit to the suspense account, turns out to be posted already.
     AlreadyPosted,
     /// The reservation that was to be made turns out to be made and voided already.
     AlreadyVoided,
@@ -435,7 +436,7 @@ fn next_incoming_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
         | (P::DeclinedByThisBank | P::IncomingRejectedByScheme, E::Settled) => {
             state.with_phase(P::CreditingSuspense)
         }
-        (P::CreditingSuspense, E::ActionSucceeded) => {
+        (P::CreditingSuspense, E::ActionSucceeded | E::AlreadyPosted) => {
             PaymentState { credit_target: CreditTarget::Suspense, ..state.with_phase(P::Suspense) }
         }
         (P::Suspense, E::AssignFromSuspense(credit_target)) if credit_target != CreditTarget::Suspense => {

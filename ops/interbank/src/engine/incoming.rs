@@ -1,14 +1,16 @@
 //! Incoming credit transfers: the decision to accept one, and where its money goes.
 
 use super::inbound::{InboundMessageRef, transaction_index_write};
-use super::{EngineFuture, PaymentEngine, compose};
+use super::{EngineFuture, PaymentEdit, PaymentEngine, compose};
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::{self, StatusCode, reason};
-use crate::machine::{CreditTarget, PaymentEvent, PaymentState};
+use crate::ledger::RecordedCredit;
+use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting, PaymentState};
 use crate::payment::{MessageReferences, PaymentKind, PaymentReason, PaymentRecord, PaymentTerms, now_ms};
 use crate::scheme;
+use fen_book::AccountId;
 use fen_payments::values;
 
 /// The number of duplicate messages that a payment remembers.
@@ -67,10 +69,13 @@ impl PaymentEngine {
                 }
                 return self.commit(&mut edit).await;
             }
-            let rejection = match self.check_incoming_transfer(transfer) {
+            let mut rejection = match self.check_incoming_transfer(transfer) {
                 Ok(()) => self.choose_credit_target(&mut payment).await?,
                 Err(reason) => Some(reason),
             };
+            if rejection.is_some() && self.adopt_earlier_reservation(&mut payment).await? {
+                rejection = None;
+            }
             let mut edit = lock.into_edit(payment);
             edit.staged_changes.writes.push(transaction_index_write(&edit.payment));
             if let Some(reason) = rejection {
@@ -80,6 +85,54 @@ impl PaymentEngine {
             }
             self.commit(&mut edit).await
         })
+    }
+
+    /// Directs a payment to the payee of its reservation, and returns whether the ledger has one. Such a payment was
+    /// accepted before the journal lost it. If it were rejected, its settlement would credit the suspense account too.
+    async fn adopt_earlier_reservation(&self, payment: &mut PaymentRecord) -> Result<bool, InterbankError> {
+        let reservation = self.ledger.find_transfer(payment, PaymentPosting::Reserve).await?;
+        let Some(reservation) = reservation.filter(|reservation| {
+            reservation.amount.get() == payment.terms.amount
+                && payment.terms.currency == self.rules.scheme_profile.currency
+        }) else {
+            return Ok(false);
+        };
+        self.set_credited_account(payment, reservation.credit_account_id);
+        Ok(true)
+    }
+
+    /// Replaces the chosen target with the account in the ledger. They differ if a loan, a screening case or the
+    /// returned payment has changed or was lost since the first message.
+    fn set_credited_account(&self, payment: &mut PaymentRecord, account: AccountId) {
+        if account == self.rules.accounts.suspense {
+            payment.state.credit_target = CreditTarget::Suspense;
+        } else if account.get() != payment.account || payment.state.credit_target == CreditTarget::Suspense {
+            (payment.account, payment.loan, payment.reason) = (account.get(), None, None);
+            payment.state.credit_target = CreditTarget::Account;
+            payment.follow_up.awaits_screening = false;
+        }
+    }
+
+    /// Stores an incoming payment or return that the ledger has already credited. Its assignment and its return are in
+    /// the same commit, so no operation can find money in suspense that has left it.
+    pub(super) async fn resume_recorded_credit(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        credit: RecordedCredit,
+    ) -> Result<(), InterbankError> {
+        self.set_credited_account(&mut edit.payment, credit.account);
+        self.apply(edit, PaymentEvent::AlreadyPosted);
+        if let Some((attempt, account)) = credit.assignment {
+            let payment = &mut edit.payment;
+            // The assignment does not show whether it was meant for a loan, so no repayment follows.
+            (payment.account, payment.loan, payment.state.rejected_attempts) = (account.get(), None, attempt);
+            payment.add_history_line(format!("The ledger has an assignment to account {account}"));
+            self.release_from_suspense(edit);
+        }
+        match credit.latest_return {
+            Some((attempt, reservation)) => self.restore_return(edit, attempt, &reservation).await,
+            None => self.save(edit).await,
+        }
     }
 
     fn build_incoming_payment(

@@ -4,7 +4,7 @@ use super::{EngineFuture, PaymentEdit, PaymentEngine};
 use crate::error::InterbankError;
 use crate::ids::{self, PaymentId};
 use crate::iso::reason;
-use crate::machine::{PaymentEvent, PaymentState};
+use crate::machine::{PaymentEvent, PaymentPosting, PaymentState};
 use crate::payment::{PaymentKind, PaymentParty, PaymentReason, PaymentRecord, PaymentTerms};
 use crate::store::StoreTable;
 use fen_payments::values;
@@ -90,7 +90,7 @@ impl PaymentEngine {
             .position_limit
             .try_admit_payment(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit)
             .await?
-            && !self.ledger.has_reservation(&edit.payment).await?
+            && self.ledger.find_transfer(&edit.payment, PaymentPosting::Reserve).await?.is_none()
         {
             let text = "the settlement position would exceed its limit";
             edit.payment.reason = Some(PaymentReason::new(reason::SETTLEMENT_LIMIT_EXCEEDED, text));

@@ -14,6 +14,8 @@ use crate::payment::{
     MessageReferences, PaymentKind, PaymentReason, PaymentRecall, PaymentRecord, PaymentTerms, RecallStatus,
     now_ms, timestamp_from_ms,
 };
+use crate::store::lock_ignoring_poison;
+use fen_book::Transfer;
 use jiff::civil::Date;
 
 fn conflict_error(text: impl Into<String>) -> InterbankError {
@@ -23,6 +25,17 @@ fn conflict_error(text: impl Into<String>) -> InterbankError {
 /// Returns the terms of a payment in the opposite direction.
 fn swap_debtor_and_creditor(terms: &PaymentTerms) -> PaymentTerms {
     PaymentTerms { debtor: terms.creditor.clone(), creditor: terms.debtor.clone(), ..terms.clone() }
+}
+
+/// Builds the current attempt to return a payment, without the account to debit.
+fn build_outgoing_return(original: &PaymentRecord, code: &str) -> PaymentRecord {
+    let id = original.id.for_return_attempt(original.follow_up.returns_rejected);
+    let (kind, state) = (PaymentKind::OutgoingReturn, PaymentState::initial_outgoing());
+    let mut payment = PaymentRecord::new(id, kind, state, swap_debtor_and_creditor(&original.terms));
+    payment.references.uetr.clone_from(&original.references.uetr);
+    (payment.follow_up.original_payment_id, payment.follow_up.return_reason) =
+        (Some(original.id), Some(code.to_owned()));
+    payment
 }
 
 fn close_recall(payment: &mut PaymentRecord, status: RecallStatus, answer: Option<&str>) {
@@ -74,15 +87,11 @@ impl PaymentEngine {
             if original.follow_up.latest_return_id.is_some() {
                 return self.commit(edit).await;
             }
-            let id = original.id.for_return_attempt(original.follow_up.returns_rejected);
-            let (kind, state) = (PaymentKind::OutgoingReturn, PaymentState::initial_outgoing());
-            let mut payment = PaymentRecord::new(id, kind, state, swap_debtor_and_creditor(&original.terms));
+            let mut payment = build_outgoing_return(original, code);
+            let id = payment.id;
             let is_in_suspense = original.state.phase == PaymentPhase::Suspense;
             payment.account =
                 if is_in_suspense { self.rules.accounts.suspense.get() } else { original.account };
-            payment.references.uetr.clone_from(&original.references.uetr);
-            (payment.follow_up.original_payment_id, payment.follow_up.return_reason) =
-                (Some(original.id), Some(code.to_owned()));
             payment.ordered_by = Some(user.to_owned());
             payment.add_history_line(format!(
                 "Ordered by {user} as the return of payment {} with {code}",
@@ -98,6 +107,33 @@ impl PaymentEngine {
             let _retried = self.run(&mut sending).await;
             if self.apply_return_outcome(edit)? { self.commit(edit).await } else { Ok(()) }
         })
+    }
+
+    /// Stores a payment with a return that the ledger has reserved. The return resumes like a repeated order.
+    pub(super) async fn restore_return(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        attempt: u32,
+        reservation: &Transfer,
+    ) -> Result<(), InterbankError> {
+        let original = &mut edit.payment;
+        original.follow_up.returns_rejected = attempt;
+        let mut payment = build_outgoing_return(original, reason::REASON_NOT_SPECIFIED);
+        let id = payment.id;
+        original.follow_up.latest_return_id = Some(id);
+        original.add_history_line(format!("The ledger has return {id}"));
+        // Retention can delete a payment before its return.
+        if self.load(id)?.is_some() {
+            return self.save(edit).await;
+        }
+        (payment.account, payment.terms.amount) =
+            (reservation.debit_account_id.get(), reservation.amount.get());
+        payment.add_history_line(format!("Found in the ledger as the return of payment {}", original.id));
+        let mut sending = self.lock_payment(id).await.into_edit(payment);
+        self.save_payment_and_return(edit, &mut sending).await?;
+        // The caller holds the reconciliation lock, which running the return here would take a second time.
+        lock_ignoring_poison(&self.tracker).set_timer(id, Some(0));
+        Ok(())
     }
 
     /// Stores a payment and its new return in one commit.

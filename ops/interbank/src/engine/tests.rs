@@ -7,7 +7,7 @@ use crate::engine::OrderRequest;
 use crate::error::InterbankError;
 use crate::iso::{self, IsoMessageBody, Kind, StatusCode};
 use crate::machine::PaymentEvent;
-use crate::payment::{PaymentRecord, RecallStatus, now_ms};
+use crate::payment::{PaymentRecord, RecallStatus, now_ms, timestamp_from_ms};
 use crate::store::StoreTable;
 use bank::{
     ANN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT, TestSchemeBank,
@@ -245,6 +245,135 @@ async fn position_limit_does_not_reject_a_repeated_order_without_the_state_direc
     bank.receive_status_report("rent", None).await;
     assert_status_after_state_loss(&mut bank, "rent", "50.00", "settled").await;
     assert_eq!(status_and_reason_code(&bank.submit_sample_order("new", "0.01").await), ("rejected", "AM23"));
+}
+
+fn customer_and_bank_balances(bank: &TestSchemeBank) -> [(i128, u128); 3] {
+    [ANN_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT].map(|id| bank.posted_and_reserved(id))
+}
+
+/// Loses the state directory and repeats payment T1 of 7.00, which must post nothing. Completes its return, if any.
+async fn repeat_incoming_after_state_loss(bank: &mut TestSchemeBank, account: u128) -> PaymentRecord {
+    let before = customer_and_bank_balances(bank);
+    bank.sent_messages();
+    bank.restart_with_empty_state().await;
+    let payment = bank.receive_incoming_payment("T1", account, 700, "gift").await;
+    if let Some(id) = payment.follow_up.latest_return_id {
+        bank.payment_after_action(&id.to_string()).await;
+        bank.engine().on_timer(payment.id).await.unwrap();
+    }
+    assert_eq!(customer_and_bank_balances(bank), before);
+    bank.payment_after_action("T1").await
+}
+
+/// Returns payment T1, and returns the id of the return.
+async fn order_return(bank: &mut TestSchemeBank, operation: &str) -> String {
+    let payment = bank.perform_operation("T1", operation, json!({}), "ann").await.unwrap();
+    payment.follow_up.latest_return_id.unwrap().to_string()
+}
+
+#[tokio::test]
+async fn assigned_payment_leaves_suspense_once_without_the_state_directory() {
+    // The payment to the unknown account reaches the suspense account without a reservation.
+    for account in [SUSPENSE_ACCOUNT, 404] {
+        let mut bank = TestSchemeBank::new("", None).await;
+        bank.receive_incoming_payment("T1", account, 700, "gift").await;
+        bank.receive_status_report("T1", None).await;
+        assert!(repeat_incoming_after_state_loss(&mut bank, account).await.is_in_suspense());
+        assert!(bank.perform_operation("T1", "assign", json!({"account": "405"}), "ann").await.is_err());
+        let request = json!({"account": ANN_ACCOUNT.to_string()});
+        bank.perform_operation("T1", "assign", request, "ann").await.unwrap();
+
+        let payment = repeat_incoming_after_state_loss(&mut bank, account).await;
+        assert_eq!((status_and_reason_code(&payment), payment.account), (("credited", ""), ANN_ACCOUNT));
+        let id = order_return(&mut bank, "return").await;
+        bank.receive_status_report(&id, None).await;
+        assert_eq!(repeat_incoming_after_state_loss(&mut bank, account).await.follow_up.returned_amount, 700);
+        assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (0, 0), (0, 0)]);
+    }
+}
+
+#[tokio::test]
+async fn returned_payment_cannot_be_assigned_without_the_state_directory() {
+    for failure in [None, Some(WriteFailure::BeforeApply), Some(WriteFailure::AfterApply)] {
+        let mut bank = TestSchemeBank::new("", failure).await;
+        bank.receive_incoming_payment("T1", SUSPENSE_ACCOUNT, 700, "gift").await;
+        bank.receive_status_report("T1", None).await;
+        let id = order_return(&mut bank, "return").await;
+        bank.payment_after_action(&id).await;
+        // The return is open in the first round, and settled in the second.
+        for returned_amount in [0, 700] {
+            let payment = repeat_incoming_after_state_loss(&mut bank, SUSPENSE_ACCOUNT).await;
+            assert_eq!(payment.follow_up.returned_amount, returned_amount);
+            let request = json!({"account": ANN_ACCOUNT.to_string()});
+            let result = bank.perform_operation("T1", "assign", request, "ann").await;
+            assert!(matches!(result, Err(InterbankError::Conflict(_))), "{result:?}");
+            assert_eq!(bank.receive_status_report(&id, None).await.status_name(), "settled");
+        }
+        assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (0, 0), (0, 0)]);
+    }
+}
+
+#[tokio::test]
+async fn recalled_payment_is_returned_once_without_the_state_directory() {
+    let mut bank = TestSchemeBank::new("position_limit = '0.01'", None).await;
+    bank.receive_incoming_payment("T1", ANN_ACCOUNT, 700, "gift").await;
+    let payment = bank.receive_status_report("T1", None).await;
+    let (original, reason) = (bank.engine().original_reference(&payment), iso::Reason::new("FRAD"));
+    let recall = iso::RecallRequest { id: "C1".to_owned(), original, reason };
+    bank.receive("recall", IsoMessageBody::Recalls(vec![recall.clone()])).await;
+    // The position limit rejects the first attempt, which leaves its id unused in the ledger.
+    bank.post_transfer(2, CASH_ACCOUNT, SETTLEMENT_ACCOUNT, 700);
+    bank.restart_engine().await;
+    let payment = bank.perform_operation("T1", "accept-recall", json!({}), "ann").await.unwrap();
+    assert_eq!(payment.follow_up.returns_rejected, 1);
+    bank.post_transfer(3, SETTLEMENT_ACCOUNT, CASH_ACCOUNT, 1_400);
+    let id = order_return(&mut bank, "accept-recall").await;
+    bank.receive_status_report(&id, None).await;
+
+    assert_eq!(repeat_incoming_after_state_loss(&mut bank, ANN_ACCOUNT).await.follow_up.returned_amount, 700);
+    bank.receive("recall", IsoMessageBody::Recalls(vec![recall])).await;
+    let recall = bank.payment_after_action("T1").await.follow_up.recall.unwrap();
+    assert_eq!(recall.rejection_reason_code.as_deref(), Some(iso::reason::ALREADY_RETURNED));
+    assert_eq!(order_return(&mut bank, "return").await, id);
+    assert_eq!(
+        (bank.posted_and_reserved(ANN_ACCOUNT), count_distinct_sent_messages(&mut bank, Kind::Return)),
+        ((100_000, 0), 1)
+    );
+}
+
+#[tokio::test]
+async fn repeated_message_keeps_its_first_payee_without_the_state_directory() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    bank.submit_sample_order("rent", "100.00").await;
+    let rent = bank.receive_status_report("rent", None).await;
+    bank.receive_return("rent", "R1", 4_000).await;
+    for (id, account, text) in [("T1", ANN_ACCOUNT, "gift"), ("T2", SUSPENSE_ACCOUNT, "LOAN 5")] {
+        bank.receive_incoming_payment(id, account, 700, text).await;
+        bank.receive_status_report(id, None).await;
+    }
+    disburse_sample_loan(&bank);
+    let before = customer_and_bank_balances(&bank);
+    bank.restart_with_empty_state().await;
+
+    // The return matches no payment in the journal.
+    let item = iso::PaymentReturn {
+        id: "R1".to_owned(),
+        original: bank.engine().original_reference(&rent),
+        amount: money_from_euro_cents(4_000),
+        settlement_date: rent.settlement_date(),
+        reason: iso::Reason::new("AC04"),
+    };
+    bank.receive("R1", IsoMessageBody::Returns(vec![item])).await;
+    assert_eq!(status_and_reason_code(&bank.payment_after_action("R1").await), ("credited", ""));
+    // T1 is past the scheme's time limit.
+    let mut body = TestSchemeBank::sample_credit_transfer("T1", ANN_ACCOUNT, 700, "gift");
+    let IsoMessageBody::Transfers(transfers) = &mut body else { panic!("not a transfer") };
+    transfers[0].accepted_at = Some(timestamp_from_ms(now_ms() - 3_600_000));
+    bank.receive("M-T1", body).await;
+    assert_eq!(bank.receive_status_report("T1", None).await.status_name(), "credited");
+    // The loan that T2 quotes did not exist when T2 settled.
+    assert!(bank.receive_incoming_payment("T2", SUSPENSE_ACCOUNT, 700, "LOAN 5").await.is_in_suspense());
+    assert_eq!(customer_and_bank_balances(&bank), before);
 }
 
 /// Applies an event to a payment while one of the bank's accounts is closed, and then opens that account again.
