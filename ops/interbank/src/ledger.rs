@@ -252,7 +252,18 @@ impl SchemeLedger {
     async fn query_linked_transfers(&self, user_data_128: u128) -> Result<Vec<Transfer>, InterbankError> {
         let limit = u32::try_from(fen_book::EVENTS_MAX).unwrap_or(u32::MAX);
         let filter = QueryFilter { user_data_128, limit, ..QueryFilter::default() };
-        Ok(self.client.query_transfers(&filter).await?)
+        // A query returns each leg of a cross-shard transfer, even of a rejected one. The first leg has the transfer's
+        // id, and a lookup of that id returns the transfer as it was sent, or nothing if it was rejected.
+        let legs = self.client.query_transfers(&filter).await?;
+        let ids: Vec<_> = legs
+            .iter()
+            .filter(|leg| !fen_book::clearing::is_clearing(leg.debit_account_id))
+            .map(|leg| leg.id)
+            .collect();
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        Ok(self.client.lookup_transfers(&ids).await?.into_iter().flatten().collect())
     }
 
     /// Returns whether an incoming payment was credited to the suspense account without a reservation.
