@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
+use crate::nodes::Nodes;
 
 use fen::{code, run, stderr_text, stdout_text, text};
 use std::path::{Path, PathBuf};
@@ -259,4 +260,51 @@ fn unprintable_name_fails_only_its_own_statement() {
         bank.try_run(&format!("document statements --month 2026-03 --folder {}", text(&outbox)));
     assert_eq!((exit, message.contains("no statement for account 1001")), (1, true), "{message}");
     assert!(is_pdf(&std::fs::read(outbox.join("statement-1002-2026-03.pdf")).unwrap()));
+}
+
+/// Returns the receipts of reservations in both directions between two customers: posted before a split that separates
+/// the customers, open during it, and made after it. Without `splits`, there is one shard throughout.
+fn receipts_of_reservations(splits: bool) -> Vec<String> {
+    let mut nodes = Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "1", "node-1.toml"]);
+    let endpoint = nodes.endpoints(&[1]).join(",");
+    let execute = |command: &str| {
+        nodes.run_ok(&command.split(' ').chain(["--endpoint", endpoint.as_str()]).collect::<Vec<_>>())
+    };
+    execute("day-end run --through 2026-03-01");
+    execute("account open 1 --currency CNY --bank --code 1001");
+    for account in [101, 103] {
+        execute(&format!("account open {account} --currency CNY"));
+        execute(&format!("pay 1 {account} 500.00"));
+    }
+    let reserve = |step: u32| {
+        execute(&format!("reserve 101 103 30.00 --id {step}1"));
+        execute(&format!("reserve 103 101 30.00 --id {step}2"));
+    };
+    let post = |step: u32| {
+        execute(&format!("post {step}1 10.00"));
+        execute(&format!("post {step}2 20.00"));
+    };
+    reserve(1);
+    post(1);
+    reserve(2);
+    if splits {
+        execute("cluster add-shard --nodes 1");
+    }
+    post(2);
+    reserve(3);
+    post(3);
+    let receipt = |id: u32| {
+        execute(&format!("document receipt {id} --out {id}.csv"));
+        std::fs::read_to_string(nodes.directory().join(format!("{id}.csv"))).unwrap()
+    };
+    [11, 12, 21, 22, 31, 32].map(receipt).to_vec()
+}
+
+#[test]
+fn receipts_of_reservations_name_the_payee_across_a_split() {
+    let receipts = receipts_of_reservations(true);
+    assert!(receipts[4].contains("To,103"), "{}", receipts[4]);
+    assert_eq!(receipts, receipts_of_reservations(false));
 }

@@ -5,6 +5,7 @@ use crate::model::CustomerDocument;
 use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
 use crate::statement::is_customer_account;
+use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
@@ -92,14 +93,7 @@ impl DocumentSource<'_> {
     /// Returns the transfer that moved the money: the transfer itself, or the one that posted a reservation.
     fn find_posting_transfer(&self, transfer: Transfer) -> Result<Transfer, DocumentError> {
         let posting = if transfer.flags.contains(TransferFlags::PENDING) {
-            let search = TransferSearch {
-                debit_account_id: Some(transfer.debit_account_id),
-                pending_id: Bounds::only(transfer.id),
-                flags: TransferFlags::POST_PENDING_TRANSFER,
-                limit: 1,
-                ..TransferSearch::default()
-            };
-            self.connection.find_transfers(search, period_since_transfer(&transfer), None)?.0.transfers.pop()
+            self.find_post_of_reservation(&transfer)?
         } else {
             Some(transfer).filter(|transfer| !transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER))
         };
@@ -107,6 +101,29 @@ impl DocumentSource<'_> {
             let payment = format_id(transfer.id.get());
             DocumentError::NothingToReport(message!("error-payment-moved-no-money", payment))
         })
+    }
+
+    /// Returns the post of a reservation, from payer to payee.
+    fn find_post_of_reservation(&self, reservation: &Transfer) -> Result<Option<Transfer>, DocumentError> {
+        // If a shard split separated the parties, the post ends the reservation that replaced this one.
+        for pending_id in [reservation.id, step_id(reservation.id, Step::Hold)] {
+            let search = TransferSearch {
+                debit_account_id: Some(reservation.debit_account_id),
+                pending_id: Bounds::only(pending_id),
+                flags: TransferFlags::POST_PENDING_TRANSFER,
+                limit: 1,
+                ..TransferSearch::default()
+            };
+            let period = period_since_transfer(reservation);
+            let found = self.connection.find_transfers(search, period, None)?.0.transfers.pop();
+            let Some(mut post) = found else { continue };
+            // Only a lookup finds a payee on another shard, and the reservation comes from a lookup.
+            if is_clearing(post.credit_account_id) {
+                post.credit_account_id = reservation.credit_account_id;
+            }
+            return Ok(Some(post));
+        }
+        Ok(None)
     }
 
     /// Returns the amount paid. A loan event has one posting for each component, and its first posting has the event's
