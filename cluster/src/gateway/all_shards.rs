@@ -276,11 +276,14 @@ impl Gateway {
         for (_group, response) in self.query_reachable_shards(&query, call).await? {
             let part: wire::AccountsWithPendingTransfers = peer_request::decode_message(response)?;
             for ((_, position), shard_result) in open.iter_mut().zip(part.found) {
-                let leg_id = |reserved: &wire::OpenPendingTransfer| {
-                    step_id(TransferId::new(records::u128_from_wire(reserved.id)), Step::Leg).get()
-                };
-                let by_leg_id: BTreeMap<u128, _> =
-                    shard_result.pendings.iter().map(|reserved| (leg_id(reserved), reserved)).collect();
+                let mut by_leg_id: BTreeMap<u128, &wire::OpenPendingTransfer> = BTreeMap::new();
+                for reserved in &shard_result.pendings {
+                    let id = TransferId::new(records::u128_from_wire(reserved.id));
+                    // The original of a reservation that a split carried over follows its hold, and replaces it here.
+                    for hold in [id, step_id(id, Step::Hold)] {
+                        by_leg_id.insert(step_id(hold, Step::Leg).get(), reserved);
+                    }
+                }
                 for listed in &mut position.pendings {
                     if let Some(reserved) = by_leg_id.get(&records::u128_from_wire(listed.id)) {
                         (listed.id, listed.expires_at) = (reserved.id, reserved.expires_at);

@@ -132,7 +132,8 @@ queries! {
     /// Returns each account with its reservations, as [`wire::AccountsWithPendingTransfers`].
     Quick Positions(ids: wire::Ids) = 68;
     /// The amounts that this shard's customers have reserved for accounts on other shards. Returns
-    /// [`wire::AccountsWithPendingTransfers`] with only those amounts set.
+    /// [`wire::AccountsWithPendingTransfers`] with only those amounts set. A reservation that a split carried over is
+    /// listed under its hold's id, which earlier releases need, and again at the end under its original id.
     Quick ReservedFor(ids: wire::Ids);
     /// Returns [`wire::Accounts`].
     Slow QueryAccounts(filter: wire::QueryFilter) = 69;

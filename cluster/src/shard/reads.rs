@@ -32,6 +32,7 @@ use crate::shard::new_ids::{IdAvailability, IdKind};
 use crate::shard::proposer::Proposer;
 use crate::shard::{ShardMachine, membership};
 use bytes::Bytes;
+use carried_reservations::possible_hold;
 use fen_access::Principal;
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
@@ -373,6 +374,7 @@ impl ShardReader<'_> {
     async fn read_account_positions(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let ids = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
         let found = self.read_if_serving_accounts(ids, |books, ids| {
+            let mut holds: Vec<Transfer> = Vec::new();
             let position = |id: &AccountId| {
                 let mut position = books.shard().book().account_with_reservations(*id)?;
                 position.account = books.account_view(position.account);
@@ -380,22 +382,36 @@ impl ShardReader<'_> {
                 let pendings = books.shard().book().pendings();
                 let is_decided_here = |id| pendings.get(id).is_some_and(|pending| pendings.owns(pending));
                 position.pendings.retain(|open| is_decided_here(open.id));
+                let open = position.pendings.iter();
+                holds.extend(open.filter_map(|open| possible_hold(books.shard().book(), open.id)));
                 Some(position)
             };
-            ids.iter().map(position).collect::<Vec<_>>()
+            let positions = ids.iter().map(position).collect::<Vec<_>>();
+            (positions, holds)
         });
+        let (mut found, holds) = found.await?;
+        let carried = self.find_carried_reservations(holds).await?;
+        // For a clearing account, reservations are returned as stored.
+        for position in found.iter_mut().flatten().filter(|position| !is_clearing(position.account.id)) {
+            for open in &mut position.pendings {
+                open.id = carried.original_id(open.id).unwrap_or(open.id);
+            }
+        }
         let message = |position: &Option<fen_book::AccountWithReservations>| {
             position.as_ref().map(records::encode_account_position).unwrap_or_default()
         };
         Ok(encode_protobuf(&wire::AccountsWithPendingTransfers {
-            found: found.await?.iter().map(message).collect(),
+            found: found.iter().map(message).collect(),
         }))
     }
 
     async fn read_incoming_reservations(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
         let accounts: Vec<AccountId> = decode_ids(&ids)?.into_iter().map(AccountId::new).collect();
-        self.read_encoded(move |machine| {
+        let read = self.read_state(move |machine| {
             let table = machine.books().cross_shard_transfers();
+            let reserved = accounts.iter().flat_map(|account| table.reservations_for(*account));
+            let holds: Vec<Transfer> =
+                reserved.filter_map(|open| possible_hold(machine.shard().book(), open.transfer.id)).collect();
             let message = |open: CrossShardTransfer| wire::OpenPendingTransfer {
                 id: records::u128_to_wire(open.transfer.id.get()),
                 amount: records::u128_to_wire(open.transfer.amount.get()),
@@ -405,9 +421,23 @@ impl ShardReader<'_> {
                 pendings: table.reservations_for(*account).map(message).collect(),
                 ..wire::AccountWithPendingTransfers::default()
             };
-            wire::AccountsWithPendingTransfers { found: accounts.iter().map(position).collect() }
-        })
-        .await
+            (accounts.iter().map(position).collect::<Vec<_>>(), holds)
+        });
+        let (mut found, holds) = read.await?;
+        let carried = self.find_carried_reservations(holds).await?;
+        let original = |hold: &wire::OpenPendingTransfer| {
+            let id = carried.original_id(TransferId::new(records::u128_from_wire(hold.id)))?;
+            Some(wire::OpenPendingTransfer {
+                id: records::u128_to_wire(id.get()),
+                amount: hold.amount,
+                expires_at: hold.expires_at,
+            })
+        };
+        for position in &mut found {
+            let originals: Vec<_> = position.pendings.iter().filter_map(original).collect();
+            position.pendings.extend(originals);
+        }
+        Ok(encode_protobuf(&wire::AccountsWithPendingTransfers { found }))
     }
 
     async fn read_transfers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {

@@ -1,4 +1,4 @@
-//! The change feed, and the statements of reservations that a split carries over.
+//! The change feed, and the statements and positions of reservations that a split carries over.
 
 use super::cluster_pair::{
     Request, SingleAndShardedClusters, customer_on_shard, post_of_reservation, reserve,
@@ -70,6 +70,39 @@ async fn reservations_ended_for_payees(client: &Client) -> Vec<u128> {
     }
     ids.sort_unstable();
     ids
+}
+
+/// Returns each customer's open reservations: their ids and amounts, and whether they expire.
+async fn open_reservations(client: &Client) -> Vec<Vec<(u128, u128, bool)>> {
+    let mut reservations = Vec::new();
+    for customer in customers() {
+        let (_account, pendings) = client.lookup_position(customer).await.unwrap().unwrap();
+        let mut open: Vec<_> = pendings
+            .iter()
+            .map(|open| (open.id.get(), open.amount.get(), !open.expires_at.is_zero()))
+            .collect();
+        open.sort_unstable();
+        reservations.push(open);
+    }
+    reservations
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn positions_list_the_original_ids_of_reservations_after_a_split() {
+    let [anna, bea, carl, dora] = customers();
+    let mut clusters = SingleAndShardedClusters::with_customers(1, &customers(), 1_000).await;
+    let before_split = vec![
+        reserve(10, anna, carl, 5),
+        reserve(11, anna, bea, 5),
+        reserve(12, carl, anna, 7),
+        Transfer { timeout: TimeoutSeconds::new(60), ..reserve(13, dora, bea, 9) },
+    ];
+    clusters.expect(Request::Transfers(before_split), &["created"; 4]).await;
+    clusters.add_shard(2).await;
+    clusters.expect(Request::Transfers(vec![reserve(14, anna, carl, 5)]), &["created"]).await;
+    let single = open_reservations(&clusters.single_shard_cluster.client).await;
+    assert_eq!(open_reservations(&clusters.sharded_cluster.client).await, single);
+    clusters.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

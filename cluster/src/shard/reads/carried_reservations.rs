@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The change feed and customers' statements omit the release, the hold and the leg. A post, void or expiry of the
-//! hold or the leg names the original in `pending_id`.
+//! hold or the leg names the original in `pending_id`. Account positions list the original's id.
 //!
 //! A step id is a hash, so the original is found among the voids that directly precede the clearing account. Only
 //! reservations that directly follow that account need this search.
@@ -27,7 +27,7 @@ use super::past::ShardHistory;
 use crate::error::ServeError;
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
-use fen_book::{AccountId, Amount, QueryFilter, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{AccountId, Amount, Book, QueryFilter, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_ledger::past::HistorySource;
 use fen_ledger::{LedgerError, LedgerResult, history};
 use std::collections::{BTreeMap, BTreeSet};
@@ -44,6 +44,11 @@ const RECORDS_PER_READ: u32 = 4_096;
 pub(super) struct CarriedReservations(BTreeMap<TransferId, TransferId>);
 
 impl CarriedReservations {
+    /// Returns the id of the reservation that a hold or leg replaced.
+    pub(super) fn original_id(&self, replacement: TransferId) -> Option<TransferId> {
+        self.0.get(&replacement).copied()
+    }
+
     /// Converts a record to the client's view. Returns `false` if the record is a step of the split, which clients do
     /// not see.
     pub(super) fn convert_record(&self, record: &mut Transfer) -> bool {
@@ -82,6 +87,21 @@ impl ShardReader<'_> {
         };
         self.run_history_query(find).await
     }
+}
+
+/// Returns the open reservation with this id if it may be the hold of a split. This reads no history, so positions
+/// without such a reservation are read from memory alone.
+pub(super) fn possible_hold(book: &Book, id: TransferId) -> Option<Transfer> {
+    let hold = book.pendings().get(id)?.transfer;
+    let is_payment = hold.flags.contains(TransferFlags::TO_OTHER_SHARD);
+    (is_clearing(hold.credit_account_id) && !is_payment && preceding_clearing_opening(book, &hold).is_some())
+        .then_some(hold)
+}
+
+/// Returns the timestamp of a reservation's clearing account, if the reservation directly follows its opening.
+fn preceding_clearing_opening(book: &Book, reservation: &Transfer) -> Option<Timestamp> {
+    let opened_at = book.account(clearing_side(reservation)?)?.timestamp;
+    (reservation.timestamp.get().abs_diff(opened_at.get()) <= CARRY_OVER_DURATION_NS_MAX).then_some(opened_at)
 }
 
 fn is_void(record: &Transfer) -> bool {
@@ -137,11 +157,8 @@ fn amounts_by_clearing_account_opening(
     past.look(move |book| {
         let mut amounts: BTreeMap<Timestamp, BTreeSet<Amount>> = BTreeMap::new();
         for reservation in reservations.into_iter().flatten() {
-            if let Some(clearing) = clearing_side(&reservation).and_then(|id| book.account(id))
-                && reservation.timestamp.get().abs_diff(clearing.timestamp.get())
-                    <= CARRY_OVER_DURATION_NS_MAX
-            {
-                amounts.entry(clearing.timestamp).or_default().insert(reservation.amount);
+            if let Some(opened_at) = preceding_clearing_opening(book, &reservation) {
+                amounts.entry(opened_at).or_default().insert(reservation.amount);
             }
         }
         amounts
