@@ -6,6 +6,7 @@ use super::show;
 use crate::layout;
 use crate::session::Session;
 use crate::sum_cache::FreshnessPolicy;
+use fen_book::clearing::is_clearing;
 use fen_book::{Account, AccountFlags, AccountId};
 use fen_connection::{Connection, ConnectionError};
 use fen_ledger::{AccountSearch, Direction, Period};
@@ -29,11 +30,15 @@ fn internal_accounts(connection: &dyn Connection) -> Result<Vec<Account>, Connec
         ..AccountSearch::default()
     };
     let mut found = connection.find_accounts(search, Period::All, None)?.0;
-    found.retain(|account| {
-        fen_ledger::control_role(account.id).or(fen_ledger::deposit_role(account.id)).is_none()
-            && !account.flags.contains(AccountFlags::CLOSED)
-    });
+    found.retain(accepts_manual_payments);
     Ok(found)
+}
+
+/// Returns whether an account is open, and is not one that the ledger maintains itself.
+fn accepts_manual_payments(account: &Account) -> bool {
+    fen_ledger::control_role(account.id).or(fen_ledger::deposit_role(account.id)).is_none()
+        && !is_clearing(account.id)
+        && !account.flags.contains(AccountFlags::CLOSED)
 }
 
 /// Returns the bank's own accounts in a currency as (id, label) pairs. Empty while the lookup is still
@@ -90,4 +95,18 @@ pub(super) fn render_cash_form(
 pub(super) fn cash_form_title(session: &Session, direction: &str) -> &'static str {
     let strings = &session.messages().customer_pages;
     if direction == "in" { strings.cash_in } else { strings.cash_out }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::LedgerCode;
+    use fen_book::clearing::clearing_account;
+
+    #[test]
+    fn clearing_accounts_are_not_offered_as_cash_accounts() {
+        let is_offered = |id| accepts_manual_payments(&Account { id, ..Account::default() });
+        assert!(is_offered(AccountId::new(1)));
+        assert!(!is_offered(clearing_account(1, 2, LedgerCode::new(156)).unwrap()));
+    }
 }

@@ -11,6 +11,7 @@ use crate::sum_cache::FreshnessPolicy;
 use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_accounting::ChartMappingKey;
+use fen_book::clearing::is_clearing;
 use fen_book::deposit::product::DepositRole;
 use fen_book::{Account, Balances, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
@@ -156,7 +157,9 @@ fn fetch_trial_balance_accounts(
         direction: Direction::OldestFirst,
         ..AccountSearch::default()
     };
-    let (found, next) = connection.find_accounts(search, Period::All, after)?;
+    let (mut found, next) = connection.find_accounts(search, Period::All, after)?;
+    // Clearing accounts have a code, but the trial balance does not count their balances.
+    found.retain(|account| !is_clearing(account.id));
     let Some(last) = as_of else {
         return Ok((found.iter().map(|account| (*account, Some(account.balances()))).collect(), next));
     };
