@@ -162,3 +162,12 @@ async fn cross_shard_loan_security_behaves_as_on_one_shard() {
     assert!(rejection.unwrap_err().contains("only the cluster itself"));
     clusters.stop().await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn security_of_a_bank_account_is_reported_once() {
+    let clusters = SingleAndShardedClusters::with_customers(2, &[customer_on_shard(1, 2, 0)], 1_000).await;
+    let line = format!(r#"{{"op":"get_account_security","account_id":"{BANK}"}}"#);
+    let single = clusters.single_shard_cluster.client.execute(&line).await.unwrap();
+    assert_eq!(clusters.sharded_cluster.client.execute(&line).await.unwrap(), single);
+    clusters.finish().await;
+}

@@ -24,6 +24,12 @@ pub(super) const MERGE_BY_CONCATENATION: MergeStrategy =
 /// Uses only the results of the account's home shard.
 pub(super) const MERGE_HOME_SHARD_ONLY: MergeStrategy =
     MergeStrategy { merge: concatenate_found_results, is_home_shard_only: true };
+/// Takes one result about an account. Only the bank's own accounts are on several shards, and the report must be the
+/// same for each of their parts.
+pub(super) const MERGE_SINGLE_ACCOUNT_RESULT: MergeStrategy = MergeStrategy {
+    merge: |parts| Ok(parts.into_iter().flatten().flatten().take(1).map(Some).collect()),
+    is_home_shard_only: true,
+};
 /// Merges by model, because a model's decisions are stored on its customers' shards.
 pub(super) const MERGE_BY_DECISION_MODEL: MergeStrategy =
     MergeStrategy { merge: merge_credit_model_reports, is_home_shard_only: false };

@@ -293,7 +293,7 @@ reports! {
 
     /// The guarantees that an account has given, its collateral and its group.
     "get_account_security" "/v1/accounts/{id}/security" Account
-    AccountSecurity(account: AccountId) -> AccountSecurityResponse, MERGE_HOME_SHARD_ONLY, |book| {
+    AccountSecurity(account: AccountId) -> AccountSecurityResponse, MERGE_SINGLE_ACCOUNT_RESULT, |book| {
         convert_to_results(book.account_security(*account).as_slice())
     };
 
@@ -554,6 +554,7 @@ mod tests {
         };
         assert_eq!(joined(&Report::Decisions(vec![5, 6])), r#"{"op":"x","results":[2,1]}"#);
         assert_eq!(joined(&Report::AccountReceivables(AccountId::new(5))), r#"{"op":"x","results":[1,2]}"#);
+        assert_eq!(joined(&Report::AccountSecurity(AccountId::new(5))), r#"{"op":"x","results":[1]}"#);
         assert!(Report::Models(()).merge_shard_results(vec![vec![found("7")]]).is_err());
         let product = |id, version| {
             found(&format!(r#"{{"product_id":"{id}","version":{version},"ledger":156,"terms":{{}}}}"#))
