@@ -103,7 +103,7 @@ impl Gateway {
 
     /// Returns the loan of an event on a shard, zero if the shard has no such event, or `None` if the query fails.
     async fn loan_of_event(&self, group: GroupId, id: u128, call: &CallContext) -> Option<u128> {
-        let query = ShardQuery::LoansOfEvents(to_wire_ids([id]));
+        let query = ShardQuery::LoansOfEvents(to_wire_ids(std::iter::once(id)));
         let read = (group, self.read_shard(group, &query, call));
         let response = self.node_context.shard_router.read_unless_shard_down(read).await?.ok()?;
         ids_from_wire(peer_request::decode_message(response).ok()?).pop()

@@ -218,7 +218,7 @@ impl ShardReader<'_> {
     async fn read_past_general_ledger(&self, request: PastDayRequest) -> Result<Bytes, ServeError> {
         let slots = Slots::read_from_bytes(&request.slots)
             .map_err(|_| ServeError::invalid_input("wrong number of slots"))?;
-        self.read_general_ledger(Some(request.day), Some(slots)).await
+        self.read_general_ledger(Some(request.day), Some(Box::new(slots))).await
     }
 
     async fn read_receivable_payments(&self) -> Result<Bytes, ServeError> {

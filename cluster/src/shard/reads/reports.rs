@@ -131,7 +131,7 @@ impl ShardReader<'_> {
     pub(super) async fn read_general_ledger(
         &self,
         as_of_day: Option<i32>,
-        slots: Option<Slots>,
+        slots: Option<Box<Slots>>,
     ) -> Result<Bytes, ServeError> {
         let part = match as_of_day.map(BusinessDate::new) {
             Some(date) => {
@@ -146,7 +146,7 @@ impl ShardReader<'_> {
                         return summarise_shard_accounts(snapshot.accounts());
                     };
                     let visible = snapshot.accounts().filter(|account| {
-                        slot_ownership.reports_account_at(account.id, as_of_time, slots.as_ref())
+                        slot_ownership.reports_account_at(account.id, as_of_time, slots.as_deref())
                     });
                     summarise_shard_accounts(
                         visible.map(|account| slot_ownership.reported_account(account, as_of_time)),

@@ -134,13 +134,11 @@ pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, Comman
         let chain = build_reversal_chain(&legs, &rejected_attempts);
         let (index, outcome) = submit_linked_transfers(books, &chain)?;
         let attempts = rejected_attempts.get_mut(index).filter(|_| outcome.status == "id_already_failed");
-        match attempts.filter(|attempts| **attempts + 1 < REVERSAL_ATTEMPTS_MAX) {
-            Some(attempts) => *attempts += 1,
-            None => {
-                let of_main_leg = chain.iter().find(|reversal| reversal.user_data_128 == id);
-                return Ok((of_main_leg.map_or(0, |reversal| reversal.id.get()), outcome));
-            }
-        }
+        let Some(attempts) = attempts.filter(|attempts| **attempts + 1 < REVERSAL_ATTEMPTS_MAX) else {
+            let of_main_leg = chain.iter().find(|reversal| reversal.user_data_128 == id);
+            return Ok((of_main_leg.map_or(0, |reversal| reversal.id.get()), outcome));
+        };
+        *attempts += 1;
     }
 }
 
