@@ -7,7 +7,8 @@ use crate::fen;
 use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
+use std::process::Output;
 
 fn exec(data: &Path, commands: &[Value]) -> Vec<Value> {
     let lines: Vec<String> = commands.iter().map(Value::to_string).collect();
@@ -420,6 +421,106 @@ fn payments_reversed_at_the_second_attempt_stay_reversed_once() {
     assert!(error.contains("exists with different flags"), "{error}");
     assert_eq!(query_json(&new, &["trial-balance"])["lines"], query_json(&old, &["trial-balance"])["lines"]);
     assert_eq!(code(&run_in(&new, "verify")), 0);
+}
+
+/// The limit of an account while its transfers are replayed.
+const LIFTED_LIMIT: u128 = u128::MAX >> 1;
+
+/// Exports a ledger in which account 3 is overdrawn by 800 and then by 400, and has a final limit of 500.
+/// Returns the accounts, transfers and loans files.
+fn export_ledger_with_lowered_limit(directory: &Path) -> [PathBuf; 3] {
+    let old = directory.join("old");
+    exec(
+        &old,
+        &[
+            json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1},
+                {"id": "3", "ledger": 156, "code": 2, "flags": ["debits_must_not_exceed_credits"], "limit": "900"}]}),
+            json!({"op": "create_transfers", "events": [
+                {"id": "20", "debit_account_id": "3", "credit_account_id": "1", "amount": "800", "ledger": 156, "code": 9},
+                {"id": "21", "debit_account_id": "1", "credit_account_id": "3", "amount": "400", "ledger": 156, "code": 9}]}),
+        ],
+    );
+    set_limit(&old, 500);
+    ["accounts", "transfers", "loans"].map(|kind| {
+        let file = directory.join(kind);
+        let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(&file)], b"");
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+        file
+    })
+}
+
+fn set_limit(data: &Path, limit: u128) {
+    let command = json!({"op": "set_limits", "events": [{"account_id": "3", "limit": limit.to_string()}]});
+    assert_eq!(exec(data, &[command])[0]["results"][0]["status"], "set");
+}
+
+fn current_limit(data: &Path) -> u128 {
+    let reply = &exec(data, &[json!({"op": "lookup_positions", "ids": ["3"]})])[0];
+    reply["results"][0]["limit"].as_str().unwrap().parse().unwrap()
+}
+
+fn import_files(files: &[PathBuf], data: &Path) -> Output {
+    let mut arguments = vec!["import", "--data", text(data)];
+    arguments.extend(files.iter().map(|file| text(file)));
+    run(&arguments, b"")
+}
+
+fn assert_imports(files: &[PathBuf], data: &Path) {
+    let output = import_files(files, data);
+    assert_eq!(code(&output), 0, "{} {}", stdout_text(&output), stderr_text(&output));
+}
+
+#[test]
+fn repeated_import_changes_no_limit() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = export_ledger_with_lowered_limit(directory.path());
+    for (file_count, changed_limit) in [(1, 0), (2, 450), (3, 450)] {
+        let new = directory.path().join(format!("new-{file_count}"));
+        assert_imports(&files[..file_count], &new);
+        assert_eq!(current_limit(&new), 500, "{file_count} files");
+        set_limit(&new, changed_limit);
+        assert_imports(&files[..file_count], &new);
+        assert_eq!(current_limit(&new), changed_limit, "{file_count} files");
+    }
+}
+
+#[test]
+fn interrupted_import_ends_with_the_exported_limits() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = export_ledger_with_lowered_limit(directory.path());
+    let balances = |data: &Path| query_json(data, &["trial-balance"])["lines"].clone();
+    // The states before the limit is lifted, before the transfers are replayed, and before it is restored.
+    for (file_count, limit) in [(1, 500), (1, LIFTED_LIMIT), (2, LIFTED_LIMIT)] {
+        let new = directory.path().join(format!("new-{file_count}-{limit}"));
+        assert_imports(&files[..file_count], &new);
+        set_limit(&new, limit);
+        assert_imports(&files[..2], &new);
+        assert_eq!(current_limit(&new), 500);
+        assert_eq!(balances(&new), balances(&directory.path().join("old")));
+    }
+}
+
+#[test]
+fn failed_import_restores_limits_or_reports_them_as_lifted() {
+    let directory = tempfile::tempdir().unwrap();
+    let files = export_ledger_with_lowered_limit(directory.path());
+    let invalid = directory.path().join("invalid");
+    fs::write(&invalid, fs::read_to_string(&files[1]).unwrap().replace(",800,", ",8E+2,")).unwrap();
+    // An interrupted import has left the account within its final limit, or beyond it.
+    for (overdrawn, expected_limit) in [("400", 500), ("800", LIFTED_LIMIT)] {
+        let new = directory.path().join(format!("new-{overdrawn}"));
+        assert_imports(&files[..1], &new);
+        set_limit(&new, LIFTED_LIMIT);
+        exec(
+            &new,
+            &[json!({"op": "create_transfers", "events": [
+                {"id": "20", "debit_account_id": "3", "credit_account_id": "1", "amount": overdrawn, "ledger": 156, "code": 9}]})],
+        );
+        let error = stderr_text(&import_files(&[files[0].clone(), invalid.clone()], &new));
+        assert!(error.contains("is not a valid `fen export` value"), "{error}");
+        assert_eq!(current_limit(&new), expected_limit);
+        assert_eq!(error.contains("limits could not be restored"), expected_limit == LIFTED_LIMIT, "{error}");
+    }
 }
 
 #[test]

@@ -13,6 +13,7 @@
 //! and transfers, and reservations stay open there until they are posted or voided.
 
 mod commands;
+mod limits;
 mod replay;
 mod rows;
 
@@ -22,6 +23,7 @@ use commands::is_loans_export;
 use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS};
 use fen_ledger::{Clock, Ledger, Options, Timestamp};
 use fen_store::disk::{Disk, RealDisk};
+use limits::{LimitChangeCounts, count_limit_changes};
 use replay::Replay;
 use rows::ExportedRows;
 use std::path::{Path, PathBuf};
@@ -114,8 +116,11 @@ pub fn replay_into_directory(
     let disk: Arc<dyn Disk> = Arc::new(RealDisk::open(directory).map_err(|error| open_failure(&error))?);
     let clock = Arc::new(ReplayClock::default());
     let ledger = Ledger::open_on(&disk, Arc::<ReplayClock>::clone(&clock), &Options::default());
-    let books = ImportTarget(Arc::new(ledger.map_err(|error| open_failure(&error))?));
-    Replay::new(&books, Some(&clock)).run(files)
+    let ledger = ledger.map_err(|error| open_failure(&error))?;
+    let has_loans = files.iter().any(|(kind, _)| *kind == ExportKind::Loans);
+    let limit_changes = if has_loans { count_limit_changes(&ledger)? } else { LimitChangeCounts::new() };
+    let books = ImportTarget(Arc::new(ledger));
+    Replay::new(&books, Some(&clock), limit_changes).run(files)
 }
 
 /// Imports exports into a cluster.
@@ -128,5 +133,5 @@ pub fn replay_into_cluster(
             "import into --data DIR and then move the ledger into the cluster, or omit the loans file",
         ));
     }
-    Replay::new(books, None).run(files)
+    Replay::new(books, None, LimitChangeCounts::new()).run(files)
 }

@@ -10,6 +10,7 @@
 use super::commands::{
     ControlAccounts, ExportedCommand, LOAN_EVENT_EXTRA_TIMESTAMPS, LoanExportLine, LoanExportReader,
 };
+use super::limits::{ExportedLimits, LimitChangeCounts, is_on_every_shard, with_lifted_limits_warning};
 use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, reservation_with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::error::ImportError;
@@ -23,17 +24,17 @@ use fen_book::non_money::NonMoneyCommand;
 use fen_book::receivables;
 use fen_book::reversal::{earlier_attempt_ids, reversed_payment_id};
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, BusinessDate, CreateAccountStatus, CreateTransferStatus,
-    EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountFlags, AccountId, AccountOpening, Amount, BusinessDate, CreateAccountStatus,
+    CreateTransferStatus, EVENTS_MAX, LimitChange, SetLimitStatus, Timestamp, Transfer, TransferFlags,
+    TransferId,
 };
 use fen_connection::report_query;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::path::{Path, PathBuf};
 
-/// The temporary limit of every account with a limit while transfers are replayed. Historical limits are
-/// unknown without the loans file.
-const OVERDRAFT_LIMIT_DURING_REPLAY: Amount = Amount::new(u128::MAX >> 1);
+/// The number of accounts per request that opens them with limits.
+const OPENINGS_MAX: usize = EVENTS_MAX / 2;
 
 /// The number of loans compared per lookup.
 const LOANS_PER_LOOKUP_MAX: usize = 500;
@@ -46,6 +47,10 @@ pub(super) struct Replay<'a> {
     control_accounts: ControlAccounts,
     /// Whether there is a loans file whose commands are replayed.
     has_loan_commands: bool,
+    /// The limits to lift. Empty if there is a loans file.
+    limits: ExportedLimits,
+    /// The number of each account's limit changes that remain to be skipped, because the ledger has them.
+    present_limit_changes: LimitChangeCounts,
     /// The timestamps of reservations that were still open and can expire.
     expiring_reservations: VecDeque<u64>,
     /// The latest timestamp assigned to a transfer.
@@ -73,7 +78,11 @@ impl<T> LookaheadReader<T> {
 }
 
 impl<'a> Replay<'a> {
-    pub(super) fn new(target: &'a ImportTarget, clock: Option<&'a ReplayClock>) -> Self {
+    pub(super) fn new(
+        target: &'a ImportTarget,
+        clock: Option<&'a ReplayClock>,
+        present_limit_changes: LimitChangeCounts,
+    ) -> Self {
         let (control_accounts, expiring_reservations, summary) =
             (ControlAccounts::default(), VecDeque::new(), ImportSummary::default());
         Self {
@@ -81,6 +90,8 @@ impl<'a> Replay<'a> {
             clock,
             control_accounts,
             has_loan_commands: false,
+            limits: ExportedLimits::default(),
+            present_limit_changes,
             expiring_reservations,
             last_timestamp: 0,
             summary,
@@ -114,19 +125,13 @@ impl<'a> Replay<'a> {
                 ));
             }
             (self.control_accounts, self.has_loan_commands) = (ControlAccounts::read_from(loans)?, true);
+        } else if let Some(accounts) = accounts {
+            self.limits = ExportedLimits::read_from(accounts)?;
         }
-        if let (Some(transfers), Some(_)) = (transfers, self.clock) {
-            self.expiring_reservations = unresolved_expiring_reservations(transfers)?;
-        }
-        if let Some(transfers) = transfers {
-            // Each void is rejected, which uses up its id and leaves the timestamps of imported records free.
-            for voids in voids_of_rejected_attempts(transfers)?.chunks(EVENTS_MAX) {
-                self.target.create_transfers(voids)?;
-            }
-        }
-        self.replay_all(accounts, transfers, loans)?;
-        if let Some(accounts) = accounts {
-            self.restore_limits_and_compare(accounts, transfers.is_some(), loans.is_some())?;
+        let replayed = self.replay_all(accounts, transfers, loans);
+        self.restore_limits(replayed)?;
+        if let (Some(accounts), Some(_)) = (accounts, transfers) {
+            self.compare_balances(accounts)?;
         }
         if let Some(loans) = loans {
             self.compare_loans(loans)?;
@@ -147,6 +152,15 @@ impl<'a> Replay<'a> {
         transfers: Option<&Path>,
         loans: Option<&Path>,
     ) -> Result<(), ImportError> {
+        if let (Some(transfers), Some(_)) = (transfers, self.clock) {
+            self.expiring_reservations = unresolved_expiring_reservations(transfers)?;
+        }
+        if let Some(transfers) = transfers {
+            // Each void is rejected, which uses up its id and leaves the timestamps of imported records free.
+            for voids in voids_of_rejected_attempts(transfers)?.chunks(EVENTS_MAX) {
+                self.target.create_transfers(voids)?;
+            }
+        }
         let mut account_rows =
             LookaheadReader { rows: accounts.map(ExportedRows::open).transpose()?, next: None };
         let mut transfer_rows =
@@ -198,16 +212,27 @@ impl<'a> Replay<'a> {
     }
 
     fn open_accounts(&mut self, batch: &[ExportedAccount], has_loans: bool) -> Result<(), ImportError> {
-        let events: Vec<Account> = batch.iter().map(|opened| opened.account).collect();
-        self.set_clock(events.last().map_or(0, |last_timestamp| last_timestamp.timestamp.get() + 1));
-        for (opened, outcome) in batch.iter().zip(self.target.create_accounts(&events)?) {
-            let mut status = outcome.status;
+        let mut events: Vec<AccountOpening> = batch
+            .iter()
+            .map(|opened| AccountOpening { account: opened.account, ..AccountOpening::default() })
+            .collect();
+        if !has_loans && batch.iter().any(|opened| opened.limit > 0) {
+            // A new account and its limit are created atomically. An existing account keeps its limit.
+            let found = self.target.accounts(batch.iter().map(|opened| opened.account.id).collect())?;
+            for ((event, opened), found) in events.iter_mut().zip(batch).zip(found) {
+                if found.is_none() {
+                    event.limit = Amount::new(opened.limit);
+                }
+            }
+        }
+        self.set_clock(batch.last().map_or(0, |last| last.account.timestamp.get() + 1));
+        for ((opened, event), mut status) in batch.iter().zip(&events).zip(self.submit_accounts(&events)?) {
             if status == CreateAccountStatus::ImportedEventTimestampMustNotRegress {
                 // The ledger opened its internal accounts slightly later than originally.
                 let flags = opened.account.flags.without(AccountFlags::IMPORTED);
-                let retimed = Account { flags, timestamp: Timestamp::ZERO, ..opened.account };
+                let account = Account { flags, timestamp: Timestamp::ZERO, ..opened.account };
                 status =
-                    self.target.create_accounts(&[retimed])?.first().map_or(status, |outcome| outcome.status);
+                    self.submit_accounts(&[AccountOpening { account, ..*event }])?.pop().unwrap_or(status);
             }
             match status == CreateAccountStatus::Created {
                 true => self.summary.accounts_created += 1,
@@ -215,25 +240,39 @@ impl<'a> Replay<'a> {
                 false => self.summary.record_rejection(opened.line, status.name()),
             }
         }
-        let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
-        let limits: Vec<(u64, LimitChange)> = limited
-            .map(|opened| {
-                (
-                    opened.line,
-                    LimitChange { account_id: opened.account.id, limit: OVERDRAFT_LIMIT_DURING_REPLAY },
-                )
-            })
-            .collect();
-        self.set_limits(&limits)
+        Ok(())
     }
 
-    fn set_limits(&mut self, limits: &[(u64, LimitChange)]) -> Result<(), ImportError> {
-        for limits in limits.chunks(EVENTS_MAX) {
-            let events: Vec<LimitChange> = limits.iter().map(|(_, change)| *change).collect();
-            for ((line, _), status) in limits.iter().zip(self.target.set_limits(&events)?) {
-                if status != SetLimitStatus::Set.name() {
-                    self.summary.record_rejection(*line, &format!("cannot set the limit: {status}"));
+    /// Creates accounts with their limits, in order, and returns the statuses.
+    fn submit_accounts(&self, events: &[AccountOpening]) -> Result<Vec<CreateAccountStatus>, ImportError> {
+        let mut statuses = Vec::with_capacity(events.len());
+        // A cluster with several shards accepts the bank's own accounts only from `create_accounts`.
+        let is_own = |event: &AccountOpening| is_on_every_shard(event.account.id);
+        for run in events.chunk_by(|first, second| is_own(first) == is_own(second)) {
+            if run.iter().all(|event| event.limit.is_zero()) {
+                let accounts: Vec<Account> = run.iter().map(|event| event.account).collect();
+                statuses.extend(self.target.create_accounts(&accounts)?.iter().map(|outcome| outcome.status));
+            } else {
+                for openings in run.chunks(OPENINGS_MAX) {
+                    let outcomes = self.target.open_accounts(openings)?;
+                    statuses.extend(outcomes.iter().map(|outcome| outcome.status.account));
                 }
+            }
+        }
+        Ok(statuses)
+    }
+
+    /// Applies a limit change from the loans file, unless an earlier import has applied it.
+    fn change_limit(&mut self, line: u64, change: LimitChange) -> Result<(), ImportError> {
+        if let Some(count) = self.present_limit_changes.get_mut(&change.account_id)
+            && *count > 0
+        {
+            *count -= 1;
+            return Ok(());
+        }
+        for status in self.target.set_limits(&[change])? {
+            if status != SetLimitStatus::Set.name() {
+                self.summary.record_rejection(line, &format!("cannot set the limit: {status}"));
             }
         }
         Ok(())
@@ -297,6 +336,7 @@ impl<'a> Replay<'a> {
             }
         };
         let events: Vec<Transfer> = batch.iter().map(|booked| to_event(booked, is_late)).collect();
+        self.limits.lift_for(self.target, &events)?;
         self.set_clock(last_timestamp.transfer.timestamp.get() + 1);
         for (booked, outcome) in batch.iter().zip(self.target.create_transfers(&events)?) {
             let (mut timestamp, mut status) = (outcome.timestamp, outcome.status);
@@ -335,6 +375,7 @@ impl<'a> Replay<'a> {
         transfer_rows: &mut LookaheadReader<ExportedTransfer>,
     ) -> Result<(), ImportError> {
         let Some(next) = transfer_rows.advance(ExportedRows::parse_transfer)? else { return Ok(()) };
+        self.limits.lift_for(self.target, &[next.transfer])?;
         self.set_clock(next.transfer.timestamp.get());
         for outcome in self.target.create_transfers(&[reservation_with_timeout(&next)])? {
             self.last_timestamp = self.last_timestamp.max(outcome.timestamp.get());
@@ -347,7 +388,7 @@ impl<'a> Replay<'a> {
         let ExportedCommand { line, command: applied, clock_timestamp, .. } = command;
         self.set_clock(clock_timestamp);
         match applied {
-            NonMoneyCommand::Limit(change) => self.set_limits(&[(line, change)]),
+            NonMoneyCommand::Limit(change) => self.change_limit(line, change),
             NonMoneyCommand::Loans(LoanCommand::DayEnd { through, .. }) => self.close_day(line, through),
             NonMoneyCommand::Loans(command) => {
                 let statuses: Vec<&str> = match self.target.execute_loan_command(&command)? {
@@ -411,13 +452,25 @@ impl<'a> Replay<'a> {
         }
     }
 
-    /// Sets the accounts' final limits and compares their balances with the export.
-    fn restore_limits_and_compare(
-        &mut self,
-        path: &Path,
-        has_transfers: bool,
-        has_loans: bool,
-    ) -> Result<(), ImportError> {
+    /// Restores the lifted limits, whether or not the replay succeeded. Returns the first error.
+    fn restore_limits(&mut self, replayed: Result<(), ImportError>) -> Result<(), ImportError> {
+        match (replayed, self.limits.restore(self.target)) {
+            (Ok(()), Ok(rejections)) => {
+                for (line, status) in rejections {
+                    self.summary.record_rejection(
+                        line,
+                        &format!("cannot set the limit, which stays lifted: {status}"),
+                    );
+                }
+                Ok(())
+            }
+            (Err(error), Ok(rejections)) if rejections.is_empty() => Err(error),
+            (Err(error), _) | (Ok(()), Err(error)) => Err(with_lifted_limits_warning(error)),
+        }
+    }
+
+    /// Compares the accounts' balances with the export.
+    fn compare_balances(&mut self, path: &Path) -> Result<(), ImportError> {
         let mut rows = ExportedRows::open(path)?;
         loop {
             let mut batch = Vec::new();
@@ -429,17 +482,7 @@ impl<'a> Replay<'a> {
             if batch.is_empty() {
                 return Ok(());
             }
-            let limited = batch.iter().filter(|opened| opened.limit > 0 && !has_loans);
-            let limits: Vec<(u64, LimitChange)> = limited
-                .map(|opened| {
-                    let (account_id, limit) = (opened.account.id, Amount::new(opened.limit));
-                    (opened.line, LimitChange { account_id, limit })
-                })
-                .collect();
-            self.set_limits(&limits)?;
-            if has_transfers {
-                self.compare_accounts(&batch)?;
-            }
+            self.compare_accounts(&batch)?;
         }
     }
 
