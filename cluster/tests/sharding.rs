@@ -11,6 +11,7 @@ mod random;
 mod random_splits;
 mod receivables;
 mod reservations;
+mod retries;
 mod reversals;
 mod scripts;
 mod split_history;

@@ -48,19 +48,27 @@ pub type SubBatchesByShard = BTreeMap<GroupId, ShardSubBatch>;
 enum EventDestination {
     Shard(GroupId),
     AllShards,
+    /// The event was applied before a split, and the gateway supplies its result.
+    NoShard,
 }
 
 /// Splits a batch of accounts. The bank's own accounts go to every shard. Their balance limit flags are accepted,
-/// and each shard enforces them on its own part of the balance.
+/// and each shard enforces them on its own part of the balance. The complete chains in `applied` go to no shard.
 pub fn split_accounts_by_shard(
     directory: &Directory,
     records: &[u8],
+    applied: &BTreeSet<usize>,
 ) -> Result<SubBatchesByShard, BatchError> {
     let mut targets = Vec::with_capacity(records.len() / RECORD_BYTES);
     let mut linked = Vec::with_capacity(targets.capacity());
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
-    for record in records.chunks_exact(RECORD_BYTES) {
+    for (event, record) in records.chunks_exact(RECORD_BYTES).enumerate() {
+        if applied.contains(&event) {
+            targets.push(EventDestination::NoShard);
+            linked.push(false);
+            continue;
+        }
         let account = Account::read_from_bytes(record).map_err(|_| BatchError::InvalidAccountRecordSize)?;
         targets.push(match home::home(account.id) {
             Home::Slot(slot) => {
@@ -76,15 +84,21 @@ pub fn split_accounts_by_shard(
     Ok(group_by_shard(records, RECORD_BYTES, &targets, &groups))
 }
 
-/// Splits a batch of accounts with limits and opening balances. Also returns the number of events.
+/// Splits a batch of accounts with limits and opening balances. The complete chains in `applied` go to no shard.
 pub fn split_openings_by_shard(
     directory: &Directory,
     records: &[u8],
-) -> Result<(usize, SubBatchesByShard), BatchError> {
+    applied: &BTreeSet<usize>,
+) -> Result<SubBatchesByShard, BatchError> {
     let groups: Vec<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
     let first = *groups.first().ok_or(BatchError::NotInitialised)?;
     let (mut targets, mut linked) = (Vec::new(), Vec::new());
     for (event, record) in records.chunks_exact(size_of::<AccountOpening>()).enumerate() {
+        if applied.contains(&event) {
+            targets.push(EventDestination::NoShard);
+            linked.push(false);
+            continue;
+        }
         let opening =
             AccountOpening::read_from_bytes(record).map_err(|_| BatchError::InvalidOpeningRecordSize)?;
         let group = match home::home(opening.account.id) {
@@ -104,7 +118,7 @@ pub fn split_openings_by_shard(
         linked.push(opening.account.flags.contains(AccountFlags::LINKED));
     }
     check_chains_are_local(&targets, &linked)?;
-    Ok((targets.len(), group_by_shard(records, size_of::<AccountOpening>(), &targets, &groups)))
+    Ok(group_by_shard(records, size_of::<AccountOpening>(), &targets, &groups))
 }
 
 /// Splits a batch of limit changes. Also returns the number of events.
@@ -196,8 +210,6 @@ pub struct SplitTransferBatch {
     pub sub_batches_by_shard: SubBatchesByShard,
     /// The events that are sent to no shard.
     pub unrouted_transfers: Vec<UnroutedTransfers>,
-    /// The index of the first cross-shard event.
-    pub first_cross_shard_index: Option<usize>,
 }
 
 /// Splits a batch of transfers. `found` gives the shards of the pending transfers that the batch resolves
@@ -322,18 +334,19 @@ impl TransferRoute {
 }
 
 impl SplitTransferBatch {
-    /// Returns the parts and the rejected events if nothing crosses shards. Otherwise returns an error that
-    /// names the cross-shard event.
-    pub fn reject_if_cross_shard(self) -> Result<(SubBatchesByShard, Vec<UnroutedTransfers>), BatchError> {
-        let unrouted = self
-            .unrouted_transfers
-            .iter()
-            .find(|unrouted| unrouted.failing_event_index.is_none())
-            .map(|unrouted| unrouted.event_indexes.start);
-        match unrouted.or(self.first_cross_shard_index) {
-            None => Ok((self.sub_batches_by_shard, self.unrouted_transfers)),
-            Some(event) => Err(BatchError::ReceiptsAcrossShards { event_index: event }),
+    /// Returns the indexes of the cross-shard transfers, and of the first event of each chain that spans shards.
+    pub fn events_across_shards(&self) -> BTreeSet<usize> {
+        let unrouted =
+            self.unrouted_transfers.iter().filter(|unrouted| unrouted.failing_event_index.is_none());
+        let mut events: BTreeSet<usize> = unrouted.map(|unrouted| unrouted.event_indexes.start).collect();
+        for part in self.sub_batches_by_shard.values().filter(|part| part.is_cross_shard) {
+            for (record, event) in part.records.chunks_exact(RECORD_BYTES).zip(&part.original_event_indexes) {
+                if Transfer::read_from_bytes(record).is_ok_and(|one| one.flags.intersects(CROSS_SHARD_FLAG)) {
+                    events.insert(*event);
+                }
+            }
         }
+        events
     }
 
     /// Routes a chain or a single event.
@@ -385,9 +398,6 @@ impl SplitTransferBatch {
             };
             let ends = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
             let part = self.sub_batches_by_shard.entry(route.source_shard()).or_default();
-            if record.flags.intersects(CROSS_SHARD_FLAG) {
-                self.first_cross_shard_index.get_or_insert(event);
-            }
             part.is_cross_shard |= record.flags.intersects(ends.with(CROSS_SHARD_FLAG));
             part.records.put_slice(record.as_bytes());
             part.original_event_indexes.push(event);
@@ -424,6 +434,7 @@ fn group_by_shard(
         match target {
             EventDestination::Shard(group) => add(*group),
             EventDestination::AllShards => groups.iter().copied().for_each(&mut add),
+            EventDestination::NoShard => {}
         }
     }
     parts

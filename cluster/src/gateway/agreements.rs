@@ -140,6 +140,9 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let is_sharded = directory.shards.len() > 1;
+        if is_sharded && let Some(debtor) = self.bank_debtor_of_new_command(operations, call).await? {
+            return Err(bank_account_error(debtor, ""));
+        }
         let runs = if is_sharded {
             let runs = split_at_id_conflicts(operations, id_created_by_agreement);
             runs.into_iter().flat_map(split_after_withdrawals).collect()
@@ -198,7 +201,10 @@ impl Gateway {
             if lifts_bank_account_restriction(operation) {
                 routed.extend(directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone())));
             } else {
-                routed.push((shard_for_agreement(directory, operation.account_id)?, operation.clone()));
+                routed.push((
+                    shard_for_operation(directory, operation, operation.account_id)?,
+                    operation.clone(),
+                ));
             }
         }
         let encode = |operations| AgreementCommand::Orders(operations).encode();
@@ -263,7 +269,8 @@ impl Gateway {
             // even if the debtor differs.
             let existing_account =
                 confirmed_receivable_id(&operation).and_then(|id| confirmed.get(&id).copied());
-            Ok((shard_for_agreement(directory, existing_account.unwrap_or(operation.account_id))?, operation))
+            let account = existing_account.unwrap_or(operation.account_id);
+            Ok((shard_for_operation(directory, &operation, account)?, operation))
         };
         let operations = operations.into_iter().map(route).collect::<Result<Vec<_>, ServeError>>()?;
         let has_claims =
@@ -435,17 +442,39 @@ fn lifts_bank_account_restriction(operation: &AgreementOperation) -> bool {
         && matches!(operation.act, AgreementAction::Release { .. } | AgreementAction::EndRule)
 }
 
+/// Returns the shard for an operation on an account. The claims on the bank's own accounts stay on the first shard, which
+/// receives only retries for them: see [`Gateway::bank_debtor_of_new_command`].
+fn shard_for_operation(
+    directory: &Directory,
+    operation: &AgreementOperation,
+    account: AccountId,
+) -> Result<GroupId, ServeError> {
+    if matches!(operation.act, AgreementAction::Receivable(_)) && home(account) == Home::Everywhere {
+        return directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error);
+    }
+    shard_for_agreement(directory, account)
+}
+
+/// Returns the error for an agreement on one of the bank's own accounts in a cluster with several shards.
+fn bank_account_error(account: AccountId, advice: &str) -> ServeError {
+    ServeError::invalid_field(
+        "account_id",
+        format!(
+            "{account} is an internal bank account with a part on every shard: agreements require a customer \
+             account{advice}"
+        ),
+    )
+}
+
 fn shard_for_agreement(directory: &Directory, account: AccountId) -> Result<GroupId, ServeError> {
     let first =
         directory.shards.first().map(|shard| GroupId(shard.group)).ok_or_else(not_bootstrapped_error)?;
     match home(account) {
         Home::Slot(slot) => directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error),
-        Home::Everywhere if directory.shards.len() > 1 => Err(ServeError::invalid_field(
-            "account_id",
-            format!(
-                "{account} is an internal bank account with a part on every shard: \
-             agreements require a customer account"
-            ),
+        Home::Everywhere if directory.shards.len() > 1 => Err(bank_account_error(
+            account,
+            ". If this is a retry, an attempt before a shard split may have been applied: look up the account's \
+             holds, rules or deposit first",
         )),
         Home::Everywhere | Home::Inherited => Ok(first),
     }

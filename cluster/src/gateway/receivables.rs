@@ -62,6 +62,14 @@ pub(super) fn is_sale(order: &AgreementOperation) -> bool {
     as_receivable_command(order).is_some_and(|order| order.act.sale_id().is_some())
 }
 
+/// Returns whether the id that a command on this claim would create is already in use for the claim.
+fn has_id_of_command(claim: &ReceivableResponse, debtor: AccountId, command: &ReceivableOperation) -> bool {
+    let Some(assignment) = command.act.assignment() else { return true };
+    let id = assignment.id.to_string();
+    let is_same = |one: &AssignmentResponse| one.id == id && matches!(one.how.as_str(), "passed" | "sold");
+    claim.debtor_account_id == debtor.to_string() && claim.handovers.iter().any(is_same)
+}
+
 fn is_paid(status: CreateTransferStatus) -> bool {
     #[cfg(feature = "mutations")]
     if fen_raft::mutations::is_injected(fen_raft::mutations::InjectableBug::ClaimWithoutMoney) {
@@ -157,6 +165,35 @@ impl Gateway {
             return Ok(BTreeMap::new());
         }
         self.look_up_debtors(ids.into_iter().collect(), &call.with_leader_only_reads()).await
+    }
+
+    /// Returns the bank account of the first command that has such an account as its debtor and a new id. With several
+    /// shards, these commands are accepted only as retries, for which the claim's shard reports the duplicate.
+    pub(super) async fn bank_debtor_of_new_command(
+        &self,
+        orders: &[AgreementOperation],
+        call: &CallContext,
+    ) -> Result<Option<AccountId>, ServeError> {
+        let commands: Vec<(AccountId, &ReceivableOperation)> = orders
+            .iter()
+            .filter_map(|order| Some((order.account_id, as_receivable_command(order)?)))
+            .filter(|(debtor, _)| home(*debtor) == Home::Everywhere)
+            .collect();
+        if commands.is_empty() {
+            return Ok(None);
+        }
+        let ids: BTreeSet<u128> = commands.iter().map(|(_, command)| command.receivable_id).collect();
+        let query = report_query::Receivables(ids.into_iter().collect());
+        let found = self.run_unfiltered_report(query, &call.with_leader_only_reads()).await?;
+        let claims: BTreeMap<String, ReceivableResponse> =
+            found.into_iter().flatten().map(|claim| (claim.id.clone(), claim)).collect();
+        for (debtor, command) in commands {
+            let claim = claims.get(&command.receivable_id.to_string());
+            if !claim.is_some_and(|claim| has_id_of_command(claim, debtor, command)) {
+                return Ok(Some(debtor));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the debtor of each claim.

@@ -2,6 +2,7 @@
 
 mod chain_ends;
 mod merging;
+mod retries;
 mod reversals;
 mod rounds;
 
@@ -12,7 +13,7 @@ use super::new_shards::check_daily_limit_covers_shards;
 use super::shard_parts::{ShardPart, encode_by_shard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::command_subjects::iter_packed_records;
-use crate::directory::batch_split::{self, BatchError, SubBatchesByShard, UnroutedTransfers};
+use crate::directory::batch_split::{self, BatchError, SubBatchesByShard};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -27,7 +28,7 @@ use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, home};
-use fen_book::{Account, AccountOpening, CreateTransferStatus, EVENTS_MAX, TransferId};
+use fen_book::{Account, AccountOpening, EVENTS_MAX};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use fen_raft::task;
@@ -91,8 +92,10 @@ impl Gateway {
                 (bytes, Some(leader))
             }
             _several if kind_number == kind::CREATE_ACCOUNTS => {
-                let parts = batch_split::split_accounts_by_shard(&directory, &records)?;
-                let responses = self.submit_sub_batches(kind_number, parts, call).await?;
+                let (parts, applied) =
+                    self.split_new_accounts(&directory, kind_number, &records, call).await?;
+                let mut responses = self.submit_sub_batches(kind_number, parts, call).await?;
+                responses.push(retries::pack_account_results(&applied));
                 (batch_split::merge_results(events, &responses).ok_or_else(malformed_response)?, None)
             }
             _several => {
@@ -100,17 +103,7 @@ impl Gateway {
                 let rejected = self.invalid_sale_payment_reversals(&directory, &records, call).await?;
                 let mut split = routes.split_by_shard(&directory, &records, &rejected)?;
                 self.mark_reversed_reservations(&mut split.sub_batches_by_shard, call).await?;
-                if split.sub_batches_by_shard.is_empty() && !split.unrouted_transfers.is_empty() {
-                    self.check_grants_unchanged(call).await?;
-                }
-                let first_ids: Vec<TransferId> =
-                    split.unrouted_transfers.iter().map(|unroutable| unroutable.first_transfer.id).collect();
-                let existing = cross_shard_transfers::lookup_transfers(
-                    &self.node_context.shard_router,
-                    &first_ids,
-                    call.deadline,
-                )
-                .await?;
+                let existing = self.look_up_unrouted_transfers(&split, call).await?;
                 let mut responses =
                     self.submit_sub_batches(kind_number, split.sub_batches_by_shard, call).await?;
                 responses
@@ -208,14 +201,25 @@ impl Gateway {
         let events = records.len() / RECORD_BYTES;
         let routes = self.route_posts_and_voids(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)?;
-        let rejected = self.invalid_sale_payment_reversals(&directory, records, call).await?;
-        let split = routes.split_by_shard(&directory, records, &rejected)?;
-        let (parts, unroutable) = split.reject_if_cross_shard()?;
-        let mut responses =
-            self.submit_sub_batches(kind::CREATE_TRANSFERS_WITH_BALANCES, parts, call).await?;
-        responses.extend(unroutable.iter().map(|unroutable| {
-            (unroutable.event_indexes.clone().collect(), encode_unrouted_receipts(unroutable))
-        }));
+        let mut rejected = self.invalid_sale_payment_reversals(&directory, records, call).await?;
+        let mut split = routes.split_by_shard(&directory, records, &rejected)?;
+        // No shard can return the balances of these events, so they are accepted only as retries.
+        let across_shards = split.events_across_shards();
+        if !across_shards.is_empty() {
+            rejected.extend(across_shards.iter().copied());
+            split = routes.split_by_shard(&directory, records, &rejected)?;
+        }
+        let existing = Box::pin(self.look_up_unrouted_transfers(&split, call)).await?;
+        for (unrouted, existing) in split.unrouted_transfers.iter().zip(&existing) {
+            let event_index = unrouted.event_indexes.start;
+            if existing.is_none() && across_shards.contains(&event_index) {
+                return Err(BatchError::ReceiptsAcrossShards { event_index }.into());
+            }
+        }
+        let mut responses = self
+            .submit_sub_batches(kind::CREATE_TRANSFERS_WITH_BALANCES, split.sub_batches_by_shard, call)
+            .await?;
+        responses.push(retries::encode_unrouted_receipts(&split.unrouted_transfers, &existing)?);
         let receipts = merge_responses(events, &responses, |part: wire::TransferReceipts| part.receipts)?;
         self.consume_unmatched_event_ids(
             &routes,
@@ -249,8 +253,11 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::AccountOpeningResults, ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let (events, parts) = batch_split::split_openings_by_shard(&directory, records)?;
-        let responses = self.submit_sub_batches(kind::OPEN_ACCOUNTS, parts, call).await?;
+        let events = records.len() / size_of::<AccountOpening>();
+        let (parts, applied) =
+            self.split_new_accounts(&directory, kind::OPEN_ACCOUNTS, records, call).await?;
+        let mut responses = self.submit_sub_batches(kind::OPEN_ACCOUNTS, parts, call).await?;
+        responses.push(retries::encode_opening_results(&applied));
         let openings =
             merge_responses(events, &responses, |part: wire::AccountOpeningResults| part.openings)?;
         Ok(wire::AccountOpeningResults { openings })
@@ -334,19 +341,6 @@ fn record_possible_execution<T>(response: &Result<T, ServeError>) {
     if let Some(caller) = Caller::current().filter(|_| may_be_executed) {
         caller.record_execution();
     }
-}
-
-/// Builds the receipts of events that were not sent to any shard.
-fn encode_unrouted_receipts(unroutable: &UnroutedTransfers) -> Bytes {
-    let receipt = |status: CreateTransferStatus| wire::TransferReceipt {
-        status: u32::from(status.number()),
-        name: status.name().to_owned(),
-        ..wire::TransferReceipt::default()
-    };
-    Bytes::from(
-        wire::TransferReceipts { receipts: unroutable.event_statuses().map(receipt).collect() }
-            .encode_to_vec(),
-    )
 }
 
 /// Like [`merge_responses`] for loan results, with one decoding buffer for all parts.

@@ -4,6 +4,10 @@ use crate::error::ServeError;
 use fen_api::ErrorCause;
 use thiserror::Error;
 
+/// The advice for an opening that matches no existing account. The account may have changed since it was opened.
+const EARLIER_OPENING_ADVICE: &str =
+    "If this is a retry, an attempt before a shard split may have been applied: look up the account first";
+
 /// The reason why a whole batch is rejected before it reaches a shard.
 #[derive(PartialEq, Eq, Debug, Error)]
 pub enum BatchError {
@@ -25,7 +29,8 @@ pub enum BatchError {
     /// An account that spans all shards is opened with a limit or a balance.
     #[error(
         "openings[{event_index}].account.id: the bank's own accounts are spread over all shards; open the \
-         account without a limit or balance, then post transfers"
+         account without a limit or balance, then post transfers. {advice}",
+        advice = EARLIER_OPENING_ADVICE
     )]
     OpeningOfAllShardAccount {
         /// The event's index in the batch.
@@ -33,7 +38,9 @@ pub enum BatchError {
     },
     /// An opening balance comes from an account on another shard.
     #[error(
-        "openings[{event_index}].contra_account_id: is on another shard; use one of the bank's own accounts"
+        "openings[{event_index}].contra_account_id: is on another shard; use one of the bank's own accounts. \
+         {advice}",
+        advice = EARLIER_OPENING_ADVICE
     )]
     ContraAccountOnOtherShard {
         /// The event's index in the batch.
@@ -42,7 +49,8 @@ pub enum BatchError {
     /// A limit is set on an account that spans all shards.
     #[error(
         "changes[{event_index}].account_id: the bank's own accounts are spread over all shards and cannot have \
-         a limit"
+         a limit. If this is a retry, an attempt before a shard split may have been applied: look up the account's \
+         limit"
     )]
     LimitOnAllShardAccount {
         /// The event's index in the batch.
@@ -59,8 +67,10 @@ pub enum BatchError {
     },
     /// An event is linked to one on another shard.
     #[error(
-        "events {event} and {} are linked but belong to different shards: a chain is atomic within one shard",
-        .event + 1
+        "events {event} and {} are linked but belong to different shards: a chain is atomic within one shard. \
+         {advice}",
+        .event + 1,
+        advice = EARLIER_OPENING_ADVICE
     )]
     LinkedChainAcrossShards {
         /// The index of the first of the two events.

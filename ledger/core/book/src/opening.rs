@@ -44,7 +44,7 @@ impl AccountOpening {
     }
 
     /// Builds the transfer that posts the opening balance to the newly opened account.
-    pub(crate) fn opening_balance_transfer(&self, opened: &Account) -> Transfer {
+    pub fn opening_balance_transfer(&self, opened: &Account) -> Transfer {
         let is_debit = !self.opening_debit.is_zero();
         let (debit, credit) =
             if is_debit { (opened.id, self.contra_account_id) } else { (self.contra_account_id, opened.id) };
