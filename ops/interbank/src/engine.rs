@@ -89,6 +89,7 @@ pub(crate) struct PaymentEngine {
     outbox: mpsc::UnboundedSender<OutboundMessage>,
     transport_error: Mutex<Option<String>>,
     counters: EngineCounters,
+    started_ms: i64,
 }
 
 /// The exclusive right to change a payment.
@@ -169,6 +170,7 @@ impl PaymentEngine {
             outbox,
             transport_error: Mutex::default(),
             counters: EngineCounters::default(),
+            started_ms: now_ms(),
         });
         for id in engine
             .store

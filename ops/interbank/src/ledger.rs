@@ -194,7 +194,11 @@ impl SchemeLedger {
         let event = match (posting, status) {
             // An order with other details must not adopt the reservation of an earlier one.
             (P::Reserve, _) if exists && (status == S::Exists || !payment.kind.is_outgoing()) => {
-                let open = if status == S::Exists {
+                // The user data of a return depends on whether the journal has the returned payment. The ledger compares
+                // it after the accounts and the amount.
+                let is_same_return = payment.kind == PaymentKind::IncomingReturn
+                    && status == S::ExistsWithDifferentUserData128;
+                let open = if status == S::Exists || is_same_return {
                     PaymentEvent::ActionSucceeded
                 } else {
                     PaymentEvent::ActionRejected
@@ -208,7 +212,9 @@ impl SchemeLedger {
             }
             (P::Void | P::VoidBankCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
             (P::RecoverFromPayer(_), S::IdAlreadyFailed) => PaymentEvent::IdAlreadyConsumed,
-            (P::CreditSuspense, _) if exists => PaymentEvent::AlreadyPosted,
+            (P::CreditSuspense, _) if exists && payment.follow_up.may_predate_journal => {
+                PaymentEvent::AlreadyPosted
+            }
             _ if exists && posting != P::Reserve => PaymentEvent::ActionSucceeded,
             // The cover (the bank's own reservation) may still be open. A direct transfer in its place would leave it
             // reserved forever.
@@ -219,8 +225,13 @@ impl SchemeLedger {
             }
             _ => PaymentEvent::ActionRejected,
         };
+        // A void follows a stored state, so a reservation that is found voided proves that the journal lost that state.
+        if !payment.kind.is_outgoing() && event == PaymentEvent::AlreadyVoided {
+            payment.follow_up.may_predate_journal = true;
+        }
         // A payment without a usable reservation can have settled into the suspense account all the same.
         if payment.kind == PaymentKind::Incoming
+            && payment.follow_up.may_predate_journal
             && posting == P::Reserve
             && (event == PaymentEvent::AlreadyVoided || status == S::IdAlreadyFailed)
         {
@@ -239,7 +250,8 @@ impl SchemeLedger {
         Ok((event, Some(reason).filter(|_| event != PaymentEvent::ActionSucceeded)))
     }
 
-    /// Returns one of the payment's transfers. A reservation is returned in any state.
+    /// Returns one of the payment's transfers. A reservation is returned in any state. If the transfer does not exist,
+    /// this needs every shard.
     pub(crate) async fn find_transfer(
         &self,
         payment: &PaymentRecord,

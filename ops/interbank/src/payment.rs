@@ -193,6 +193,9 @@ pub(crate) struct PaymentFollowUp {
     #[serde(rename = "stalled")]
     pub(crate) stall_reason: Option<String>,
     pub(crate) consumed_ids: ConsumedTransferIdCounts,
+    /// Whether the ledger may have transfers of this incoming payment or return that the journal does not know.
+    /// Searching for them needs every shard, so other payments skip the search.
+    pub(crate) may_predate_journal: bool,
 }
 
 impl PaymentFollowUp {

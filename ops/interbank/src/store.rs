@@ -243,6 +243,11 @@ impl PaymentStore {
         self.scan_keys(table, b"", b"", usize::MAX)
     }
 
+    /// Returns the time at which the journal begins: its creation, or the end of the part that retention has deleted.
+    pub(crate) fn journal_start_ms(&self) -> i64 {
+        self.files.journal.oldest_created_ms()
+    }
+
     /// Returns the directory's data key, for files other than the journal.
     pub(crate) fn cipher(&self) -> Arc<StateCipher> {
         self.files.cipher.clone()

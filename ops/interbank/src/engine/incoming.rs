@@ -7,14 +7,19 @@ use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::{self, StatusCode, reason};
 use crate::ledger::RecordedCredit;
-use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting, PaymentState};
+use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState};
 use crate::payment::{MessageReferences, PaymentKind, PaymentReason, PaymentRecord, PaymentTerms, now_ms};
 use crate::scheme;
 use fen_book::AccountId;
 use fen_payments::values;
+use jiff::Timestamp;
+use jiff::civil::Date;
+use jiff::tz::TimeZone;
 
 /// The number of duplicate messages that a payment remembers.
 const TRACKED_DUPLICATE_MESSAGES_MAX: usize = 32;
+/// The time by which another bank's clock may be ahead of this bank's.
+const CLOCK_SKEW_MS_MAX: i64 = 60_000;
 
 /// Returns the loan that a payment quotes: `LOAN` and the loan's id in the reference or the remittance
 /// information, or the id alone as the reference.
@@ -73,7 +78,14 @@ impl PaymentEngine {
                 Ok(()) => self.choose_credit_target(&mut payment).await?,
                 Err(reason) => Some(reason),
             };
-            if rejection.is_some() && self.adopt_earlier_reservation(&mut payment).await? {
+            // A journal that was restored from a snapshot lacks payments from before this instance started. The search
+            // cannot delay a timely response to one that is past the time limit.
+            let is_late_and_before_start =
+                rejection.as_ref().is_some_and(|rejection| rejection.code == reason::CREDITOR_BANK_TIMEOUT)
+                    && transfer.accepted_at.is_some_and(|at| at.as_millisecond() < self.started_ms);
+            payment.follow_up.may_predate_journal = is_late_and_before_start
+                || self.may_predate_journal(source, transfer.accepted_at, transfer.settlement_date);
+            if self.adopt_earlier_credit(&mut payment).await? {
                 rejection = None;
             }
             let mut edit = lock.into_edit(payment);
@@ -87,17 +99,46 @@ impl PaymentEngine {
         })
     }
 
-    /// Directs a payment to the payee of its reservation, and returns whether the ledger has one. Such a payment was
-    /// accepted before the journal lost it. If it were rejected, its settlement would credit the suspense account too.
-    async fn adopt_earlier_reservation(&self, payment: &mut PaymentRecord) -> Result<bool, InterbankError> {
-        let reservation = self.ledger.find_transfer(payment, PaymentPosting::Reserve).await?;
-        let Some(reservation) = reservation.filter(|reservation| {
-            reservation.amount.get() == payment.terms.amount
-                && payment.terms.currency == self.rules.scheme_profile.currency
-        }) else {
+    /// Returns whether a transaction may have first arrived before the journal begins.
+    pub(super) fn may_predate_journal(
+        &self,
+        source: InboundMessageRef<'_>,
+        accepted_at: Option<Timestamp>,
+        settlement_date: Option<Date>,
+    ) -> bool {
+        // A repeated message can have a new creation time. A transaction can arrive on the day before its settlement date.
+        let day_before = || settlement_date?.yesterday().ok()?.to_zoned(TimeZone::UTC).ok();
+        let sent_at = accepted_at.or_else(|| day_before().map(|day| day.timestamp()));
+        let original_ms = sent_at.map_or(source.created_ms, |at| at.as_millisecond().min(source.created_ms));
+        original_ms < self.store.journal_start_ms().saturating_add(CLOCK_SKEW_MS_MAX)
+    }
+
+    /// Directs a payment or return that may predate the journal to the account that the ledger has reserved or credited
+    /// for it. Returns whether there is such a transfer with the same amount, in which case the payment must not be
+    /// rejected: its settlement would credit the suspense account too.
+    ///
+    /// This must precede the first posting. A transfer id is unique only within a shard, so a reservation for another
+    /// account can succeed a second time.
+    pub(super) async fn adopt_earlier_credit(
+        &self,
+        payment: &mut PaymentRecord,
+    ) -> Result<bool, InterbankError> {
+        if !payment.follow_up.may_predate_journal
+            || payment.terms.currency != self.rules.scheme_profile.currency
+        {
             return Ok(false);
-        };
-        self.set_credited_account(payment, reservation.credit_account_id);
+        }
+        if let Some(reservation) = self.ledger.find_transfer(payment, PaymentPosting::Reserve).await? {
+            self.set_credited_account(payment, reservation.credit_account_id);
+            return Ok(reservation.amount.get() == payment.terms.amount);
+        }
+        let credit = self.ledger.find_transfer(payment, PaymentPosting::CreditSuspense).await?;
+        if credit.is_none_or(|credit| credit.amount.get() != payment.terms.amount) {
+            return Ok(false);
+        }
+        payment.state = payment.state.with_phase(PaymentPhase::CreditingSuspense);
+        payment.reason =
+            Some(PaymentReason::new(reason::REASON_NOT_SPECIFIED, "it settled without a reservation"));
         Ok(true)
     }
 

@@ -241,9 +241,14 @@ impl PaymentEngine {
                     edit.payment.reason = Some(PaymentReason::new(reason::CURRENCY_NOT_ALLOWED, text));
                     edit.payment.state = edit.payment.state.with_phase(PaymentPhase::DeclinedByThisBank);
                 } else if !is_linked {
-                    let text = "it matches no payment that can still be returned";
-                    edit.payment.reason = Some(PaymentReason::new(reason::ORIGINAL_NOT_RECEIVED, text));
-                    edit.payment.add_history_line(format!("Goes to the suspense account: {text}"));
+                    // The journal may have lost the returned payment, and the return with it.
+                    edit.payment.follow_up.may_predate_journal = true;
+                    self.adopt_earlier_credit(&mut edit.payment).await?;
+                    if edit.payment.state.credit_target == CreditTarget::Suspense {
+                        let text = "it matches no payment that can still be returned";
+                        edit.payment.reason = Some(PaymentReason::new(reason::ORIGINAL_NOT_RECEIVED, text));
+                        edit.payment.add_history_line(format!("Goes to the suspense account: {text}"));
+                    }
                 }
             }
             self.commit(&mut edit).await?;
@@ -287,6 +292,7 @@ impl PaymentEngine {
             ..MessageReferences::default()
         };
         payment.follow_up.return_reason = Some(item.reason.code.clone());
+        payment.follow_up.may_predate_journal = self.may_predate_journal(source, None, item.settlement_date);
         payment.add_message_to_history(
             format!("Received as a return with {} (pacs.004)", item.reason.code),
             source.hash,
@@ -320,6 +326,7 @@ impl PaymentEngine {
         new.terms = PaymentTerms { amount: new.terms.amount, ..swap_debtor_and_creditor(&payment.terms) };
         (new.account, new.state.credit_target) = (payment.account, CreditTarget::Account);
         new.follow_up.original_payment_id = Some(payment.id);
+        self.adopt_earlier_credit(new).await?;
         (payment.follow_up.returned_amount, payment.follow_up.latest_return_id) = (total, Some(new.id));
         let code = new.follow_up.return_reason.as_deref().unwrap_or_default();
         payment.add_message_to_history(

@@ -15,6 +15,7 @@ use bank::{
 };
 use serde_json::json;
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 
 fn status_and_reason_code(payment: &PaymentRecord) -> (&str, &str) {
     (payment.status_name(), payment.reason.as_ref().map_or("", |reason| &reason.code))
@@ -374,6 +375,93 @@ async fn repeated_message_keeps_its_first_payee_without_the_state_directory() {
     // The loan that T2 quotes did not exist when T2 settled.
     assert!(bank.receive_incoming_payment("T2", SUSPENSE_ACCOUNT, 700, "LOAN 5").await.is_in_suspense());
     assert_eq!(customer_and_bank_balances(&bank), before);
+}
+
+/// Sends a payment of 7.00 that the payer's bank accepted after the journal's creation and its margin.
+async fn receive_recent_payment(
+    bank: &mut TestSchemeBank,
+    id: &str,
+    account: u128,
+    agent: &str,
+) -> PaymentRecord {
+    let mut body = TestSchemeBank::sample_credit_transfer(id, account, 700, "gift");
+    let IsoMessageBody::Transfers(transfers) = &mut body else { panic!("not a transfer") };
+    transfers[0].accepted_at = Some(timestamp_from_ms(now_ms() + 3_600_000));
+    transfers[0].creditor.agent = iso::Agent::Bic(agent.to_owned());
+    bank.receive(&format!("M-{id}"), body).await;
+    bank.payment_after_action(id).await
+}
+
+#[tokio::test]
+async fn recent_payment_is_rejected_and_retried_while_an_unrelated_shard_is_down() {
+    for failure in [None, Some(WriteFailure::BeforeApply), Some(WriteFailure::AfterApply)] {
+        let mut bank = TestSchemeBank::new("", failure).await;
+        bank.shards().is_unrelated_shard_down.store(true, Ordering::Relaxed);
+        // T1 fails a check, and the ledger rejects T2.
+        for (id, account, agent) in [("T1", ANN_ACCOUNT, "DEUTDEFF"), ("T2", 404, "COBADEFF")] {
+            assert_eq!(receive_recent_payment(&mut bank, id, account, agent).await.status_name(), "rejected");
+            assert_eq!(last_sent_status(&mut bank).0, StatusCode::Rejected);
+            assert!(bank.receive_status_report(id, None).await.is_in_suspense());
+        }
+        assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (-1_400, 0), (1_400, 0)]);
+    }
+}
+
+#[tokio::test]
+async fn repeated_payment_with_another_target_is_credited_once_on_any_number_of_shards() {
+    for is_sharded in [false, true] {
+        let mut bank = TestSchemeBank::new("", None).await;
+        bank.shards().has_shard_per_account.store(is_sharded, Ordering::Relaxed);
+        // T1 settles, T2 stays reserved, and T3 settles although it was rejected.
+        bank.receive_incoming_payment("T1", SUSPENSE_ACCOUNT, 700, "LOAN 5").await;
+        bank.receive_status_report("T1", None).await;
+        bank.receive_incoming_payment("T2", SUSPENSE_ACCOUNT, 700, "LOAN 5").await;
+        receive_recent_payment(&mut bank, "T3", SUSPENSE_ACCOUNT, "DEUTDEFF").await;
+        bank.receive_status_report("T3", None).await;
+        disburse_sample_loan(&bank);
+        let customer = bank.posted_and_reserved(ANN_ACCOUNT);
+        bank.restart_with_empty_state().await;
+
+        for id in ["T1", "T2", "T3"] {
+            let payment = bank.receive_incoming_payment(id, SUSPENSE_ACCOUNT, 700, "LOAN 5").await;
+            assert!(!payment.state.is_rejected(), "{id}");
+            assert!(bank.receive_status_report(id, None).await.is_in_suspense(), "{id}");
+        }
+        assert_eq!(customer_and_bank_balances(&bank), [customer, (-2_100, 0), (2_100, 0)]);
+    }
+}
+
+#[tokio::test]
+async fn repeated_return_is_credited_once_on_any_number_of_shards() {
+    for is_sharded in [false, true] {
+        let mut bank = TestSchemeBank::new("", None).await;
+        bank.shards().has_shard_per_account.store(is_sharded, Ordering::Relaxed);
+        bank.submit_sample_order("rent", "100.00").await;
+        let rent = bank.receive_status_report("rent", None).await;
+        bank.receive_return("rent", "R1", 4_000).await;
+        bank.restart_with_empty_state().await;
+        let original = bank.engine().original_reference(&rent);
+        let message = |id: &str| {
+            IsoMessageBody::Returns(vec![iso::PaymentReturn {
+                id: id.to_owned(),
+                original: original.clone(),
+                amount: money_from_euro_cents(4_000),
+                settlement_date: rent.settlement_date(),
+                reason: iso::Reason::new("AC04"),
+            }])
+        };
+        // R1 credited the payer and is repeated without its payment. R2 is new, and goes to suspense.
+        for (id, status) in [("R1", "credited"), ("R2", "suspense")] {
+            bank.receive(id, message(id)).await;
+            assert_eq!(bank.payment_after_action(id).await.status_name(), status);
+        }
+        // R2 is repeated after its payment.
+        bank.restart_with_empty_state().await;
+        bank.submit_sample_order("rent", "100.00").await;
+        bank.receive("R2", message("R2")).await;
+        assert!(bank.payment_after_action("R2").await.is_in_suspense());
+        assert_eq!(customer_and_bank_balances(&bank), [(94_000, 0), (2_000, 0), (4_000, 0)]);
+    }
 }
 
 /// Applies an event to a payment while one of the bank's accounts is closed, and then opens that account again.

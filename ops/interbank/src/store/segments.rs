@@ -60,6 +60,11 @@ impl JournalSegments {
         Ok(Self { directory, created_ms_by_start: Mutex::new(segments), last_segment })
     }
 
+    /// Returns the time at which the oldest segment was created.
+    pub(super) fn oldest_created_ms(&self) -> i64 {
+        lock_ignoring_poison(&self.created_ms_by_start).values().next().copied().unwrap_or(i64::MAX)
+    }
+
     fn segment_containing(&self, position: u64) -> io::Result<Arc<JournalSegment>> {
         let last = lock_ignoring_poison(&self.last_segment).clone();
         if position >= last.start_position {

@@ -18,8 +18,9 @@ use fen_book::{
 use fen_connection::Connection;
 use fen_ledger::Ledger;
 use serde_json::{Value, json};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicUsize, Ordering};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
 use tokio::sync::mpsc::UnboundedReceiver;
 
@@ -43,6 +44,36 @@ pub(super) enum WriteFailure {
     AfterApply,
 }
 
+/// The effects of sharding that an embedded ledger can imitate.
+#[derive(Default)]
+pub(super) struct ShardModel {
+    /// Whether a transfer id is unique only per credited account.
+    pub(super) has_shard_per_account: AtomicBool,
+    /// Whether queries and lookups of absent ids fail, because they need every shard.
+    pub(super) is_unrelated_shard_down: AtomicBool,
+    first_credited_accounts: Mutex<BTreeMap<u128, u128>>,
+}
+
+impl ShardModel {
+    /// Gives a transfer other ids if its id, or its reservation's, was first used for another credited account.
+    fn route(&self, transfer: Transfer) -> Transfer {
+        let (id, pending_id) = (transfer.id.get(), transfer.pending_id.get());
+        let (key, account) =
+            (if pending_id == 0 { id } else { pending_id }, transfer.credit_account_id.get());
+        let first_account = *self.first_credited_accounts.lock().unwrap().entry(key).or_insert(account);
+        if first_account == account || !self.has_shard_per_account.load(Ordering::Relaxed) {
+            return transfer;
+        }
+        let pending_id = TransferId::new(if pending_id == 0 { 0 } else { pending_id ^ account });
+        Transfer { id: TransferId::new(id ^ account), pending_id, ..transfer }
+    }
+
+    fn read<'a, T: Send + 'a>(&self, needs_every_shard: bool, result: T) -> LedgerCallFuture<'a, T> {
+        let fails = needs_every_shard && self.is_unrelated_shard_down.load(Ordering::Relaxed);
+        Box::pin(async move { if fails { Err(ClientError::Garbled("a shard is down")) } else { Ok(result) } })
+    }
+}
+
 /// An embedded ledger that can fail every second write.
 #[derive(Clone)]
 struct FailingLedger {
@@ -51,6 +82,7 @@ struct FailingLedger {
     embedded: Arc<Ledger>,
     write_count: Arc<AtomicUsize>,
     failure: Option<WriteFailure>,
+    shards: Arc<ShardModel>,
 }
 
 impl FailingLedger {
@@ -74,7 +106,8 @@ impl LedgerClient for FailingLedger {
         &'a self,
         transfers: &'a [Transfer],
     ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateTransferStatus>>> {
-        self.write(|| self.ledger.create_transfers(transfers).unwrap())
+        let transfers: Vec<_> = transfers.iter().map(|transfer| self.shards.route(*transfer)).collect();
+        self.write(|| self.ledger.create_transfers(&transfers).unwrap())
     }
 
     fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>> {
@@ -82,11 +115,12 @@ impl LedgerClient for FailingLedger {
     }
 
     fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>> {
-        Box::pin(async { Ok(self.ledger.transfers(ids.to_vec()).unwrap()) })
+        let found = self.ledger.transfers(ids.to_vec()).unwrap();
+        self.shards.read(found.iter().any(Option::is_none), found)
     }
 
     fn query_transfers<'a>(&'a self, filter: &'a QueryFilter) -> LedgerCallFuture<'a, Vec<Transfer>> {
-        Box::pin(std::future::ready(Ok(self.embedded.query_transfers(filter).unwrap())))
+        self.shards.read(true, self.embedded.query_transfers(filter).unwrap())
     }
 
     fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>> {
@@ -121,8 +155,13 @@ impl TestSchemeBank {
             accounts = {{ settlement = {SETTLEMENT_ACCOUNT}, in_doubt = {IN_DOUBT_ACCOUNT}, suspense = {SUSPENSE_ACCOUNT} }}"
         );
         let config = InterbankConfig::parse(&config, directory.path()).unwrap();
-        let ledger =
-            FailingLedger { embedded: Arc::clone(&ledger), ledger, write_count: Arc::default(), failure };
+        let ledger = FailingLedger {
+            embedded: Arc::clone(&ledger),
+            ledger,
+            write_count: Arc::default(),
+            failure,
+            shards: Arc::default(),
+        };
         let mut bank = Self {
             ledger,
             config,
@@ -190,6 +229,10 @@ impl TestSchemeBank {
 
     pub(super) fn ledger_write_count(&self) -> usize {
         self.ledger.write_count.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn shards(&self) -> &ShardModel {
+        &self.ledger.shards
     }
 
     pub(super) fn engine(&self) -> &Arc<PaymentEngine> {
