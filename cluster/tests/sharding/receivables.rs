@@ -133,6 +133,26 @@ async fn cross_shard_remainder_earns_interest_from_the_last_day_of_its_rule() {
     }
 }
 
+/// 399,675.00 earns the payer 1,314.00 from 19 to 30 May. Both amounts earn the payee 109.86 on 31 May.
+#[tokio::test(flavor = "multi_thread")]
+async fn interest_follows_a_cross_shard_remainder_and_later_credits_stay() {
+    for days in [&["2026-05-30", "2026-05-31"][..], &["2026-06-02"][..]] {
+        let (mut clusters, [payer, payee]) = start_with_deposits(39_967_500).await;
+        let rule =
+            format!(r#"{{"op":"set_rule","account_id":"{payer}","until":"2026-05-31","rest_to":"{payee}"}}"#);
+        run(&mut clusters, rule).await;
+        clusters.add_shard(2).await;
+        for through in days {
+            run(&mut clusters, day_end(through)).await;
+        }
+        clusters.expect(Request::Transfers(vec![pay(1, BANK, payer, 1_000)]), &["created"]).await;
+        run(&mut clusters, day_end("2026-06-03")).await;
+        assert_balance(&clusters, payer, 1_000).await;
+        assert_balance(&clusters, payee, 40_109_886).await;
+        clusters.stop().await;
+    }
+}
+
 /// 365,000.00 earns 100.00 a day: from 19 to 30 May for the debtor, and on 31 May for the supplier. June adds
 /// 30 days on 1,200.00 and on 365,100.00.
 #[tokio::test(flavor = "multi_thread")]

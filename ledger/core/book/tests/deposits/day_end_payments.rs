@@ -70,9 +70,18 @@ fn day_end_payment_earns_the_interest_of_a_transfer_on_that_day() {
 
 #[test]
 fn interest_of_the_last_period_follows_the_remainder() {
-    let mut bank = pay_on_last_day(Behaviour::NEWEST, Payment::Remainder, (SAVINGS, RESERVE));
-    let interest = bank.balance(SAVINGS);
+    let bank = pay_on_last_day(Behaviour::NEWEST, Payment::Remainder, (SAVINGS, RESERVE));
+    let (interest, _) = bank.posted_interest_and_tax();
     assert!(interest > 0);
-    bank.advance_to(day("2026-05-02"));
     assert_eq!([SAVINGS, RESERVE].map(|account| bank.balance(account)), [0, AMOUNT + interest]);
+}
+
+#[test]
+fn credit_after_a_rule_that_ends_on_an_interest_date_stays() {
+    for version in [Behaviour::V5, Behaviour::NEWEST] {
+        let mut bank = pay_on_last_day(version, Payment::Remainder, (SAVINGS, RESERVE));
+        bank.deposit_or_withdraw(1_000);
+        bank.advance_to(day("2026-05-03"));
+        assert_eq!(bank.balance(SAVINGS), 1_000, "{version:?}");
+    }
 }
