@@ -14,6 +14,7 @@ use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_api::wire;
 use fen_book::clearing::{Step, is_clearing, step_id, to_submitted_transfer};
+use fen_book::home::{Home, home};
 use fen_book::{Behaviour, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 use outage::submit_to_source;
@@ -28,14 +29,18 @@ const POST_OR_VOID: TransferFlags =
 /// gives the same record each time.
 const DUPLICATE_ID_LOOKUP_WAIT: Duration = Duration::from_millis(100);
 
+/// Returns whether a record is the payer's. A payment is reported by the payer's shard, once the payee's shard has
+/// acknowledged it.
+fn is_payers(record: &Transfer) -> bool {
+    !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
+}
+
 /// Looks up records by id on all shards and returns them as stored.
 async fn lookup_records(
     router: &ShardRouter,
     ids: &[TransferId],
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
-    // A payment is reported by the payer's shard, once the payee's shard has acknowledged it.
-    let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
     let found = search_transfers(router, ids, is_payers, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
     Ok(found
         .into_iter()
@@ -51,6 +56,38 @@ pub(super) async fn lookup_transfers(
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
     let found = lookup_records(router, ids, deadline).await?;
+    to_client_views(router, found, deadline).await
+}
+
+/// Like [`lookup_transfers`] for the ids of `requested`. Ids are unique only within a shard, so a record on the
+/// payer's shard takes precedence. If the bank pays, that is the payee's shard.
+pub(super) async fn lookup_requested_transfers(
+    router: &ShardRouter,
+    requested: &[Transfer],
+    deadline: Instant,
+) -> Result<Vec<Option<Transfer>>, ServeError> {
+    let ids: Vec<TransferId> = requested.iter().map(|transfer| transfer.id).collect();
+    let matches = search_transfers(router, &ids, is_payers, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
+    let directory = router.directory();
+    let mut found = Vec::with_capacity(requested.len());
+    for (transfer, matches) in requested.iter().zip(matches) {
+        let accounts = [transfer.debit_account_id, transfer.credit_account_id];
+        let shard = accounts.into_iter().find_map(|account| match home(account) {
+            Home::Slot(slot) => directory.shard_of_slot(slot),
+            Home::Everywhere | Home::Inherited => None,
+        });
+        let on_payer_shard = shard.and_then(|shard| matches.get(&shard).copied()).filter(is_payers);
+        found.push(on_payer_shard.or_else(|| matches.into_values().find(is_payers)));
+    }
+    to_client_views(router, found, deadline).await
+}
+
+/// Converts stored records to the client's view. A reserved cross-shard transfer needs its leg for that.
+async fn to_client_views(
+    router: &ShardRouter,
+    found: Vec<Option<Transfer>>,
+    deadline: Instant,
+) -> Result<Vec<Option<Transfer>>, ServeError> {
     let leg_of = |record: &Transfer| {
         let is_post_or_void = record.flags.intersects(POST_OR_VOID);
         step_id(if is_post_or_void { record.pending_id } else { record.id }, Step::Leg)

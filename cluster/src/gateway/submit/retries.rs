@@ -11,7 +11,7 @@ use crate::directory::batch_split::{
     self, BatchError, SplitTransferBatch, SubBatchesByShard, UnroutedTransfers,
 };
 use crate::error::{ServeError, malformed_response};
-use crate::gateway::cross_shard_transfers::lookup_transfers;
+use crate::gateway::cross_shard_transfers::{lookup_requested_transfers, lookup_transfers};
 use crate::gateway::execute::to_wire_ids;
 use crate::gateway::{CallContext, Gateway};
 use crate::shard::caller::Caller;
@@ -91,9 +91,9 @@ impl Gateway {
         if split.sub_batches_by_shard.is_empty() && !split.unrouted_transfers.is_empty() {
             self.check_grants_unchanged(call).await?;
         }
-        let first_ids: Vec<TransferId> =
-            split.unrouted_transfers.iter().map(|unrouted| unrouted.first_transfer.id).collect();
-        lookup_transfers(&self.node_context.shard_router, &first_ids, call.deadline).await
+        let first_events: Vec<Transfer> =
+            split.unrouted_transfers.iter().map(|unrouted| unrouted.first_transfer).collect();
+        lookup_requested_transfers(&self.node_context.shard_router, &first_events, call.deadline).await
     }
 
     /// Splits a batch of accounts or account openings by shard. Events that span shards are accepted only as retries:
