@@ -198,6 +198,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::TransferReceipts, ServeError> {
         let directory = self.node_context.shard_router.directory();
+        check_daily_limit_covers_shards(&directory)?;
         let events = records.len() / RECORD_BYTES;
         let routes = self.route_posts_and_voids(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)?;
@@ -253,6 +254,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::AccountOpeningResults, ServeError> {
         let directory = self.node_context.shard_router.directory();
+        check_daily_limit_covers_shards(&directory)?;
         let events = records.len() / size_of::<AccountOpening>();
         let (parts, applied) =
             self.split_new_accounts(&directory, kind::OPEN_ACCOUNTS, records, call).await?;
