@@ -18,6 +18,7 @@
 mod audit_cache;
 pub mod books;
 pub(crate) mod caller;
+mod carried_reservation_cache;
 mod checkpoint_tables;
 pub(crate) mod copy_start;
 pub mod cross_shard_transfer;

@@ -57,6 +57,11 @@ impl FeedPosition {
     pub const fn after(records_read: u64, accounts_read: u64, timestamp: Timestamp) -> Self {
         Self { records_read, accounts_read, timestamp }
     }
+
+    /// Returns the number of journal records before this position.
+    pub const fn records_read(&self) -> u64 {
+        self.records_read
+    }
 }
 
 impl fmt::Display for FeedPosition {

@@ -17,6 +17,7 @@ use crate::error::{ErrorDetail, ServeError};
 use crate::shard::audit_cache::AuditCache;
 use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_denial};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
+use crate::shard::carried_reservation_cache::CarriedReservationCache;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::id_entries;
@@ -119,6 +120,7 @@ pub struct ProposerState {
     /// The snapshot from which another replica is repairing its ledger state.
     retained_snapshot: RetainedSnapshot,
     audit_cache: AuditCache,
+    carried_reservation_cache: CarriedReservationCache,
     snapshot_coordinator: ShardSnapshotCoordinator,
     clearing_totals: ClearingTally,
     ids_pending_creation: PendingCreationIds,
@@ -171,6 +173,7 @@ impl Proposer {
             data_dir,
             retained_snapshot,
             audit_cache,
+            carried_reservation_cache: CarriedReservationCache::default(),
             snapshot_coordinator,
             clearing_totals: ClearingTally::default(),
             ids_pending_creation: PendingCreationIds::default(),
@@ -378,6 +381,11 @@ impl Proposer {
     /// Returns this replica's cached audit totals of its history.
     pub(crate) fn audit_cache(&self) -> &AuditCache {
         &self.audit_cache
+    }
+
+    /// Returns this replica's cache of the reservations that splits carried over.
+    pub(crate) fn carried_reservation_cache(&self) -> &CarriedReservationCache {
+        &self.carried_reservation_cache
     }
 
     /// Returns the retained snapshot, if it is still in use, and extends its retention.

@@ -390,7 +390,7 @@ impl ShardReader<'_> {
             (positions, holds)
         });
         let (mut found, holds) = found.await?;
-        let carried = self.find_carried_reservations(holds).await?;
+        let carried = self.find_carried_reservations(holds).await?.require_complete()?;
         // For a clearing account, reservations are returned as stored.
         for position in found.iter_mut().flatten().filter(|position| !is_clearing(position.account.id)) {
             for open in &mut position.pendings {
@@ -424,7 +424,7 @@ impl ShardReader<'_> {
             (accounts.iter().map(position).collect::<Vec<_>>(), holds)
         });
         let (mut found, holds) = read.await?;
-        let carried = self.find_carried_reservations(holds).await?;
+        let carried = self.find_carried_reservations(holds).await?.require_complete()?;
         let original = |hold: &wire::OpenPendingTransfer| {
             let id = carried.original_id(TransferId::new(records::u128_from_wire(hold.id)))?;
             Some(wire::OpenPendingTransfer {

@@ -4,9 +4,10 @@ use super::cluster_pair::{
     Request, SingleAndShardedClusters, customer_on_shard, post_of_reservation, reserve,
 };
 use crate::test_cluster::{PRODUCT, pay};
-use fen_api::Client;
 use fen_api::wire::FeedRequest;
+use fen_api::{Client, records};
 use fen_book::clearing::is_clearing;
+use fen_book::home::{Home, home};
 use fen_book::non_money::CALLER_RECORD_CODE;
 use fen_book::{AccountId, Amount, TimeoutSeconds, Transfer, TransferFlags};
 use fen_ledger::Change;
@@ -114,6 +115,32 @@ async fn feed_has_bank_accounts_and_products_once_and_no_clearing_accounts() {
     clusters.expect(Request::Transfers(payments), &["created"; 2]).await;
     assert_same_feed(&clusters).await;
     clusters.finish().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fenced_site_lists_bank_wide_changes_that_only_the_second_shard_lost() {
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
+    clusters.expect(Request::Json(PRODUCT.to_owned()), &["created"]).await;
+    let client = &clusters.sharded_cluster.client;
+    let bank_accounts: Vec<AccountId> = read_changes(client, 0)
+        .await
+        .into_iter()
+        .filter_map(|change| if let Change::Opened(account) = change { Some(account.id) } else { None })
+        .filter(|id| home(*id) == Home::Everywhere)
+        .collect();
+    assert!(!bank_accounts.is_empty());
+    client.fence(&client.status().await.unwrap().cluster_id, "north", 1).await.unwrap();
+    let all = client.list_lost_records("").await.unwrap();
+    let end_of_first_shard = all.position.split(',').next().unwrap();
+    let second_shard = client.list_lost_records(end_of_first_shard).await.unwrap();
+    for page in [&all, &second_shard] {
+        let listed = page.accounts.iter().map(|id| AccountId::new(records::u128_from_wire(Some(*id))));
+        let listed: Vec<AccountId> = listed.collect();
+        for account in &bank_accounts {
+            assert_eq!(listed.iter().filter(|id| *id == account).count(), 1, "account {account}");
+        }
+    }
+    clusters.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

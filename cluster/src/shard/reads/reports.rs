@@ -11,26 +11,25 @@ use fen_api::{ErrorCause, feed, records, reports, statements, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::clearing::{is_clearing, to_submitted_transfer};
 use fen_book::home::{Home, Slots, home};
-use fen_book::loan::sale::is_sale_result_account;
-use fen_book::non_money::{DEPOSIT_PRODUCT_CODE, NonMoneyCommand, NonMoneyRecord, PRODUCT_CODE};
+use fen_book::non_money::{NonMoneyCommand, NonMoneyRecord};
 use fen_book::other_shards::CONSENT_COPY_ACCOUNT;
-use fen_book::receivables::is_discount_account;
 use fen_book::{
-    Account, AccountId, Balances, Book, BusinessDate, Timestamp, Transfer, TransferFlags, TransferId,
+    Account, AccountId, Balances, Book, BusinessDate, RecordNumber, Timestamp, Transfer, TransferFlags,
+    TransferId,
 };
 use fen_json::report::Report;
+use fen_ledger::feed::Gap;
 use fen_ledger::reports::TrialBalance;
 use fen_ledger::search::booking_timestamp_bounds;
 use fen_ledger::{
-    Change, Cursor, FeedPage, Statement, StatementQuery, actor, as_of, loan_posting, loan_postings, statement,
+    Change, Cursor, FeedPage, FeedPosition, Statement, StatementQuery, actor, as_of, loan_posting,
+    loan_postings, statement,
 };
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How long a shard waits for new changes before returning an empty feed page.
 const FEED_LONG_POLL_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// The shard whose feed reports the changes that every shard applies. Every cluster has it from the start.
-const BANK_WIDE_CHANGES_SHARD: u32 = 1;
 
 impl ShardReader<'_> {
     pub(super) async fn read_statement_page(
@@ -51,6 +50,11 @@ impl ShardReader<'_> {
             if let Some(page) = &mut page {
                 let records: Vec<Transfer> = page.lines.iter().map(|line| line.transfer).collect();
                 let carried = self.find_carried_reservations(records).await?;
+                for reason in page.lines.iter().filter_map(|line| carried.corruption_of(&line.transfer)) {
+                    if !page.faults.contains(reason) {
+                        page.faults.push(Arc::clone(reason));
+                    }
+                }
                 page.lines.retain_mut(|line| carried.convert_record(&mut line.transfer));
             }
             page
@@ -173,7 +177,7 @@ impl ShardReader<'_> {
         let group = self.proposer.group();
         let applied = group.status().last_applied;
         let shard = group.id().0;
-        let page = move |past: &ShardHistory<'_>| Ok(deduplicate_across_shards(shard, page(past)?));
+        let page = move |past: &ShardHistory<'_>| Ok(deduplicate_across_shards(page(past)?));
         let mut feed_page = self.run_history_query(page).await?;
         let has_changes = feed_page.next != request.from || !feed_page.gaps.is_empty();
         if message.follow && !has_changes && feed_page.is_end {
@@ -186,8 +190,12 @@ impl ShardReader<'_> {
         let records: Vec<Transfer> =
             feed_page.changes.iter_mut().filter_map(|(_, change)| transfer_of(change).copied()).collect();
         let carried = self.find_carried_reservations(records).await?;
-        feed_page.changes.retain_mut(|(_, change)| {
-            transfer_of(change).is_none_or(|record| carried.convert_record(record))
+        feed_page.changes.retain_mut(|(position, change)| {
+            let Some(record) = transfer_of(change) else { return true };
+            if let Some(reason) = carried.corruption_of(record) {
+                report_record_as_gap(&mut feed_page.gaps, *position, reason);
+            }
+            carried.convert_record(record)
         });
         Ok(encode_protobuf(&feed::encode_feed_page(shard, &feed_page)))
     }
@@ -224,12 +232,6 @@ fn is_consent_copy(record: &NonMoneyRecord) -> bool {
             if orders.iter().all(|order| matches!(order.act, AgreementAction::WithdrawConsent { .. })))
 }
 
-/// Returns whether each shard opens its part of one of the bank's own accounts when it first posts to it. The first
-/// shard may have no part of such an account.
-fn is_opened_on_first_use(account: AccountId) -> bool {
-    is_discount_account(account) || is_sale_result_account(account)
-}
-
 /// Returns the record of a transfer or an expiry.
 fn transfer_of(change: &mut Change) -> Option<&mut Transfer> {
     match change {
@@ -238,20 +240,22 @@ fn transfer_of(change: &mut Change) -> Option<&mut Transfer> {
     }
 }
 
-/// Reports each cross-shard payment only on the payer's shard, from payer to payee, each consent withdrawal only on
-/// its account's shard, and products and the bank's own accounts only on the first shard. Omits clearing accounts.
-fn deduplicate_across_shards(shard: u32, mut page: FeedPage) -> FeedPage {
-    let reports_bank_wide_changes = shard == BANK_WIDE_CHANGES_SHARD;
+/// Adds a gap for the record before a position, or extends the last gap to it.
+fn report_record_as_gap(gaps: &mut Vec<Gap>, position: FeedPosition, reason: &Arc<str>) {
+    let end = position.records_read();
+    let records = RecordNumber::new(end.saturating_sub(1))..RecordNumber::new(end);
+    match gaps.last_mut() {
+        Some(gap) if gap.records.end == records.start => gap.records.end = records.end,
+        _ => gaps.push(Gap { records, reason: Arc::clone(reason) }),
+    }
+}
+
+/// Reports each cross-shard payment only on the payer's shard, from payer to payee, and each consent withdrawal only
+/// on its account's shard. Omits clearing accounts. The gateway deduplicates products and the bank's own accounts.
+fn deduplicate_across_shards(mut page: FeedPage) -> FeedPage {
     page.changes.retain_mut(|(_, change)| match change {
-        Change::Opened(account) => {
-            let is_on_every_shard =
-                home(account.id) == Home::Everywhere && !is_opened_on_first_use(account.id);
-            !is_clearing(account.id) && (reports_bank_wide_changes || !is_on_every_shard)
-        }
-        Change::Applied(record) => {
-            let is_product = matches!(record.code.get(), PRODUCT_CODE | DEPOSIT_PRODUCT_CODE);
-            !is_consent_copy(record) && (reports_bank_wide_changes || !is_product)
-        }
+        Change::Opened(account) => !is_clearing(account.id),
+        Change::Applied(record) => !is_consent_copy(record),
         Change::Transfer(record) => {
             let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
             *record = to_submitted_transfer(record);
