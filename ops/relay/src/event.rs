@@ -71,6 +71,13 @@ impl<'a> EventPosition<'a> {
     }
 }
 
+/// Returns the number of a shard's last record before a position that covers all shards.
+pub(crate) fn record_number_before(shard: u32, position: &str) -> u64 {
+    let position =
+        EventPosition::for_shard(shard, position).shard_position.parse::<fen_ledger::FeedPosition>();
+    position.map_or(0, |position| position.records_read().saturating_sub(1))
+}
+
 /// Builds the events for one target.
 #[derive(Clone)]
 pub(crate) struct RelayEventBuilder {

@@ -6,7 +6,7 @@
 
 use crate::config::EventFilter;
 use crate::error::RelayError;
-use crate::event::{RelayEvent, RelayEventBuilder};
+use crate::event::{RelayEvent, RelayEventBuilder, record_number_before};
 use crate::status::TargetStatus;
 use crate::thresholds::ThresholdTracker;
 use fen_api::{Client, ClientError, records, wire};
@@ -151,20 +151,23 @@ impl EventReader {
                 }
             }
         }
-        for gap in &page.gaps {
-            tracing::error!(
-                shard = gap.shard,
-                first = gap.first_record,
-                last = gap.last_record,
-                reason = gap.reason,
-                "a range of history is missing"
-            );
-            events.push(self.event_builder.gap_event(gap, &page.position));
-        }
+        events.extend(page.gaps.iter().map(|gap| self.report_gap(gap, &page.position)));
         if let Some(first) = events.first() {
             self.status.record_pending_event_time(first.timestamp_ns);
         }
         EventPage { events, end_position: page.position, is_end_of_feed: page.is_end, received_at }
+    }
+
+    /// Logs a gap and returns its event.
+    fn report_gap(&self, gap: &wire::HistoryGap, position: &str) -> RelayEvent {
+        tracing::error!(
+            shard = gap.shard,
+            first = gap.first_record,
+            last = gap.last_record,
+            reason = gap.reason,
+            "a range of history is missing"
+        );
+        self.event_builder.gap_event(gap, position)
     }
 
     async fn check_thresholds(
@@ -173,9 +176,9 @@ impl EventReader {
         record: &fen_ledger::Transfer,
         events: &mut Vec<RelayEvent>,
     ) {
-        let crossed = loop {
+        let outcome = loop {
             match self.threshold_tracker.apply_transfer(record).await {
-                Ok(crossed) => break crossed,
+                Ok(outcome) => break outcome,
                 Err(error) => {
                     self.status.set_cluster_error(Some(format!(
                         "cannot read the balance of an account with a balance threshold: {error}"
@@ -185,8 +188,14 @@ impl EventReader {
             }
         };
         let transfer = (message.shard, message.position.as_str(), record);
-        events.extend(crossed.iter().filter_map(|mark| {
+        events.extend(outcome.crossed.iter().filter_map(|mark| {
             self.event_builder.threshold_event(transfer, (&mark.name, &mark.threshold), mark.balance)
         }));
+        if let Some(reason) = outcome.gap_reason {
+            let number = record_number_before(message.shard, &message.position);
+            let gap =
+                wire::HistoryGap { shard: message.shard, first_record: number, last_record: number, reason };
+            events.push(self.report_gap(&gap, &message.position));
+        }
     }
 }

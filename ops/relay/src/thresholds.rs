@@ -9,10 +9,11 @@ use crate::config::{BalanceThreshold, ThresholdConfig};
 use fen_api::{Client, ClientError};
 use fen_book::movement::Movement;
 use fen_ledger::{
-    AccountId, Amount, Balances, Direction, Period, StatementLine, StatementQuery, Timestamp, Transfer,
-    TransferId,
+    AccountId, Amount, Balances, Direction, Period, Statement, StatementLine, StatementQuery, Timestamp,
+    Transfer, TransferId,
 };
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 
 /// The page size for statements. At most two pages are cached for each account.
 const STATEMENT_LINES_PER_READ: u32 = 256;
@@ -37,6 +38,24 @@ pub(crate) struct CrossedThreshold {
     pub(crate) name: String,
     pub(crate) threshold: BalanceThreshold,
     pub(crate) balance: i128,
+}
+
+/// The result of evaluating the thresholds for one transfer.
+#[derive(Default)]
+pub(crate) struct ThresholdOutcome {
+    pub(crate) crossed: Vec<CrossedThreshold>,
+    /// The reason, if thresholds were skipped because the transfer's statement line is unreadable.
+    pub(crate) gap_reason: Option<String>,
+}
+
+/// The result of searching a statement for a transfer.
+#[derive(PartialEq, Eq, Debug)]
+enum StatementSearch {
+    /// The balances after the transfer and its neighbours.
+    Found(BalancesByTransfer),
+    Absent,
+    /// The transfer is not in the readable history. Holds the first of the statement's faults.
+    Unreadable(Arc<str>),
 }
 
 fn saturating_to_i128(amount: Amount) -> i128 {
@@ -69,22 +88,36 @@ impl ThresholdTracker {
     pub(crate) async fn apply_transfer(
         &mut self,
         record: &Transfer,
-    ) -> Result<Vec<CrossedThreshold>, ClientError> {
+    ) -> Result<ThresholdOutcome, ClientError> {
         let delta = saturating_to_i128(
             Movement::from_flags_and_amounts(record.flags, record.amount, Amount::default()).posted,
         );
-        let mut crossed = Vec::new();
+        let mut outcome = ThresholdOutcome::default();
         for (account, delta) in [(record.debit_account_id, -delta), (record.credit_account_id, delta)] {
             if delta == 0 || self.thresholds.iter().all(|(_, level)| level.account != account.get()) {
                 continue;
             }
             let (key, balances) = (transfer_key(record), self.balances.entry(account).or_default());
             if !balances.contains_key(&key) {
-                *balances = read_balances_around(&self.client, account, record).await?;
+                let client = &self.client;
+                let read = move |request: StatementQuery, after: String| async move {
+                    client.statement(&request, &after).await
+                };
+                match search_statement(read, account, record).await? {
+                    StatementSearch::Found(found) => *balances = found,
+                    StatementSearch::Absent => {}
+                    StatementSearch::Unreadable(fault) => {
+                        outcome.gap_reason = Some(format!(
+                            "the balance thresholds of account {account} were skipped for transfer {}: {fault}",
+                            record.id
+                        ));
+                        continue;
+                    }
+                }
             }
             if let Some(&after) = balances.get(&key) {
                 let before = after.saturating_sub(delta);
-                crossed.extend(crossed_thresholds(&self.thresholds, account.get(), before, after));
+                outcome.crossed.extend(crossed_thresholds(&self.thresholds, account.get(), before, after));
             } else {
                 tracing::warn!(
                     account = %account,
@@ -93,21 +126,20 @@ impl ThresholdTracker {
                 );
             }
         }
-        Ok(crossed)
+        Ok(outcome)
     }
 }
 
-/// Returns the balances after a transfer and its neighbours in an account's statement, or none if the statement does
-/// not have the transfer.
+/// Searches an account's statement for a transfer. `read` returns the page after a cursor, and the next cursor.
 ///
 /// The payee's line of a cross-shard payment has a timestamp from another clock, so the search proceeds from the
 /// record's timestamp in both directions. That line is written before the payer's record, which the feed reports.
-async fn read_balances_around(
-    client: &Client,
+async fn search_statement<F: Future<Output = Result<Option<(Statement, Option<String>)>, ClientError>>>(
+    read: impl Fn(StatementQuery, String) -> F,
     account_id: AccountId,
     record: &Transfer,
-) -> Result<BalancesByTransfer, ClientError> {
-    const UNREADABLE: &str = "the statement of an account with a balance threshold is missing or incomplete";
+) -> Result<StatementSearch, ClientError> {
+    const MISSING: &str = "the statement of an account with a balance threshold is missing";
     let query = |direction, min, max| StatementQuery {
         account_id,
         period: Period::Stamps { min, max },
@@ -119,20 +151,19 @@ async fn read_balances_around(
         (query(Direction::OldestFirst, record.timestamp, Timestamp::ZERO), String::new()),
         (query(Direction::NewestFirst, Timestamp::ZERO, record.timestamp), String::new()),
     ]);
-    let (mut previous_page, mut is_complete) = (BalancesByTransfer::new(), true);
+    let (mut previous_page, mut fault) = (BalancesByTransfer::new(), None);
     while let Some((request, after)) = reads.pop_front() {
-        let (page, next) =
-            client.statement(&request, &after).await?.ok_or(ClientError::Garbled(UNREADABLE))?;
+        let (page, next) = read(request, after).await?.ok_or(ClientError::Garbled(MISSING))?;
         let mut balances: BalancesByTransfer = page.lines.iter().map(balance_after_line).collect();
         if balances.contains_key(&transfer_key(record)) {
             balances.append(&mut previous_page);
-            return Ok(balances);
+            return Ok(StatementSearch::Found(balances));
         }
         previous_page = balances;
-        is_complete &= page.faults.is_empty();
+        fault = fault.or(page.faults.into_iter().next());
         reads.extend(next.map(|next| (request, next)));
     }
-    if is_complete { Ok(BalancesByTransfer::new()) } else { Err(ClientError::Garbled(UNREADABLE)) }
+    Ok(fault.map_or(StatementSearch::Absent, StatementSearch::Unreadable))
 }
 
 fn transfer_key(record: &Transfer) -> TransferKey {
@@ -159,5 +190,21 @@ mod tests {
             .map(|pair| !crossed_thresholds(&marks, 5, pair[0], pair[1]).is_empty())
             .collect();
         assert_eq!(fired, [true, false, false, true]);
+    }
+
+    #[tokio::test]
+    async fn corrupt_statement_is_not_an_error_to_retry() {
+        let fault: Arc<str> = Arc::from("block 3 is corrupt");
+        let page = Statement {
+            account: fen_book::Account::default(),
+            opening: None,
+            closing: None,
+            lines: Vec::new(),
+            next: None,
+            faults: vec![Arc::clone(&fault)],
+        };
+        let read = |_: StatementQuery, _: String| std::future::ready(Ok(Some((page.clone(), None))));
+        let found = search_statement(read, AccountId::new(5), &Transfer::default()).await.unwrap();
+        assert_eq!(found, StatementSearch::Unreadable(fault));
     }
 }
