@@ -15,6 +15,7 @@ use crate::purpose::register::{AccountHold, AccountRestrictions, HOLDS_MAX, Spen
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
+use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
@@ -23,23 +24,14 @@ use zerocopy::IntoBytes;
 
 /// Returns the id of the payment that moves the remaining balance to another shard at the start of a day. It
 /// is deterministic, so every node makes the same payment. `part` distinguishes the shards' parts of one of the
-/// bank's own accounts, each of which has its own remainder. `interest_posted_at` distinguishes the payments of
-/// interest that follow the remainder on the same day.
-fn remainder_payment_id(
-    account: AccountId,
-    part: Option<&Slots>,
-    starting_day: Day,
-    interest_posted_at: Option<Timestamp>,
-) -> TransferId {
+/// bank's own accounts, each of which has its own remainder.
+fn remainder_payment_id(account: AccountId, part: Option<&Slots>, starting_day: Day) -> TransferId {
     let mut hasher = Sha256::new();
     hasher.update(b"fen rest");
     hasher.update(account.get().to_le_bytes());
     hasher.update(starting_day.number().to_le_bytes());
     if let Some(slots) = part {
         hasher.update(slots.as_bytes());
-    }
-    if let Some(timestamp) = interest_posted_at {
-        hasher.update(timestamp.get().to_le_bytes());
     }
     let digest: [u8; 32] = hasher.finalize().into();
     let mut id_bytes = [0; 16];
@@ -267,113 +259,70 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
+        let counts_queued = self.behaviour().counts_queued_remainders();
         let (mut count, mut has_queued) = (0_usize, false);
         while count < budget {
             let Some(slot) = self.account_restrictions.next_account_with_rule_remainder(starting_day) else {
                 break;
             };
+            self.current_day_end_task = Some(DayEndItem::Rule(slot.get()).into());
             count = count.saturating_add(1);
-            has_queued |= self.transfer_rule_remainder(slot, starting_day, None, timestamp, prefetch);
-        }
-        if has_queued && self.behaviour().counts_queued_remainders() { budget } else { count }
-    }
-
-    /// Posts the interest due on accounts whose remainder this day-end has transferred, and transfers the net
-    /// amount too. Returns the budget consumed, or `None` if a payment to another shard was queued.
-    pub(crate) fn transfer_expired_rule_interest(
-        &mut self,
-        starting_day: Day,
-        budget: usize,
-        timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
-    ) -> Option<usize> {
-        let slots: Vec<AccountSlot> = self
-            .account_restrictions
-            .accounts_with_deferred_remainder(starting_day)
-            .filter(|slot| self.deposits.has_posting_due_by(*slot, starting_day))
-            .take(budget)
-            .collect();
-        let (mut count, mut has_queued) = (0_usize, false);
-        for slot in slots {
-            let Some(index) = self.deposits.index_of_account(slot) else { continue };
-            // Several periods may be overdue.
-            while count < budget && self.deposits.has_posting_due_by(slot, starting_day) {
-                count = count.saturating_add(1);
-                let before = *self.accounts.get(slot);
-                self.deposits.schedule_processing_day(index, None);
-                self.settle_due_deposit(index, starting_day, timestamp, prefetch);
-                let after = self.accounts.get(slot);
-                let credited = after.credits_posted.get().saturating_sub(before.credits_posted.get());
-                let debited = after.debits_posted.get().saturating_sub(before.debits_posted.get());
-                let interest = Some(credited.saturating_sub(debited));
-                has_queued |= self.transfer_rule_remainder(slot, starting_day, interest, timestamp, prefetch);
+            let account = *self.accounts.get(slot);
+            let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
+            let mut remainder = account.credits_posted.get().saturating_sub(debits);
+            remainder = remainder.saturating_sub(self.queued_remainder_amount(slot));
+            let (mut to, mut is_deferred) = (None, false);
+            if self.behaviour().defers_held_remainders() && self.accounts.serves(account.id) {
+                let held = self
+                    .account_restrictions
+                    .get(slot)
+                    .map_or(0, AccountRestrictions::total_held)
+                    .min(remainder);
+                is_deferred = held > 0 || !account.debits_pending.is_zero();
+                remainder = remainder.saturating_sub(held);
+            }
+            // The transfer is attempted only once, whatever the result, so an account that rejects it cannot
+            // block day-end.
+            self.account_restrictions.update_restrictions(slot, |agreements| {
+                let Some(rule) = &mut agreements.rule else { return };
+                if is_deferred {
+                    to = rule.rest_to;
+                    (agreements.day, agreements.spent_today) = (Some(starting_day), 0);
+                } else {
+                    to = rule.rest_to.take();
+                }
+            });
+            let (Some(to), true) = (to.filter(|_| remainder > 0), self.accounts.serves(account.id)) else {
+                continue;
+            };
+            if self.behaviour().pays_remainders_across_shards() && self.accounts.slot_of(to).is_none() {
+                let value_on = starting_day
+                    .plus_days(-1)
+                    .filter(|_| self.behaviour().value_dates_cross_shard_remainders());
+                let payment =
+                    SpendingRuleRemainderPayment { from: slot, to, amount: Amount::new(remainder), value_on };
+                let is_part = counts_queued && home(account.id) == Home::Everywhere;
+                let part = self.accounts.served_hash_slots.as_deref().filter(|_| is_part);
+                let id = remainder_payment_id(account.id, part, starting_day);
+                self.account_restrictions.cross_shard_remainders.insert(id, payment);
+                has_queued = true;
+                continue;
+            }
+            *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
+            let transfer = Transfer {
+                id: bank_generated_transfer_id(*timestamp),
+                debit_account_id: account.id,
+                credit_account_id: to,
+                amount: Amount::new(remainder),
+                ledger: account.ledger,
+                code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
+                ..Transfer::default()
+            };
+            let paid = run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
+            if paid.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created) {
+                self.correct_interest_of_payee(&transfer, timestamp, prefetch);
             }
         }
-        (!has_queued).then_some(count)
-    }
-
-    /// Transfers an account's available balance under its expired rule, but no more than `interest` if that is
-    /// given. Returns whether the payment was queued for another shard.
-    fn transfer_rule_remainder(
-        &mut self,
-        slot: AccountSlot,
-        starting_day: Day,
-        interest: Option<u128>,
-        timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
-    ) -> bool {
-        self.current_day_end_task = Some(DayEndItem::Rule(slot.get()).into());
-        let account = *self.accounts.get(slot);
-        let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
-        let mut remainder = account.credits_posted.get().saturating_sub(debits);
-        remainder = remainder.saturating_sub(self.queued_remainder_amount(slot));
-        let (mut to, mut is_deferred) = (None, false);
-        if self.behaviour().defers_held_remainders() && self.accounts.serves(account.id) {
-            let held =
-                self.account_restrictions.get(slot).map_or(0, AccountRestrictions::total_held).min(remainder);
-            // `transfer_expired_rule_interest` needs the payee later in this day-end.
-            let awaits_interest = self.behaviour().posts_interest_after_day_end_payments()
-                && self.deposits.has_posting_due_by(slot, starting_day);
-            is_deferred = held > 0 || !account.debits_pending.is_zero() || awaits_interest;
-            remainder = remainder.saturating_sub(held);
-        }
-        remainder = remainder.min(interest.unwrap_or(u128::MAX));
-        // The transfer is attempted only once, whatever the result, so an account that rejects it cannot
-        // block day-end.
-        self.account_restrictions.update_restrictions(slot, |agreements| {
-            let Some(rule) = &mut agreements.rule else { return };
-            if is_deferred {
-                to = rule.rest_to;
-                (agreements.day, agreements.spent_today) = (Some(starting_day), 0);
-            } else {
-                to = rule.rest_to.take();
-            }
-        });
-        let (Some(to), true) = (to.filter(|_| remainder > 0), self.accounts.serves(account.id)) else {
-            return false;
-        };
-        if self.behaviour().pays_remainders_across_shards() && self.accounts.slot_of(to).is_none() {
-            let value_on =
-                starting_day.plus_days(-1).filter(|_| self.behaviour().value_dates_cross_shard_remainders());
-            let payment =
-                SpendingRuleRemainderPayment { from: slot, to, amount: Amount::new(remainder), value_on };
-            let is_part = self.behaviour().counts_queued_remainders() && home(account.id) == Home::Everywhere;
-            let part = self.accounts.served_hash_slots.as_deref().filter(|_| is_part);
-            let id = remainder_payment_id(account.id, part, starting_day, interest.map(|_| *timestamp));
-            self.account_restrictions.cross_shard_remainders.insert(id, payment);
-            return true;
-        }
-        *timestamp = Timestamp::new(timestamp.get().saturating_add(1));
-        let transfer = Transfer {
-            id: bank_generated_transfer_id(*timestamp),
-            debit_account_id: account.id,
-            credit_account_id: to,
-            amount: Amount::new(remainder),
-            ledger: account.ledger,
-            code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
-            ..Transfer::default()
-        };
-        run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
-        false
+        if has_queued && counts_queued { budget } else { count }
     }
 }

@@ -75,7 +75,8 @@ rules! {
     /// A backdated transfer earns, in each period, the rate of the product version that the period was posted
     /// under.
     backdates_at_rates_of_each_period since V6;
-    /// Day-end posts interest after it has paid remainders, receivables and takings loans, so that a period's
-    /// last closing balance includes them.
-    posts_interest_after_day_end_payments since V6;
+    /// A receivable, recourse or remainder that is paid on the last day of an interest period, after that period is
+    /// posted, earns the payee a correction for that day. The payer keeps that day's interest. Both apply on any
+    /// number of shards.
+    corrects_interest_for_day_end_payments since V6;
 }

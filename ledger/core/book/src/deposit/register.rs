@@ -204,6 +204,8 @@ impl Deposits {
         let record = self.record(index);
         let is_current = record.balance_since >= today.number()
             && record.last_activity_on == today.number()
+            // Once today's interest is posted, a day-end payment from another shard records a value date.
+            && record.period_start <= today.number()
             && record.non_earning_interest <= 0;
         if is_current
             && !self.tracks_non_earning_interest(index)
@@ -299,12 +301,6 @@ impl Deposits {
         let (_, index) = self.day_end_schedule.pop_first()?;
         self.record_mut(index).next_processing_day = NO_PROCESSING_DAY;
         Some(index)
-    }
-
-    /// Returns whether an account is a deposit with a posting due by the given day.
-    pub(crate) fn has_posting_due_by(&self, slot: AccountSlot, by: Day) -> bool {
-        let due_on = self.index_of_account(slot).map(|index| self.record(index).next_processing_day);
-        due_on.is_some_and(|on| on != NO_PROCESSING_DAY && on <= by.number())
     }
 
     /// Returns the next deposits with a posting due by the given day, for prefetching.

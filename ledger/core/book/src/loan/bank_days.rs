@@ -38,6 +38,12 @@ fn end_of_calendar_day(day: Day) -> Timestamp {
     Timestamp::new(days.saturating_mul(NANOSECONDS_PER_DAY).saturating_sub(1))
 }
 
+/// Returns whether a transfer is a receivable, recourse or remainder that day-end requested with a value date.
+pub(crate) fn is_cross_shard_day_end_payment(record: &Transfer) -> bool {
+    matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
+        && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER
+}
+
 /// Returns a transfer's explicit value date. Loan transfers, backdated entries and cross-shard payments of
 /// receivables and remainders have one. A plain transfer takes effect on its booking date.
 pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
@@ -45,9 +51,7 @@ pub fn explicit_value_date(record: &Transfer) -> Option<Day> {
     let is_loan_transfer = (EVENT_CODE..=DAY_END_CODE).contains(&record.code.get());
     let is_late =
         record.code.get() == BACKDATED_ENTRY_CODE && record.user_data_128 == BACKDATED_ENTRY_USER_DATA_MARKER;
-    let is_due =
-        matches!(record.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
-            && record.user_data_64 == VALUE_DATE_USER_DATA_MARKER;
+    let is_due = is_cross_shard_day_end_payment(record);
     let is_explicit = (is_loan_transfer || is_late || is_due) && record.user_data_32 != 0;
     if is_explicit { Day::from_number(record.user_data_32.cast_signed()) } else { None }
 }

@@ -165,19 +165,6 @@ impl AccountRestrictionRegister {
         self.remainder_payout_dates.first().filter(|(day, _)| *day <= by).map(|(_, slot)| *slot)
     }
 
-    /// Returns the accounts whose rule ended before a day and whose remainder is still to be transferred in full.
-    pub(crate) fn accounts_with_deferred_remainder(
-        &self,
-        starting_day: Day,
-    ) -> impl Iterator<Item = AccountSlot> {
-        let retried_on = starting_day.plus_days(1).unwrap_or(starting_day);
-        let due = self.remainder_payout_dates.iter().take_while(move |(day, _)| *day <= retried_on);
-        due.map(|(_, slot)| *slot).filter(move |slot| {
-            let until = self.get(*slot).and_then(|restrictions| restrictions.rule.as_ref()?.until);
-            until.is_some_and(|until| until < starting_day)
-        })
-    }
-
     /// Serialises the state. The result is empty for a book without rules and holds.
     pub(crate) fn to_bytes(&self) -> Vec<u8> {
         let mut writer = FieldWriter::default();

@@ -1,42 +1,48 @@
-//! Tests payments that day-end makes on the last day of an interest period. They are part of that day's closing
-//! balance, like a customer's payment.
+//! Tests payments that day-end makes on the last day of an interest period, after it has posted interest and charges.
 
-use super::{Bank, RESERVE, SAVINGS, day, terms};
+use super::{Bank, LEDGER, RESERVE, SAVINGS, day, terms};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::agreement::status::AgreementStatus as Status;
+use fen_book::deposit::product::{Charges, DepositRole, deposit_control_account};
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
-use fen_book::{AccountId, Amount, Behaviour};
-use fen_deposits::{Compounding, PostingEvery};
+use fen_book::{Account, AccountFlags, AccountId, Amount, Behaviour, Code, Command};
+use fen_deposits::{Compounding, DepositTerms, PostingEvery, RoundingUnit, Term, Withholding};
+use fen_terms::{Money, Percent, RoundingMode};
 
+/// 360,000.00, which earns 36.00 a day.
 const AMOUNT: i128 = 36_000_000;
+const INTEREST_OF_APRIL: i128 = 108_000;
 const LAST_DAY: &str = "2026-04-30";
+const PAYMENTS: [Payment; 2] = [Payment::Receivable(AMOUNT), Payment::Remainder];
 
 #[derive(Clone, Copy, Debug)]
 enum Payment {
-    Transfer,
-    Receivable,
+    Receivable(i128),
     Remainder,
 }
 
-/// Pays the payer's whole balance to the payee on the last day of April, and closes that day.
-fn pay_on_last_day(version: Behaviour, payment: Payment, (payer, payee): (AccountId, AccountId)) -> Bank {
-    let mut bank = Bank::with_behaviour(version);
+fn monthly_terms() -> DepositTerms {
+    terms(PostingEvery::Month, Compounding::WhenPosted)
+}
+
+/// Opens the deposit on 1 April.
+fn open_savings(mut bank: Bank, terms: &DepositTerms) -> Bank {
     bank.day_end_chunk_size = 1;
-    assert_eq!(bank.put_product(&terms(PostingEvery::Month, Compounding::WhenPosted)), Status::Created);
+    assert_eq!(bank.put_product(terms), Status::Created);
     assert_eq!(bank.open(day("2026-04-01"), false), Status::Created);
+    bank
+}
+
+/// Credits the payer with `AMOUNT`, and closes April with a payment on its last day.
+fn pay_on_last_day(bank: &mut Bank, payment: Payment, (payer, payee): (AccountId, AccountId)) {
     assert_eq!(bank.try_to_pay(payer, AMOUNT), "created");
     match payment {
-        Payment::Transfer => {
-            bank.advance_to(day(LAST_DAY));
-            assert_eq!(bank.try_to_pay(payer, -AMOUNT), "created");
-            assert_eq!(bank.try_to_pay(payee, AMOUNT), "created");
-        }
-        Payment::Receivable => {
+        Payment::Receivable(amount) => {
             let act = ReceivableAction::Confirm {
                 supplier: payee,
-                amount: Amount::new(AMOUNT.unsigned_abs()),
+                amount: Amount::new(amount.unsigned_abs()),
                 due_on: day(LAST_DAY),
                 is_elsewhere: false,
                 late: LatePaymentTerms::default(),
@@ -52,34 +58,89 @@ fn pay_on_last_day(version: Behaviour, payment: Payment, (payer, payee): (Accoun
         }
     }
     bank.advance_to(day("2026-05-01"));
-    bank
+}
+
+/// Checks the payee's total interest after April and after May.
+fn assert_interest_of_payee(version: Behaviour, terms: &DepositTerms, expected: [i128; 2]) {
+    for payment in PAYMENTS {
+        let mut bank = open_savings(Bank::with_behaviour(version), terms);
+        pay_on_last_day(&mut bank, payment, (RESERVE, SAVINGS));
+        let (after_april, _) = bank.posted_interest_and_tax();
+        let mut bank = bank.restored();
+        bank.advance_to(day("2026-06-01"));
+        assert_eq!([after_april, bank.posted_interest_and_tax().0], expected, "{payment:?}");
+    }
+}
+
+/// May earns 1,116.11 on 360,036.00, and 1,116.00 on 360,000.00.
+#[test]
+fn payee_earns_the_last_day_of_a_posted_period() {
+    assert_interest_of_payee(Behaviour::NEWEST, &monthly_terms(), [3_600, 115_211]);
+    assert_interest_of_payee(
+        Behaviour::NEWEST,
+        &terms(PostingEvery::Month, Compounding::None),
+        [3_600, 115_200],
+    );
+    assert_interest_of_payee(Behaviour::V5, &monthly_terms(), [0, 111_600]);
 }
 
 #[test]
-fn day_end_payment_earns_the_interest_of_a_transfer_on_that_day() {
-    for parties in [(RESERVE, SAVINGS), (SAVINGS, RESERVE)] {
-        let interest =
-            |version, payment| pay_on_last_day(version, payment, parties).posted_interest_and_tax();
-        let expected = interest(Behaviour::NEWEST, Payment::Transfer);
-        for payment in [Payment::Receivable, Payment::Remainder] {
-            assert_eq!(interest(Behaviour::NEWEST, payment), expected, "{payment:?}");
-            assert_ne!(interest(Behaviour::V5, payment), expected, "version 5 posts first: {payment:?}");
+fn terms_that_need_an_explicit_correction_get_none() {
+    let terms = DepositTerms { whole_units: Some(Money::new(100)), ..monthly_terms() };
+    assert_interest_of_payee(Behaviour::NEWEST, &terms, [0, 111_600]);
+}
+
+#[test]
+fn tax_is_withheld_from_the_correction() {
+    let percent = Percent::new(20, 1).unwrap();
+    let tax = Withholding { percent, mode: RoundingMode::Down, to: RoundingUnit::MINOR };
+    for payment in PAYMENTS {
+        let mut bank = open_savings(Bank::new(), &DepositTerms { withholding: Some(tax), ..monthly_terms() });
+        pay_on_last_day(&mut bank, payment, (RESERVE, SAVINGS));
+        assert_eq!(bank.posted_interest_and_tax(), (3_600, 720), "{payment:?}");
+    }
+}
+
+#[test]
+fn payer_keeps_the_interest_of_the_last_day() {
+    for version in [Behaviour::V5, Behaviour::NEWEST] {
+        for payment in PAYMENTS {
+            let mut bank = open_savings(Bank::with_behaviour(version), &monthly_terms());
+            pay_on_last_day(&mut bank, payment, (SAVINGS, RESERVE));
+            assert_eq!(bank.posted_interest_and_tax(), (INTEREST_OF_APRIL, 0), "{version:?}, {payment:?}");
         }
     }
 }
 
 #[test]
-fn interest_of_the_last_period_follows_the_remainder() {
-    let bank = pay_on_last_day(Behaviour::NEWEST, Payment::Remainder, (SAVINGS, RESERVE));
-    let (interest, _) = bank.posted_interest_and_tax();
-    assert!(interest > 0);
-    assert_eq!([SAVINGS, RESERVE].map(|account| bank.balance(account)), [0, AMOUNT + interest]);
+fn interest_and_charges_are_posted_before_the_remainder() {
+    let charges = Charges { monthly: Amount::new(500), ..Charges::default() };
+    let mut bank = open_savings(Bank { charges, ..Bank::new() }, &monthly_terms());
+    pay_on_last_day(&mut bank, Payment::Remainder, (SAVINGS, RESERVE));
+    let accounts = [SAVINGS, RESERVE, deposit_control_account(5, DepositRole::FeeIncome)];
+    assert_eq!(accounts.map(|account| bank.balance(account)), [0, AMOUNT + INTEREST_OF_APRIL - 500, 500]);
+}
+
+/// The debtor can pay in full only with the 1,044.00 that the 29 days of its term earn.
+#[test]
+fn maturing_term_deposit_funds_a_receivable_due_on_that_day() {
+    let terms = DepositTerms { term: Some(Term::MaturesOn(day(LAST_DAY))), ..monthly_terms() };
+    let mut bank = open_savings(Bank::new(), &terms);
+    let (debtor, flags) = (AccountId::new(8 << 64 | 1), AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+    let account = Account { id: debtor, ledger: LEDGER, code: Code::new(1), flags, ..Account::default() };
+    bank.apply(&Command::CreateAccounts(&[account]));
+    let open = AgreementAction::OpenDeposit { product_id: 5, renews: false };
+    assert_eq!(bank.apply_agreement(debtor, open), Status::Created);
+    let due = AMOUNT + 104_400;
+    pay_on_last_day(&mut bank, Payment::Receivable(due), (debtor, RESERVE));
+    assert_eq!([debtor, RESERVE].map(|account| bank.balance(account)), [0, due]);
 }
 
 #[test]
 fn credit_after_a_rule_that_ends_on_an_interest_date_stays() {
     for version in [Behaviour::V5, Behaviour::NEWEST] {
-        let mut bank = pay_on_last_day(version, Payment::Remainder, (SAVINGS, RESERVE));
+        let mut bank = open_savings(Bank::with_behaviour(version), &monthly_terms());
+        pay_on_last_day(&mut bank, Payment::Remainder, (SAVINGS, RESERVE));
         bank.deposit_or_withdraw(1_000);
         bank.advance_to(day("2026-05-03"));
         assert_eq!(bank.balance(SAVINGS), 1_000, "{version:?}");

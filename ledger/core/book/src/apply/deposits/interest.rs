@@ -208,8 +208,8 @@ impl Book {
         core::iter::successors(first, move |end| running.end_after(end.to))
     }
 
-    /// Posts the amounts due before a day starts, and detects dormant deposits, within one shared limit on
-    /// the number of deposits. Returns how many were processed.
+    /// Runs sweeps, posts the amounts due before a day starts, and detects dormant deposits, within one
+    /// shared limit on the number of deposits. Returns how many were processed.
     pub(crate) fn run_deposit_day_end(
         &mut self,
         next_day: Day,
@@ -217,49 +217,39 @@ impl Book {
         timestamp: &mut Timestamp,
         prefetch: &Prefetch,
     ) -> usize {
-        let mut count = 0_usize;
+        let Some(yesterday) = next_day.plus_days(-1) else { return 0 };
+        let mut count = self.execute_due_balance_sweeps(next_day, budget, timestamp, prefetch);
         let mut prefetched = 0_usize;
         while count < budget {
             if prefetched == 0 {
                 prefetched = self.prefetch_deposits(next_day);
             }
             let Some(index) = self.deposits.pop_due_deposit(next_day) else { break };
+            self.current_day_end_task = Some(DayEndItem::Deposit(index).into());
             prefetched = prefetched.saturating_sub(1);
             count = count.saturating_add(1);
-            self.settle_due_deposit(index, next_day, timestamp, prefetch);
+            let owner = self.accounts.get(self.deposits.record(index).account).id;
+            if !self.serves_deposit_of(owner) {
+                // Skip the copy of a deposit that another shard serves.
+                continue;
+            }
+            self.loans.business_date = Some(yesterday.max(self.loans.today()));
+            self.remove_deposit_from_accruals(index);
+            let is_term = self.deposits.is_term_deposit(index);
+            let is_posted = if is_term {
+                self.settle_term_deposit(index, yesterday, timestamp, prefetch)
+            } else {
+                self.settle_savings_period(index, next_day, timestamp, prefetch)
+            };
+            let tomorrow = next_day.plus_days(1);
+            let next = if is_posted { self.next_posting_day(index, next_day) } else { tomorrow };
+            // For savings, all overdue periods are posted on the same day.
+            let may_post_same_day =
+                is_posted && !is_term && self.behaviour().posts_overdue_periods_together();
+            let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
+            self.deposits.schedule_processing_day(index, next.map(|next| next.max(earliest.unwrap_or(next))));
         }
         count.saturating_add(self.run_dormancy_checks(next_day, budget.saturating_sub(count)))
-    }
-
-    /// Makes the next posting of a deposit that was removed from the schedule, and reschedules the deposit.
-    pub(crate) fn settle_due_deposit(
-        &mut self,
-        index: u32,
-        next_day: Day,
-        timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
-    ) {
-        let Some(yesterday) = next_day.plus_days(-1) else { return };
-        self.current_day_end_task = Some(DayEndItem::Deposit(index).into());
-        let owner = self.accounts.get(self.deposits.record(index).account).id;
-        if !self.serves_deposit_of(owner) {
-            // Skip the copy of a deposit that another shard serves.
-            return;
-        }
-        self.loans.business_date = Some(yesterday.max(self.loans.today()));
-        self.remove_deposit_from_accruals(index);
-        let is_term = self.deposits.is_term_deposit(index);
-        let is_posted = if is_term {
-            self.settle_term_deposit(index, yesterday, timestamp, prefetch)
-        } else {
-            self.settle_savings_period(index, next_day, timestamp, prefetch)
-        };
-        let tomorrow = next_day.plus_days(1);
-        let next = if is_posted { self.next_posting_day(index, next_day) } else { tomorrow };
-        // For savings, all overdue periods are posted on the same day.
-        let may_post_same_day = is_posted && !is_term && self.behaviour().posts_overdue_periods_together();
-        let earliest = if may_post_same_day { Some(next_day) } else { tomorrow };
-        self.deposits.schedule_processing_day(index, next.map(|next| next.max(earliest.unwrap_or(next))));
     }
 
     /// Settles a term deposit that has interest due or matures. Returns `false` if the account rejects the

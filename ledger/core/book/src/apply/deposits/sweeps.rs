@@ -81,7 +81,7 @@ impl Book {
     }
 
     /// Sweeps accounts before a day starts, up to the given budget. Returns the number of accounts examined.
-    pub(crate) fn execute_due_balance_sweeps(
+    pub(super) fn execute_due_balance_sweeps(
         &mut self,
         starting_day: Day,
         budget: usize,

@@ -9,6 +9,9 @@
 //!
 //! This module never changes the value date of a transfer posted by the ledger itself: the deposit's terms set that date.
 //!
+//! Day-end pays receivables and remainders after it posts interest. On the last day of a period, the payee's deposit
+//! treats such a payment as moved from the next day to that day, and the payer keeps the posted interest.
+//!
 //! **Invariants.** Setting a value date is idempotent, and setting a different date replaces the earlier one. If
 //! interest has already been posted for some of the affected days, the difference is posted immediately. The
 //! difference depends on past balances that the book no longer holds, so the caller calculates it from the
@@ -26,6 +29,7 @@ use crate::book::Book;
 use crate::clearing::{POSTING_STEPS, posting_step_ids};
 use crate::deposit::paid_interest::{NonEarningInterestState, ValueDateChange};
 use crate::deposit::register::{day_from_number, holder_balance};
+use crate::loan::bank_days::{explicit_value_date, is_cross_shard_day_end_payment};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Timestamp, TransferId};
 use crate::reversal::returned_payment;
@@ -55,6 +59,9 @@ struct ValueDateMove {
     amount: i128,
     old_value_date: Day,
     new_value_date: Day,
+    /// The day to which the deposit's new movements belong: the business date, or the next day if the interest for the
+    /// business date is posted.
+    today: Day,
 }
 
 impl ValueDateMove {
@@ -72,12 +79,12 @@ impl ValueDateMove {
     }
 
     /// Returns the resulting change to the deposit's recorded daily balances.
-    fn to_value_date_change(&self, paid: &NonEarningInterestState, today: Day) -> ValueDateChange {
+    fn to_value_date_change(&self, paid: &NonEarningInterestState) -> ValueDateChange {
         paid.value_date_change(
             self.payment_key,
             self.amount,
             (self.old_value_date, self.new_value_date),
-            today,
+            self.today,
         )
     }
 }
@@ -135,8 +142,7 @@ impl Book {
             return Status::TransferNotFound;
         };
         let transfer_id = transfer_record.id;
-        let record = *self.deposits.record(deposit_index);
-        let (opened_on, from) = (day_from_number(record.opened_on), day_from_number(record.period_start));
+        let opened_on = day_from_number(self.deposits.record(deposit_index).opened_on);
         let (today, accepts_future) = (self.loans.today(), self.behaviour().accepts_future_value_dates());
         if self.behaviour().rejects_redating_bank_postings() && is_bank_generated_id(transfer_id.get()) {
             return Status::TransferIsTheBanksOwn;
@@ -154,6 +160,17 @@ impl Book {
             .specified_value_date(deposit_index, transfer_id)
             .unwrap_or(booked_on)
             .max(opened_on);
+        let is_day_end_payment = is_cross_shard_day_end_payment(&transfer_record);
+        // As within one shard, the payer keeps the interest that was posted for the day of the payment.
+        let keeps_interest = is_day_end_payment
+            && amount < 0
+            && correction.is_none()
+            && explicit_value_date(&transfer_record) == Some(value_on)
+            && value_on < current_value_on;
+        let value_on = self
+            .day_after_posted_period(deposit_index, value_on)
+            .filter(|_| keeps_interest)
+            .unwrap_or(value_on);
         if current_value_on == value_on {
             return Status::Exists;
         }
@@ -165,15 +182,94 @@ impl Book {
             amount,
             old_value_date: current_value_on,
             new_value_date: value_on,
+            today: self
+                .day_after_posted_period(deposit_index, today)
+                .filter(|_| is_day_end_payment)
+                .unwrap_or(today),
         };
-        let (due, posted) = match self.interest_correction(&movement_change, correction) {
-            Ok(calculated) => calculated,
-            Err(status) => return status,
-        };
-        self.remove_deposit_from_accruals(deposit_index);
         let mut timestamp = before;
-        if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
-            return Status::InterestRefused;
+        if let Err(status) = self.move_value_date(&movement_change, correction, &mut timestamp, prefetch) {
+            return status;
+        }
+        self.deposits.set_value_date(deposit_index, transfer_id, value_on);
+        if accepts_future {
+            let future_value = (value_on > today).then_some((value_on, amount));
+            self.deposits.sparse_details.set_future_value_date(
+                deposit_index,
+                transfer_id.get(),
+                future_value,
+            );
+            self.refresh_uncompounded_interest(deposit_index);
+        }
+        Status::Created
+    }
+
+    /// Returns the day after `day`, if `day` is the last day of a savings period that day-end posted on that day.
+    /// Day-end pays receivables and remainders after that posting, so they count from the returned day.
+    fn day_after_posted_period(&self, deposit_index: u32, day: Day) -> Option<Day> {
+        let record = self.deposits.record(deposit_index);
+        let terms = &self.deposits.product_version_by_index(record.product_version_index).terms;
+        let is_posted = record.is_open() && terms.term.is_none() && day.number() < record.period_start;
+        if !is_posted || !self.behaviour().corrects_interest_for_day_end_payments() {
+            return None;
+        }
+        let calculator = self.savings_calculator(terms, day_from_number(record.opened_on));
+        let end = calculator.end_after(day)?;
+        (end.booked_on == day).then_some(end.to)
+    }
+
+    /// Corrects the payee's interest for a payment that day-end has just made within this shard, as the gateway's
+    /// value date does for a payment from another shard. Uses at most two timestamps and reads no stored transfer.
+    pub(crate) fn correct_interest_of_payee(
+        &mut self,
+        payment: &Transfer,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) {
+        let slot = self.accounts.slot_of(payment.credit_account_id);
+        let Some(deposit_index) = slot.and_then(|slot| self.deposits.index_of_account(slot)) else { return };
+        let paid_on = self.loans.today();
+        let Some(next_day) = self.day_after_posted_period(deposit_index, paid_on) else { return };
+        if !self.serves_deposit_of(payment.credit_account_id) {
+            return;
+        }
+        let movement_change = ValueDateMove {
+            deposit_index,
+            payment_key: (payment.id.get(), false),
+            amount: i128::try_from(payment.amount.get()).unwrap_or(i128::MAX),
+            old_value_date: next_day,
+            new_value_date: paid_on,
+            today: next_day,
+        };
+        // If the terms need an explicit correction, or the account rejects it, the payment stands without one.
+        let _ = self.move_value_date(&movement_change, None, timestamp, prefetch);
+    }
+
+    /// Records that a day-end payment from another shard counts from tomorrow, if today's interest is already posted
+    /// but the day is still open. The gateway's value date then moves it to today and posts the correction.
+    pub(crate) fn record_payment_after_interest(&mut self, deposit_index: u32, payment: &Transfer) {
+        if is_cross_shard_day_end_payment(payment)
+            && let Some(next_day) = self.day_after_posted_period(deposit_index, self.loans.today())
+        {
+            self.deposits.set_value_date(deposit_index, payment.id, next_day);
+        }
+    }
+
+    /// Posts the correction for a change of value date and adjusts the deposit's past balances.
+    fn move_value_date(
+        &mut self,
+        movement_change: &ValueDateMove,
+        correction: Option<Correction>,
+        timestamp: &mut Timestamp,
+        prefetch: &Prefetch,
+    ) -> Result<(), Status> {
+        let ValueDateMove { deposit_index, today, .. } = *movement_change;
+        let record = *self.deposits.record(deposit_index);
+        let from = day_from_number(record.period_start);
+        let (due, posted) = self.interest_correction(movement_change, correction)?;
+        self.remove_deposit_from_accruals(deposit_index);
+        if !self.post_interest_due(deposit_index, due, timestamp, prefetch) {
+            return Err(Status::InterestRefused);
         }
         if self.deposits.product_version_by_index(record.product_version_index).terms.compounding
             != Compounding::None
@@ -184,7 +280,7 @@ impl Book {
             // Recalculate the interest part of the balance from the amounts valued on each day.
             let delta = self.correct_paid_interest(
                 deposit_index,
-                &movement_change.to_value_date_change(&paid, today),
+                &movement_change.to_value_date_change(&paid),
                 &posted,
             );
             let end_dates = delta.iter().skip(1).map(|(on, _)| *on).chain([today]);
@@ -198,17 +294,7 @@ impl Book {
         let (delta, days) = movement_change.balance_delta();
         self.deposits.adjust_past_balances(deposit_index, days, delta);
         self.deposits.sparse_details.past_overdrafts.adjust_past_balances(deposit_index, days, delta);
-        self.deposits.set_value_date(deposit_index, transfer_id, value_on);
-        if accepts_future {
-            let future_value = (value_on > today).then_some((value_on, amount));
-            self.deposits.sparse_details.set_future_value_date(
-                deposit_index,
-                transfer_id.get(),
-                future_value,
-            );
-            self.refresh_uncompounded_interest(deposit_index);
-        }
-        Status::Created
+        Ok(())
     }
 
     /// Calculates the correction to posted interest when a transfer's value date changes. Also returns the
@@ -337,11 +423,8 @@ impl Book {
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
             postings_withdrawing_interest_first(&deposit, &paid.reversals())
         };
-        let (corrected, _) = paid.with_value_date_change(
-            balance,
-            &movement_change.to_value_date_change(paid, self.loans.today()),
-            &[],
-        );
+        let (corrected, _) =
+            paid.with_value_date_change(balance, &movement_change.to_value_date_change(paid), &[]);
         let (before, mut lines) = (lines(paid)?, lines(&corrected)?);
         lines.extend(before.into_iter().map(|line| {
             let amount = line.amount.saturating_neg();

@@ -81,8 +81,20 @@ impl Book {
             if self.loans.earliest_processing_day().is_some_and(|next| next <= day) {
                 continue;
             }
-            let remaining = self.run_day_end_for_accounts(day, budget, (&mut timestamp, last), prefetch);
-            budget = remaining.unwrap_or(0);
+            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, &mut timestamp, prefetch));
+            budget = budget.saturating_sub(self.transfer_expired_rule_balances(
+                day,
+                budget,
+                &mut timestamp,
+                prefetch,
+            ));
+            budget = budget.saturating_sub(self.collect_receivables(
+                day,
+                budget,
+                (&mut timestamp, last),
+                prefetch,
+            ));
+            budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, &mut timestamp));
             // The unpaid part of a receivable may have become a new loan.
             let next_wakes = [
                 self.loans.earliest_processing_day(),
@@ -92,7 +104,7 @@ impl Book {
                 self.microfinance.first_day_end_work_date(),
             ];
             self.current_day_end_task = None;
-            if remaining.is_some() && next_wakes.into_iter().flatten().all(|next| next > day) {
+            if next_wakes.into_iter().flatten().all(|next| next > day) {
                 budget =
                     budget.saturating_sub(self.post_accrued_loan_interest(day, &mut timestamp, prefetch));
                 self.activate_future_dated_transfers(day);
@@ -121,38 +133,6 @@ impl Book {
         };
         self.begin_business_date(target, before);
         reply(self, LoanStatus::Created, true, loans)
-    }
-
-    /// Makes the payments and interest postings that are due before `day` starts, and returns the remaining
-    /// budget. An unfinished step leaves no budget, so the order of the steps does not depend on the chunk size.
-    ///
-    /// Interest comes last, because it is calculated from closing balances that the other steps change. Deposits
-    /// that pass their interest on under an expired rule are posted before the others, for the same reason.
-    ///
-    /// Returns `None` if such interest is queued for another shard. The day then stays open for one more chunk, so
-    /// that the gateway debits the payer on that day and no correction of the posted period is needed.
-    fn run_day_end_for_accounts(
-        &mut self,
-        day: Day,
-        mut budget: usize,
-        (timestamp, last): (&mut Timestamp, Timestamp),
-        prefetch: &Prefetch,
-    ) -> Option<usize> {
-        let posts_interest_last = self.behaviour().posts_interest_after_day_end_payments();
-        budget = budget.saturating_sub(self.execute_due_balance_sweeps(day, budget, timestamp, prefetch));
-        if !posts_interest_last {
-            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, timestamp, prefetch));
-        }
-        budget = budget.saturating_sub(self.transfer_expired_rule_balances(day, budget, timestamp, prefetch));
-        budget =
-            budget.saturating_sub(self.collect_receivables(day, budget, (&mut *timestamp, last), prefetch));
-        budget = budget.saturating_sub(self.run_microfinance_day_end(day, budget, timestamp));
-        if posts_interest_last {
-            budget =
-                budget.saturating_sub(self.transfer_expired_rule_interest(day, budget, timestamp, prefetch)?);
-            budget = budget.saturating_sub(self.run_deposit_day_end(day, budget, timestamp, prefetch));
-        }
-        Some(budget)
     }
 
     /// Skips idle days by advancing the business date to the day before `day`. The postings that start `day`
