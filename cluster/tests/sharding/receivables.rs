@@ -133,7 +133,7 @@ async fn cross_shard_remainder_earns_interest_from_the_last_day_of_its_rule() {
     }
 }
 
-/// 399,675.00 earns the payer 1,423.50 from 19 to 31 May. Both amounts earn the payee 109.89 on 31 May.
+/// 399,675.00 earns the payer 1,423.50 from 19 to 31 May. Both amounts earn the payee 3,296.70 in June.
 #[tokio::test(flavor = "multi_thread")]
 async fn interest_follows_a_cross_shard_remainder_and_later_credits_stay() {
     for days in [&["2026-05-30", "2026-05-31"][..], &["2026-06-02"][..]] {
@@ -148,15 +148,17 @@ async fn interest_follows_a_cross_shard_remainder_and_later_credits_stay() {
         clusters.expect(Request::Transfers(vec![pay(1, BANK, payer, 1_000)]), &["created"]).await;
         run(&mut clusters, day_end("2026-06-03")).await;
         assert_balance(&clusters, payer, 1_000).await;
-        assert_balance(&clusters, payee, 40_120_839).await;
+        assert_balance(&clusters, payee, 40_109_850).await;
+        run(&mut clusters, day_end("2026-06-30")).await;
+        assert_balance(&clusters, payee, 40_439_520).await;
         clusters.stop().await;
     }
 }
 
-/// 365,000.00 earns 100.00 a day: from 19 to 31 May for the debtor, and on 31 May for the supplier. June adds
-/// 30 days on 1,300.00 and on 365,100.00.
+/// 365,000.00 earns 100.00 a day: from 19 to 31 May for the debtor, and from 1 June for the supplier. June adds
+/// 30 days on 1,300.00 for the debtor.
 #[tokio::test(flavor = "multi_thread")]
-async fn receivable_due_on_the_last_day_of_an_interest_period_earns_that_day() {
+async fn receivable_due_on_the_last_day_of_an_interest_period_counts_from_the_next_day() {
     let (mut clusters, [debtor, supplier]) = start_with_deposits(36_500_000).await;
     run(&mut clusters, confirm_receivable_request(5, debtor, supplier, 36_500_000, "2026-05-31")).await;
     assert_interest_of_due_date(clusters, [debtor, supplier]).await;
@@ -165,7 +167,7 @@ async fn receivable_due_on_the_last_day_of_an_interest_period_earns_that_day() {
 /// The supplier's shard queues a remainder and still has a receivable to collect, so the payment arrives after the
 /// interest is posted and before 31 May is closed.
 #[tokio::test(flavor = "multi_thread")]
-async fn receivable_that_arrives_between_day_end_chunks_earns_its_due_date() {
+async fn receivable_that_arrives_between_day_end_chunks_counts_from_the_next_day() {
     let (mut clusters, [debtor, supplier]) = start_with_deposits(36_500_000).await;
     let [other, fund] = [1, 2].map(|shard| customer_on_shard(shard, 2, 1));
     for account in [other, fund] {
@@ -186,7 +188,7 @@ async fn assert_interest_of_due_date(
     [debtor, supplier]: [AccountId; 2],
 ) {
     clusters.add_shard(2).await;
-    for (through, balances) in [("2026-05-31", [130_000, 36_510_000]), ("2026-06-30", [131_068, 36_810_082])]
+    for (through, balances) in [("2026-05-31", [130_000, 36_500_000]), ("2026-06-30", [131_068, 36_800_000])]
     {
         run(&mut clusters, day_end(through)).await;
         for (account, balance) in [debtor, supplier].into_iter().zip(balances) {

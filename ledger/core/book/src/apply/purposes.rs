@@ -15,7 +15,6 @@ use crate::purpose::register::{AccountHold, AccountRestrictions, HOLDS_MAX, Spen
 use crate::purpose::rule::SpendingRule;
 use crate::quantity::{AccountId, AccountSlot, Amount, Code, Timestamp, TransferId};
 use crate::spending_change::SpendingChange;
-use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
 use sha2::{Digest, Sha256};
@@ -318,10 +317,7 @@ impl Book {
                 code: Code::new(RULE_REMAINDER_TRANSFER_CODE),
                 ..Transfer::default()
             };
-            let paid = run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
-            if paid.first().is_some_and(|outcome| outcome.status == CreateTransferStatus::Created) {
-                self.correct_interest_of_payee(&transfer, timestamp, prefetch);
-            }
+            run::<InternalTransferBatch>(self, &[transfer], *timestamp, prefetch);
         }
         if has_queued && counts_queued { budget } else { count }
     }

@@ -75,8 +75,7 @@ rules! {
     /// A backdated transfer earns, in each period, the rate of the product version that the period was posted
     /// under.
     backdates_at_rates_of_each_period since V6;
-    /// A receivable, recourse or remainder that is paid on the last day of an interest period, after that period is
-    /// posted, earns the payee a correction for that day. The payer keeps that day's interest. Both apply on any
-    /// number of shards.
-    corrects_interest_for_day_end_payments since V6;
+    /// A cross-shard receivable, recourse or remainder that is due on the last day of an interest period counts from
+    /// the next day, for payer and payee, as it does within one shard.
+    values_day_end_payments_after_interest since V6;
 }

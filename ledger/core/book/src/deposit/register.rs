@@ -204,8 +204,6 @@ impl Deposits {
         let record = self.record(index);
         let is_current = record.balance_since >= today.number()
             && record.last_activity_on == today.number()
-            // Once today's interest is posted, a day-end payment from another shard records a value date.
-            && record.period_start <= today.number()
             && record.non_earning_interest <= 0;
         if is_current
             && !self.tracks_non_earning_interest(index)

@@ -47,9 +47,6 @@ impl Book {
         {
             self.record_withdrawal(index, plan.record.amount);
         }
-        if let Some(index) = credited_deposit {
-            self.record_payment_after_interest(index, &plan.record);
-        }
         // Between shards, the payment of a due receivable and the reversal of a payment do not carry a
         // bank-generated id.
         let is_cross_shard = plan.record.flags.intersects(TransferFlags::CROSS_SHARD);

@@ -1,15 +1,15 @@
 //! Tests payments that day-end makes on the last day of an interest period, after it has posted interest and charges.
 
-use super::{Bank, LEDGER, RESERVE, SAVINGS, day, terms};
+use super::{Bank, CASH, LEDGER, RESERVE, SAVINGS, day, terms};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::agreement::status::AgreementStatus as Status;
 use fen_book::deposit::product::{Charges, DepositRole, deposit_control_account};
 use fen_book::purpose::rule::SpendingRule;
+use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
 use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
-use fen_book::{Account, AccountFlags, AccountId, Amount, Behaviour, Code, Command};
-use fen_deposits::{Compounding, DepositTerms, PostingEvery, RoundingUnit, Term, Withholding};
-use fen_terms::{Money, Percent, RoundingMode};
+use fen_book::{Account, AccountFlags, AccountId, Amount, Behaviour, Code, Command, Transfer, TransferId};
+use fen_deposits::{Compounding, DepositTerms, PostingEvery, Term};
 
 /// 360,000.00, which earns 36.00 a day.
 const AMOUNT: i128 = 36_000_000;
@@ -60,44 +60,67 @@ fn pay_on_last_day(bank: &mut Bank, payment: Payment, (payer, payee): (AccountId
     bank.advance_to(day("2026-05-01"));
 }
 
-/// Checks the payee's total interest after April and after May.
-fn assert_interest_of_payee(version: Behaviour, terms: &DepositTerms, expected: [i128; 2]) {
-    for payment in PAYMENTS {
-        let mut bank = open_savings(Bank::with_behaviour(version), terms);
-        pay_on_last_day(&mut bank, payment, (RESERVE, SAVINGS));
-        let (after_april, _) = bank.posted_interest_and_tax();
-        let mut bank = bank.restored();
-        bank.advance_to(day("2026-06-01"));
-        assert_eq!([after_april, bank.posted_interest_and_tax().0], expected, "{payment:?}");
+/// May earns 1,116.00 on 360,000.00.
+#[test]
+fn payee_earns_from_the_day_after_a_posted_period() {
+    for version in [Behaviour::V5, Behaviour::NEWEST] {
+        for compounding in [Compounding::WhenPosted, Compounding::None] {
+            for payment in PAYMENTS {
+                let terms = terms(PostingEvery::Month, compounding);
+                let mut bank = open_savings(Bank::with_behaviour(version), &terms);
+                pay_on_last_day(&mut bank, payment, (RESERVE, SAVINGS));
+                assert_eq!(bank.posted_interest_and_tax(), (0, 0), "{version:?}, {payment:?}");
+                let mut bank = bank.restored();
+                bank.advance_to(day("2026-06-01"));
+                assert_eq!(bank.posted_interest_and_tax(), (111_600, 0), "{version:?}, {payment:?}");
+            }
+        }
     }
 }
 
-/// May earns 1,116.11 on 360,036.00, and 1,116.00 on 360,000.00.
-#[test]
-fn payee_earns_the_last_day_of_a_posted_period() {
-    assert_interest_of_payee(Behaviour::NEWEST, &monthly_terms(), [3_600, 115_211]);
-    assert_interest_of_payee(
-        Behaviour::NEWEST,
-        &terms(PostingEvery::Month, Compounding::None),
-        [3_600, 115_200],
-    );
-    assert_interest_of_payee(Behaviour::V5, &monthly_terms(), [0, 111_600]);
+/// Books a receivable's payment as the gateway does across shards, and gives it the last day of April as value date.
+fn pay_across_shards(bank: &mut Bank, (payer, payee): (AccountId, AccountId), amount: i128) {
+    let (transfer_id, value_on) = (TransferId::new(100), day(LAST_DAY));
+    let payment = Transfer {
+        id: transfer_id,
+        debit_account_id: payer,
+        credit_account_id: payee,
+        amount: Amount::new(amount.unsigned_abs()),
+        user_data_64: u64::from_be_bytes(*b"due date"),
+        user_data_32: value_on.number().cast_unsigned(),
+        ledger: LEDGER,
+        code: Code::new(CLAIM_DUE_PAYMENT_CODE),
+        ..Transfer::default()
+    };
+    bank.apply(&Command::CreateTransfers(&[payment]));
+    let action = || AgreementAction::ValueTransfer { transfer_id, value_on, correction: None };
+    let status = bank.apply_agreement(SAVINGS, action());
+    assert!([Status::Created, Status::Exists].contains(&status), "{status:?}");
+    assert_eq!(bank.apply_agreement(SAVINGS, action()), Status::Exists);
 }
 
+/// The deposit's shard may be behind or ahead of the shard that requested the payment. In May, the payee earns
+/// 1,116.00 on 360,000.00, and the payer earns 31.00 on the remaining 10,000.00.
 #[test]
-fn terms_that_need_an_explicit_correction_get_none() {
-    let terms = DepositTerms { whole_units: Some(Money::new(100)), ..monthly_terms() };
-    assert_interest_of_payee(Behaviour::NEWEST, &terms, [0, 111_600]);
-}
-
-#[test]
-fn tax_is_withheld_from_the_correction() {
-    let percent = Percent::new(20, 1).unwrap();
-    let tax = Withholding { percent, mode: RoundingMode::Down, to: RoundingUnit::MINOR };
-    for payment in PAYMENTS {
-        let mut bank = open_savings(Bank::new(), &DepositTerms { withholding: Some(tax), ..monthly_terms() });
-        pay_on_last_day(&mut bank, payment, (RESERVE, SAVINGS));
-        assert_eq!(bank.posted_interest_and_tax(), (3_600, 720), "{payment:?}");
+fn cross_shard_payment_counts_from_the_next_day_on_any_booking_date() {
+    for booked_on in ["2026-04-28", LAST_DAY, "2026-05-01", "2026-05-03"] {
+        let [mut credited, mut debited] =
+            [Bank::new(), Bank::new()].map(|bank| open_savings(bank, &monthly_terms()));
+        debited.deposit_or_withdraw(AMOUNT);
+        for (bank, parties, amount, interest) in [
+            (&mut credited, (CASH, SAVINGS), AMOUNT, 111_600),
+            (
+                &mut debited,
+                (SAVINGS, CASH),
+                AMOUNT + INTEREST_OF_APRIL - 1_000_000,
+                INTEREST_OF_APRIL + 3_100,
+            ),
+        ] {
+            bank.advance_to(day(booked_on));
+            pay_across_shards(bank, parties, amount);
+            bank.advance_to(day("2026-06-01"));
+            assert_eq!(bank.posted_interest_and_tax(), (interest, 0), "{booked_on}, {parties:?}");
+        }
     }
 }
 

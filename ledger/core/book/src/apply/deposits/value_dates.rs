@@ -9,8 +9,8 @@
 //!
 //! This module never changes the value date of a transfer posted by the ledger itself: the deposit's terms set that date.
 //!
-//! Day-end pays receivables and remainders after it posts interest. On the last day of a period, the payee's deposit
-//! treats such a payment as moved from the next day to that day, and the payer keeps the posted interest.
+//! Day-end pays receivables and remainders after it posts interest, and the posted interest is final. Such a payment
+//! on the last day of a period therefore counts from the next day. Across shards, its value date gives the same result.
 //!
 //! **Invariants.** Setting a value date is idempotent, and setting a different date replaces the earlier one. If
 //! interest has already been posted for some of the affected days, the difference is posted immediately. The
@@ -59,9 +59,6 @@ struct ValueDateMove {
     amount: i128,
     old_value_date: Day,
     new_value_date: Day,
-    /// The day to which the deposit's new movements belong: the business date, or the next day if the interest for the
-    /// business date is posted.
-    today: Day,
 }
 
 impl ValueDateMove {
@@ -79,12 +76,12 @@ impl ValueDateMove {
     }
 
     /// Returns the resulting change to the deposit's recorded daily balances.
-    fn to_value_date_change(&self, paid: &NonEarningInterestState) -> ValueDateChange {
+    fn to_value_date_change(&self, paid: &NonEarningInterestState, today: Day) -> ValueDateChange {
         paid.value_date_change(
             self.payment_key,
             self.amount,
             (self.old_value_date, self.new_value_date),
-            self.today,
+            today,
         )
     }
 }
@@ -142,7 +139,8 @@ impl Book {
             return Status::TransferNotFound;
         };
         let transfer_id = transfer_record.id;
-        let opened_on = day_from_number(self.deposits.record(deposit_index).opened_on);
+        let record = *self.deposits.record(deposit_index);
+        let (opened_on, from) = (day_from_number(record.opened_on), day_from_number(record.period_start));
         let (today, accepts_future) = (self.loans.today(), self.behaviour().accepts_future_value_dates());
         if self.behaviour().rejects_redating_bank_postings() && is_bank_generated_id(transfer_id.get()) {
             return Status::TransferIsTheBanksOwn;
@@ -160,17 +158,15 @@ impl Book {
             .specified_value_date(deposit_index, transfer_id)
             .unwrap_or(booked_on)
             .max(opened_on);
-        let is_day_end_payment = is_cross_shard_day_end_payment(&transfer_record);
-        // As within one shard, the payer keeps the interest that was posted for the day of the payment.
-        let keeps_interest = is_day_end_payment
-            && amount < 0
-            && correction.is_none()
+        let keeps_interest = correction.is_none()
+            && is_cross_shard_day_end_payment(&transfer_record)
             && explicit_value_date(&transfer_record) == Some(value_on)
-            && value_on < current_value_on;
-        let value_on = self
-            .day_after_posted_period(deposit_index, value_on)
-            .filter(|_| keeps_interest)
-            .unwrap_or(value_on);
+            && self.behaviour().values_day_end_payments_after_interest();
+        let value_on = if keeps_interest {
+            self.value_date_of_day_end_payment(deposit_index, value_on, current_value_on)
+        } else {
+            value_on
+        };
         if current_value_on == value_on {
             return Status::Exists;
         }
@@ -182,94 +178,15 @@ impl Book {
             amount,
             old_value_date: current_value_on,
             new_value_date: value_on,
-            today: self
-                .day_after_posted_period(deposit_index, today)
-                .filter(|_| is_day_end_payment)
-                .unwrap_or(today),
         };
-        let mut timestamp = before;
-        if let Err(status) = self.move_value_date(&movement_change, correction, &mut timestamp, prefetch) {
-            return status;
-        }
-        self.deposits.set_value_date(deposit_index, transfer_id, value_on);
-        if accepts_future {
-            let future_value = (value_on > today).then_some((value_on, amount));
-            self.deposits.sparse_details.set_future_value_date(
-                deposit_index,
-                transfer_id.get(),
-                future_value,
-            );
-            self.refresh_uncompounded_interest(deposit_index);
-        }
-        Status::Created
-    }
-
-    /// Returns the day after `day`, if `day` is the last day of a savings period that day-end posted on that day.
-    /// Day-end pays receivables and remainders after that posting, so they count from the returned day.
-    fn day_after_posted_period(&self, deposit_index: u32, day: Day) -> Option<Day> {
-        let record = self.deposits.record(deposit_index);
-        let terms = &self.deposits.product_version_by_index(record.product_version_index).terms;
-        let is_posted = record.is_open() && terms.term.is_none() && day.number() < record.period_start;
-        if !is_posted || !self.behaviour().corrects_interest_for_day_end_payments() {
-            return None;
-        }
-        let calculator = self.savings_calculator(terms, day_from_number(record.opened_on));
-        let end = calculator.end_after(day)?;
-        (end.booked_on == day).then_some(end.to)
-    }
-
-    /// Corrects the payee's interest for a payment that day-end has just made within this shard, as the gateway's
-    /// value date does for a payment from another shard. Uses at most two timestamps and reads no stored transfer.
-    pub(crate) fn correct_interest_of_payee(
-        &mut self,
-        payment: &Transfer,
-        timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
-    ) {
-        let slot = self.accounts.slot_of(payment.credit_account_id);
-        let Some(deposit_index) = slot.and_then(|slot| self.deposits.index_of_account(slot)) else { return };
-        let paid_on = self.loans.today();
-        let Some(next_day) = self.day_after_posted_period(deposit_index, paid_on) else { return };
-        if !self.serves_deposit_of(payment.credit_account_id) {
-            return;
-        }
-        let movement_change = ValueDateMove {
-            deposit_index,
-            payment_key: (payment.id.get(), false),
-            amount: i128::try_from(payment.amount.get()).unwrap_or(i128::MAX),
-            old_value_date: next_day,
-            new_value_date: paid_on,
-            today: next_day,
+        let (due, posted) = match self.interest_correction(&movement_change, correction) {
+            Ok(calculated) => calculated,
+            Err(status) => return status,
         };
-        // If the terms need an explicit correction, or the account rejects it, the payment stands without one.
-        let _ = self.move_value_date(&movement_change, None, timestamp, prefetch);
-    }
-
-    /// Records that a day-end payment from another shard counts from tomorrow, if today's interest is already posted
-    /// but the day is still open. The gateway's value date then moves it to today and posts the correction.
-    pub(crate) fn record_payment_after_interest(&mut self, deposit_index: u32, payment: &Transfer) {
-        if is_cross_shard_day_end_payment(payment)
-            && let Some(next_day) = self.day_after_posted_period(deposit_index, self.loans.today())
-        {
-            self.deposits.set_value_date(deposit_index, payment.id, next_day);
-        }
-    }
-
-    /// Posts the correction for a change of value date and adjusts the deposit's past balances.
-    fn move_value_date(
-        &mut self,
-        movement_change: &ValueDateMove,
-        correction: Option<Correction>,
-        timestamp: &mut Timestamp,
-        prefetch: &Prefetch,
-    ) -> Result<(), Status> {
-        let ValueDateMove { deposit_index, today, .. } = *movement_change;
-        let record = *self.deposits.record(deposit_index);
-        let from = day_from_number(record.period_start);
-        let (due, posted) = self.interest_correction(movement_change, correction)?;
         self.remove_deposit_from_accruals(deposit_index);
-        if !self.post_interest_due(deposit_index, due, timestamp, prefetch) {
-            return Err(Status::InterestRefused);
+        let mut timestamp = before;
+        if !self.post_interest_due(deposit_index, due, &mut timestamp, prefetch) {
+            return Status::InterestRefused;
         }
         if self.deposits.product_version_by_index(record.product_version_index).terms.compounding
             != Compounding::None
@@ -280,7 +197,7 @@ impl Book {
             // Recalculate the interest part of the balance from the amounts valued on each day.
             let delta = self.correct_paid_interest(
                 deposit_index,
-                &movement_change.to_value_date_change(&paid),
+                &movement_change.to_value_date_change(&paid, today),
                 &posted,
             );
             let end_dates = delta.iter().skip(1).map(|(on, _)| *on).chain([today]);
@@ -294,7 +211,36 @@ impl Book {
         let (delta, days) = movement_change.balance_delta();
         self.deposits.adjust_past_balances(deposit_index, days, delta);
         self.deposits.sparse_details.past_overdrafts.adjust_past_balances(deposit_index, days, delta);
-        Ok(())
+        self.deposits.set_value_date(deposit_index, transfer_id, value_on);
+        if accepts_future {
+            let future_value = (value_on > today).then_some((value_on, amount));
+            self.deposits.sparse_details.set_future_value_date(
+                deposit_index,
+                transfer_id.get(),
+                future_value,
+            );
+            self.refresh_uncompounded_interest(deposit_index);
+        }
+        Status::Created
+    }
+
+    /// Returns the value date of a cross-shard payment that day-end requested on `due_on`. This is the next day if
+    /// day-end posts a savings period that ends on `due_on`, and `due_on` otherwise.
+    fn value_date_of_day_end_payment(&self, deposit_index: u32, due_on: Day, current_value_on: Day) -> Day {
+        let record = self.deposits.record(deposit_index);
+        let terms = &self.deposits.product_version_by_index(record.product_version_index).terms;
+        // A payment that arrives between two day-end chunks is booked on the last day of the posted period. The posted
+        // interest does not include it, so moving it would post a correction for interest that was never paid.
+        let follows_interest = if due_on.number() < record.period_start {
+            current_value_on != due_on
+        } else {
+            self.loans.today() <= due_on
+        };
+        if terms.term.is_some() || !follows_interest {
+            return due_on;
+        }
+        let end = self.savings_calculator(terms, day_from_number(record.opened_on)).end_after(due_on);
+        end.filter(|end| end.booked_on == due_on).map_or(due_on, |end| end.to)
     }
 
     /// Calculates the correction to posted interest when a transfer's value date changes. Also returns the
@@ -423,8 +369,11 @@ impl Book {
             let deposit = Deposit { opened_on, through: from, closed_on: None, movements, terms };
             postings_withdrawing_interest_first(&deposit, &paid.reversals())
         };
-        let (corrected, _) =
-            paid.with_value_date_change(balance, &movement_change.to_value_date_change(paid), &[]);
+        let (corrected, _) = paid.with_value_date_change(
+            balance,
+            &movement_change.to_value_date_change(paid, self.loans.today()),
+            &[],
+        );
         let (before, mut lines) = (lines(paid)?, lines(&corrected)?);
         lines.extend(before.into_iter().map(|line| {
             let amount = line.amount.saturating_neg();

@@ -34,9 +34,6 @@ use std::collections::BTreeSet;
 /// The number of timestamps that count as one unit of the day-end budget.
 const TIMESTAMPS_PER_DAY_END_WORK_UNIT: u64 = 64;
 
-/// The timestamps of a payment and of the payee's correction, which consists of interest and tax.
-const TIMESTAMPS_PER_CORRECTED_PAYMENT: u64 = 3;
-
 /// A payment for one part of a claim.
 struct ClaimPartPayment {
     claim_index: u32,
@@ -113,16 +110,13 @@ impl Book {
         let Some(yesterday) = starting_day.plus_days(-1) else { return 0 };
         let mut used = 0_usize;
         let in_flight = self.receivables.in_flight_count();
-        let corrects_interest = self.behaviour().corrects_interest_for_day_end_payments();
-        let timestamps_per_payment = if corrects_interest { TIMESTAMPS_PER_CORRECTED_PAYMENT } else { 1 };
         while used < budget {
             let Some(claim_index) = self.receivables.next_due_claim(starting_day) else { break };
             self.current_day_end_task = Some(DayEndItem::Receivable(claim_index).into());
             let parts = self.receivables.claim_at(claim_index).part_count;
             // Each part needs at most two payments, plus one for the bank's parts after conversion to a loan.
             // The per-product loan accruals are posted afterwards.
-            let payments = u64::from(parts).saturating_mul(3);
-            let needed = payments.saturating_mul(timestamps_per_payment).saturating_add(TIMESTAMPS_PER_EVENT);
+            let needed = u64::from(parts).saturating_mul(3).saturating_add(TIMESTAMPS_PER_EVENT);
             let reserve =
                 u64::try_from(crate::loan::product::PRODUCTS_MAX.saturating_add(ROLES)).unwrap_or(u64::MAX);
             let remaining = last.get().saturating_sub(timestamp.get()).saturating_sub(reserve);
@@ -380,7 +374,6 @@ impl Book {
             if paid.first().is_none_or(|outcome| outcome.status != CreateTransferStatus::Created) {
                 return false;
             }
-            self.correct_interest_of_payee(&payment, timestamp, prefetch);
         }
         let value_dated =
             if self.behaviour().pays_remote_holders_on_the_due_date() { FLAG_VALUE_DATED } else { 0 };
