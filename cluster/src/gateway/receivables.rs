@@ -307,15 +307,16 @@ impl Gateway {
         {
             return Ok(indexes);
         }
-        let ids: Vec<TransferId> =
-            reversals.iter().flat_map(|(_, reversal_id, paid)| [*reversal_id, *paid]).collect();
-        let found =
-            cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
-                .await?;
-        for ((index, reversal_id, _), found) in reversals.into_iter().zip(found.chunks_exact(2)) {
-            if let [None, Some(paid)] = found
+        let router = &self.node_context.shard_router;
+        let paid_ids: Vec<TransferId> = reversals.iter().map(|(_, _, paid)| *paid).collect();
+        let payments = cross_shard_transfers::lookup_transfers(router, &paid_ids, call.deadline).await?;
+        for ((index, reversal_id, _), paid) in reversals.into_iter().zip(payments) {
+            // The reversal is looked up last, because only all shards together can show that an id is unused.
+            if let Some(paid) = paid
                 && paid.code.get() == SALE_CODE
-                && self.reversal_keeps_receivable_share(reversal_id, paid, call).await?
+                && self.reversal_keeps_receivable_share(reversal_id, &paid, call).await?
+                && cross_shard_transfers::lookup_transfers(router, &[reversal_id], call.deadline).await?
+                    == [None]
             {
                 indexes.insert(index);
             }
