@@ -333,7 +333,10 @@ fn post_and_reverse_chains(shards: &str, splits: bool) -> Vec<String> {
                 };
                 let output = execute(&command, customer);
                 assert_eq!(output.contains("already done"), step % 2 == 1, "{command}: {output}");
-                outputs.push(output);
+                // On several shards, an exchange between two bank accounts derives other ids for its further legs.
+                let has_layout_ids = is_reversal && chain.starts_with("gl exchange NOSTRO CASH");
+                let result = output.split("  payment ").next().filter(|_| has_layout_ids);
+                outputs.push(result.unwrap_or(&output).to_owned());
             }
         }
         for customer in customers.clone() {
