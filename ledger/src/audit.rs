@@ -12,7 +12,6 @@ pub use sealed::{AuditPosition, SealedAudit};
 use crate::LedgerResult;
 use crate::shard::Shard;
 use crate::totals::LedgerTotals;
-use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::non_money::{NonMoneyCommand, NonMoneyReadStep, NonMoneyReader};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountSlot, Amount, Balances, Book, CHUNK_RECORDS, RecordNumber,
@@ -73,8 +72,6 @@ struct BalanceRecount {
     non_money_records: NonMoneyReader,
     /// Each account's limit, as rebuilt from the journal's non-money records.
     limits: BTreeMap<AccountId, Amount>,
-    /// For a shard of a cluster, the first record that it has not inherited in a split. Affects only the counts.
-    first_own_record: Option<RecordNumber>,
 }
 
 const AUDIT_ERRORS_MAX: usize = 1_000;
@@ -205,9 +202,8 @@ impl BalanceRecount {
                     .iter()
                     .for_each(|touch| self.resume_from_opening_balances(touch.slot, touch.opening));
             }
-            for (number, record) in (chunk.first_record_number().get()..).zip(&chunk.records) {
-                let slot_of = |id| book.accounts().slot_including_unserved(id);
-                self.process_record(RecordNumber::new(number), record, slot_of);
+            for record in &chunk.records {
+                self.process_record(record, |id| book.accounts().slot_including_unserved(id));
             }
         }
         for message in book
@@ -244,63 +240,14 @@ impl BalanceRecount {
         }
     }
 
-    /// Counts a record. In a cluster, only the payer's shard counts it, and the steps that the cluster adds to a
-    /// client's transfer do not count.
-    fn count_record(&mut self, number: RecordNumber, record: &Transfer) {
-        let is_in_cluster = self.first_own_record.is_some();
-        let is_burned = record.flags.contains(TransferFlags::BURNED);
-        // A burned id has no accounts, but only that of a payee's leg stores a reason.
-        let is_payee_leg =
-            if is_burned { record.user_data_32 != 0 } else { is_clearing(record.debit_account_id) };
-        if self.first_own_record.is_some_and(|first| number < first || is_payee_leg) {
-            return;
-        }
-        let is_void = record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
-        let is_step = |step| is_in_cluster && record.id == step_id(record.pending_id, step);
-        let ends_reservation = is_void || record.flags.contains(TransferFlags::POST_PENDING_TRANSFER);
-        let audit = &mut self.audit;
-        if is_burned {
-            audit.burned_ids += 1;
-        } else if record.flags.contains(TransferFlags::EXPIRY) {
-            audit.expiries += 1;
-        } else if is_void && is_step(Step::Release) {
-            // A split replaces the reservation, and the replacement is counted instead.
-            audit.transfers = audit.transfers.saturating_sub(1);
-        } else if ends_reservation && is_clearing(record.credit_account_id) && is_step(Step::Settle) {
-            if is_void {
-                // The payee's shard rejected the transfer, whose reservation has been counted.
-                audit.transfers = audit.transfers.saturating_sub(1);
-                audit.burned_ids += 1;
-            }
-        } else {
-            audit.transfers += 1;
-        }
-    }
-
-    /// Counts the open reservations. In a cluster, only the payer's shard counts a cross-shard reservation.
-    fn count_open_reservations(&self, book: &Book) -> usize {
-        let pendings = book.pendings();
-        if self.first_own_record.is_none() {
-            return pendings.owned_pending_count();
-        }
-        let open = pendings.by_age().into_iter();
-        open.filter(|pending| pendings.owns(pending) && !is_clearing(pending.transfer.debit_account_id))
-            .count()
-    }
-
     /// Adds the next journal record to the recount.
-    fn process_record(
-        &mut self,
-        number: RecordNumber,
-        record: &Transfer,
-        slot_of: impl Fn(AccountId) -> Option<AccountSlot>,
-    ) {
+    fn process_record(&mut self, record: &Transfer, slot_of: impl Fn(AccountId) -> Option<AccountSlot>) {
         if record.flags.contains(TransferFlags::NON_MONEY) {
             self.process_non_money_record_part(record);
             return;
         }
-        self.count_record(number, record);
         if record.flags.contains(TransferFlags::BURNED) {
+            self.audit.burned_ids += 1;
             return;
         }
         let (Some(debit), Some(credit)) =
@@ -309,7 +256,10 @@ impl BalanceRecount {
             self.record_error(format!("transfer {} refers to an account that is not in the book", record.id));
             return;
         };
-        if !record.flags.contains(TransferFlags::EXPIRY) {
+        if record.flags.contains(TransferFlags::EXPIRY) {
+            self.audit.expiries += 1;
+        } else {
+            self.audit.transfers += 1;
             if record.timestamp.get() <= self.last_transfer_timestamp {
                 self.record_error(format!(
                     "transfer {} does not have a later timestamp than the previous one",
@@ -404,7 +354,7 @@ impl BalanceRecount {
             self.add_to_ledger_totals(account);
         }
         self.audit.accounts = u64::try_from(book.accounts().len()).unwrap_or(u64::MAX);
-        self.audit.open_pendings = u64::try_from(self.count_open_reservations(book)).unwrap_or(u64::MAX);
+        self.audit.open_pendings = u64::try_from(book.pendings().owned_pending_count()).unwrap_or(u64::MAX);
         if self.unreadable_chunks.is_empty() {
             self.check_pending_transfers(book);
         } else {

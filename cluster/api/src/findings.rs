@@ -6,8 +6,7 @@
 //! releases.
 
 use crate::{compat_0_2_0_3, wire};
-use prost::Message as _;
-use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::metadata::MetadataMap;
 use tonic::{Response, Status};
 
 /// The metadata key under which a node lists the codes of the problems in a health or verification reply.
@@ -15,28 +14,6 @@ pub const FINDINGS_METADATA_KEY: &str = "fen-findings";
 
 /// Maximum number of problem codes in the response metadata, which must stay well below the header limit of 16 KiB.
 const METADATA_FINDINGS_MAX: usize = 100;
-
-/// The metadata key under which a node sends the totals of a verified cluster, as a [`wire::TrialBalance`].
-const TOTALS_METADATA_KEY: &str = "fen-totals-bin";
-
-/// Maximum size of the encoded totals. Some gRPC clients limit metadata to 8 KiB.
-const METADATA_TOTALS_BYTES_MAX: usize = 4_096;
-
-/// The result of verifying a cluster.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct ClusterVerification {
-    /// The audit of each replica. Its accounts and totals are those of the replica's whole book, which includes clearing
-    /// accounts and the copies that a split leaves.
-    pub reply: wire::VerifyLedgerReply,
-    /// Notes on loans that need review.
-    pub notes: Vec<String>,
-    /// Every discrepancy with its code.
-    pub findings: Vec<Finding>,
-    /// The totals across several shards, in which each account and transfer counts once. `None` for one shard, or if the
-    /// node sent none.
-    pub totals: Option<wire::TrialBalance>,
-}
 
 /// The kind of problem that a health check or a verification found. `docs/reference/error-codes.md` lists the codes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -164,21 +141,6 @@ pub fn response_with_findings<T>(reply: T, findings: &[Finding]) -> Response<T> 
     let mut response = Response::new(reply);
     write_findings_metadata(response.metadata_mut(), findings);
     response
-}
-
-/// Adds the cluster's totals to the metadata of a verification response, unless they are too large.
-pub fn add_cluster_totals(response: &mut Response<wire::VerifyLedgerReply>, totals: &wire::TrialBalance) {
-    let bytes = totals.encode_to_vec();
-    if bytes.len() <= METADATA_TOTALS_BYTES_MAX {
-        response.metadata_mut().insert_bin(TOTALS_METADATA_KEY, MetadataValue::from_bytes(&bytes));
-    }
-}
-
-/// Pairs a reply with the cluster's totals from its response metadata.
-pub(crate) fn pair_reply_with_totals<T>(response: Response<T>) -> Response<(T, Option<wire::TrialBalance>)> {
-    let bytes = response.metadata().get_bin(TOTALS_METADATA_KEY).and_then(|value| value.to_bytes().ok());
-    let totals = bytes.and_then(|bytes| wire::TrialBalance::decode(bytes).ok());
-    response.map(|reply| (reply, totals))
 }
 
 /// Adds the code, node and shard of the problem that caused a gRPC error to the error's metadata.

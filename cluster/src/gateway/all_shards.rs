@@ -481,22 +481,14 @@ impl Gateway {
 
     /// Returns the totals of each ledger across all shards.
     pub(crate) async fn trial_balance(&self, call: &CallContext) -> Result<wire::TrialBalance, ServeError> {
-        let mut balance = self.trial_balance_unscoped(call).await?;
-        if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
-            balance.ledgers.retain(|totals| scope.allows_ledger_and_product(totals.ledger, 0));
-        }
-        Ok(balance)
-    }
-
-    pub(super) async fn trial_balance_unscoped(
-        &self,
-        call: &CallContext,
-    ) -> Result<wire::TrialBalance, ServeError> {
         let mut ledgers: BTreeMap<u32, Vec<wire::LedgerTotals>> = BTreeMap::new();
         for (_group, part) in self.ledger_totals_by_shard(call).await? {
             for totals in part.ledgers {
                 ledgers.entry(totals.ledger).or_default().push(totals);
             }
+        }
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadSums) {
+            ledgers.retain(|ledger, _| scope.allows_ledger_and_product(*ledger, 0));
         }
         let ledgers = ledgers.into_values().map(|parts| sum_totals(&parts));
         Ok(wire::TrialBalance { ledgers: ledgers.collect::<Option<_>>().ok_or_else(malformed_response)? })

@@ -132,13 +132,7 @@ async_service! {
             // Auditing a large book is slow, so ignore the caller's usual timeout.
             let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
             let (reply, findings) = Self::verify(self, &call).await.map_err(to_grpc_status)?;
-            let mut response = fen_api::findings::response_with_findings(reply, &findings);
-            if findings.is_empty()
-                && let Some(totals) = self.totals_across_shards().await
-            {
-                fen_api::findings::add_cluster_totals(&mut response, &totals);
-            }
-            Ok(response)
+            Ok(fen_api::findings::response_with_findings(reply, &findings))
         }
 
         async fn verify_loans(

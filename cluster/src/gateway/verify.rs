@@ -30,8 +30,6 @@ const COMPARISON_TIME_RESERVE: Duration = Duration::from_secs(20);
 const REPLICA_BUSY_THRESHOLD: Duration = Duration::from_secs(30);
 /// The time within which a busy replica still responds to a cheap query.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
-/// The time allowed for summing all shards after they have been verified.
-const TOTALS_TIMEOUT: Duration = Duration::from_secs(10);
 /// The time that a newly started replica may take to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -86,16 +84,6 @@ impl Gateway {
         }
         reply.faults = findings.iter().map(|finding| finding.message.clone()).collect();
         Ok((reply, findings))
-    }
-
-    /// Returns the trial balance if there are several shards and it can be read. The totals of their audits cannot be
-    /// added, because they include clearing accounts and the copies that a split leaves.
-    pub(super) async fn totals_across_shards(&self) -> Option<wire::TrialBalance> {
-        if self.node_context.shard_router.directory().shards.len() < 2 {
-            return None;
-        }
-        let call = CallContext::with_timeout(Some(TOTALS_TIMEOUT), false);
-        self.trial_balance_unscoped(&call).await.ok()
     }
 
     /// Verifies a batch of loans on one replica.

@@ -74,15 +74,6 @@ impl SealedAudit {
         }
     }
 
-    /// Creates an audit of a shard of a cluster. It checks the whole book, but its counts of transfers, burned ids,
-    /// expiries and open reservations are this shard's share of the cluster's. They exclude the records before
-    /// `first_own_record`, which it inherited in a split, and the payee's side of cross-shard transfers.
-    pub fn for_cluster_shard(shard: &Shard, first_own_record: RecordNumber) -> Self {
-        let mut audit = Self::new(shard);
-        audit.recount.first_own_record = Some(first_own_record);
-        audit
-    }
-
     /// Returns the number of accounts that the audit knows.
     pub fn known_accounts(&self) -> usize {
         self.account_slots.ids.len()
@@ -135,7 +126,7 @@ impl SealedAudit {
             match found {
                 Ok(found) => {
                     recount.advance_to(*next_record, found.number, journal);
-                    recount.process_record(found.number, &found.record, |id| account_slots.slot_of(id));
+                    recount.process_record(&found.record, |id| account_slots.slot_of(id));
                     *next_record = RecordNumber::new(found.number.get() + 1);
                 }
                 Err(error) => recount.record_error(error.to_string()),

@@ -185,14 +185,13 @@ struct LedgerJson {
     credits_pending: String,
 }
 
-fn is_balanced(totals: &fen_ledger::LedgerTotals) -> bool {
-    totals.debits_posted == totals.credits_posted && totals.debits_pending == totals.credits_pending
-}
-
 impl VerifyReport<'_> {
     /// Returns whether verification passed.
     pub(crate) fn has_passed(&self) -> bool {
-        self.audit.faults.is_empty() && self.audit.ledgers.values().all(is_balanced)
+        let balanced = |totals: &fen_ledger::LedgerTotals| {
+            totals.debits_posted == totals.credits_posted && totals.debits_pending == totals.credits_pending
+        };
+        self.audit.faults.is_empty() && self.audit.ledgers.values().all(balanced)
     }
 
     fn to_json(&self, findings: &[Finding]) -> Result<String, Failure> {

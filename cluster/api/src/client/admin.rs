@@ -4,7 +4,7 @@
 use super::retry::SLOW_CALL_ATTEMPT_TIMEOUT;
 use super::{Client, ClientFuture, call};
 use crate::error::ClientError;
-use crate::findings::{self, ClusterVerification, Finding};
+use crate::findings::{self, Finding};
 use crate::services::new_cluster_client;
 use crate::token::AuthChannel;
 use crate::{MESSAGE_BYTES_MAX, wire};
@@ -150,33 +150,21 @@ impl Client {
         &self,
         on_progress: &(dyn Fn(u64) + Sync),
     ) -> Result<(wire::VerifyLedgerReply, Vec<String>, Vec<Finding>), ClientError> {
-        let verified = self.verify_with_totals(on_progress).await?;
-        Ok((verified.reply, verified.notes, verified.findings))
-    }
-
-    /// Like [`Self::verify_with_findings`], and also returns the totals across all shards.
-    pub async fn verify_with_totals(
-        &self,
-        on_progress: &(dyn Fn(u64) + Sync),
-    ) -> Result<ClusterVerification, ClientError> {
         let call = |channel| async move {
             let mut node = new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-            let response = node.verify(wire::VerifyLedgerRequest {}).await;
-            response.map(findings::pair_reply_with_totals).map(findings::pair_reply_with_finding_codes)
+            node.verify(wire::VerifyLedgerRequest {}).await.map(findings::pair_reply_with_finding_codes)
         };
-        let ((mut reply, totals), items): ((wire::VerifyLedgerReply, Option<wire::TrialBalance>), String) =
+        let (mut reply, items): (wire::VerifyLedgerReply, String) =
             self.call_with_timeouts(VERIFY_TIMEOUT, SLOW_CALL_ATTEMPT_TIMEOUT, call).await?;
         let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
         let found = join_all(loan_checks).await;
-        let mut shard_notes = std::collections::BTreeMap::<u32, Vec<String>>::new();
-        let mut incomplete = Vec::new();
+        let (mut shard_notes, mut incomplete) = (std::collections::BTreeMap::new(), Vec::new());
         for (replica, found) in reply.members.iter_mut().zip(found) {
             match found {
                 Ok(found) => {
                     replica.faults.extend(found.faults);
-                    // The replicas of a shard have the same loans, but those of release 0.3.0 send no notes, and only
-                    // one is compared with the other shards.
-                    if found.notes.len() > shard_notes.get(&replica.group).map_or(0, Vec::len) {
+                    // The replicas of a shard have the same loans, but those of release 0.3.0 send no notes.
+                    if !found.notes.is_empty() {
                         shard_notes.insert(replica.group, found.notes);
                     }
                 }
@@ -194,12 +182,7 @@ impl Client {
             replica.faults.extend(own.map(|finding| finding.message.clone()));
         }
         findings.extend(incomplete);
-        Ok(ClusterVerification {
-            reply,
-            notes: shard_notes.into_values().flatten().collect(),
-            findings,
-            totals,
-        })
+        Ok((reply, shard_notes.into_values().flatten().collect(), findings))
     }
 
     /// Checks all loans of a replica, one chunk per call.
@@ -222,8 +205,6 @@ impl Client {
             found.notes.extend(reply.notes);
             first = reply.next;
         }
-        // A shard that cannot be compared is noted for every chunk.
-        found.notes.dedup();
         Ok(found)
     }
 

@@ -10,7 +10,6 @@ use crate::shard::audit_cache::{SealedHistoryTotals, SharedSealedHistoryAudit};
 use crate::shard::books::ShardLedger;
 use bytes::Bytes;
 use fen_api::wire;
-use fen_book::RecordNumber;
 use fen_ledger::{AUDIT_BATCH_LOANS, Audit, LedgerTotals, SealedAudit};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -52,7 +51,7 @@ impl ShardReader<'_> {
 
     async fn compute_sealed_totals(&self) -> Result<SealedHistoryTotals, ServeError> {
         let started = Instant::now();
-        let mut sealed_history_audit = self.read_state(|machine| start_audit(machine.books())).await?;
+        let mut sealed_history_audit = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
         loop {
             let known_accounts = sealed_history_audit.known_accounts();
             let position =
@@ -113,12 +112,6 @@ impl ShardReader<'_> {
         }
         Ok(tokio::time::timeout(AUDIT_LOG_ENTRY_TIMEOUT, receiver).await.ok().and_then(Result::ok))
     }
-}
-
-fn start_audit(books: &ShardLedger) -> SealedAudit {
-    let start = books.slot_ownership().and_then(|ownership| ownership.own_history_start);
-    let first_own_record = start.map_or(0, |start| start.first_own_record_number);
-    SealedAudit::for_cluster_shard(books.shard(), RecordNumber::new(first_own_record))
 }
 
 fn finish_replica_audit(

@@ -1,15 +1,15 @@
 //! `fen verify --endpoint`: merges the audit results of all replicas of a cluster into one report.
 
-use super::{SkippedCommandReport, VerifyReport, is_balanced};
+use super::{SkippedCommandReport, VerifyReport};
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print;
 use crate::proof::check_shard_digests;
 use data_encoding::HEXLOWER;
-use fen_api::findings::{ClusterVerification, Finding, FindingCode};
+use fen_api::findings::{Finding, FindingCode};
 use fen_api::{Client, wire};
 use fen_ledger::{Audit, LedgerTotals, Total};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -30,9 +30,9 @@ const ONE_SIDED_TRANSFER_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONL
      missing side is added. If the cluster was not restored, keep all nodes' disks as they are and \
      report the problem.";
 
-/// The note printed if the totals across shards are not available.
-const WHOLE_BOOK_TOTALS_NOTE: &str = "the accounts and amounts above include clearing accounts and the copies that a \
-     split leaves; fen trial-balance shows the bank's totals";
+/// The note that follows the report of several shards.
+const WHOLE_BOOK_TOTALS_NOTE: &str = "These figures add up what each shard verified, including clearing accounts, both sides of \
+     cross-shard transfers and the copies that a split leaves. fen trial-balance shows the bank's totals.\n";
 
 fn advice_for_findings(findings: &[Finding]) -> &'static str {
     if findings.iter().any(|finding| finding.code == FindingCode::ClearingUnbalanced) {
@@ -56,17 +56,13 @@ pub(super) fn run(
     let reply = block_on(async {
         reach
             .client_with_timeout(CLUSTER_VERIFY_TIMEOUT)?
-            .verify_with_totals(&on_progress)
+            .verify_with_findings(&on_progress)
             .await
             .map_err(client_failure)
     });
     bar.finish_and_clear();
-    let ClusterVerification { reply, mut notes, findings, totals, .. } = reply?;
+    let (reply, notes, findings) = reply?;
     let (mut audit, digest) = merge_replica_audits(&reply)?;
-    let is_sharded = reply.members.windows(2).any(|pair| pair[0].group != pair[1].group);
-    if is_sharded && !use_cluster_totals(&mut audit, totals.as_ref()) {
-        notes.push(WHOLE_BOOK_TOTALS_NOTE.to_owned());
-    }
     audit.faults.extend(history);
     let skipped: Vec<SkippedCommandReport> = reply.passed_over.iter().map(skipped_command).collect();
     let report = VerifyReport {
@@ -84,6 +80,9 @@ pub(super) fn run(
     if !json && report.has_passed() && reply.crossed > 0 {
         print_stdout(&format!("{} cross-shard transfers, each settled once\n", print::count(reply.crossed)))?;
     }
+    if !json && reply.members.windows(2).any(|pair| pair[0].group != pair[1].group) {
+        print_stdout(WHOLE_BOOK_TOTALS_NOTE)?;
+    }
     Ok(if report.has_passed() { Exit::Success } else { Exit::Rejected })
 }
 
@@ -99,28 +98,7 @@ fn skipped_command(command: &wire::SkippedCommandReport) -> SkippedCommandReport
 
 /// Verifies a cluster and returns the merged audit and the digests of its shards.
 pub(crate) async fn audit_cluster(client: &Client) -> Result<(Audit, String), Failure> {
-    let verified = client.verify_with_totals(&|_loans| ()).await.map_err(client_failure)?;
-    let (mut audit, digest) = merge_replica_audits(&verified.reply)?;
-    use_cluster_totals(&mut audit, verified.totals.as_ref());
-    Ok((audit, digest))
-}
-
-/// Replaces the sums of the shards' whole books with the cluster's totals, and returns whether it did. Both must
-/// balance, so that the replacement never changes the result of the verification.
-fn use_cluster_totals(audit: &mut Audit, totals: Option<&wire::TrialBalance>) -> bool {
-    let Some(totals) = totals else { return false };
-    let mut ledgers: BTreeMap<u32, LedgerTotals> = BTreeMap::new();
-    for part in &totals.ledgers {
-        if add_ledger_totals(ledgers.entry(part.ledger).or_default(), part).is_none() {
-            return false;
-        }
-    }
-    if !ledgers.values().chain(audit.ledgers.values()).all(is_balanced) {
-        return false;
-    }
-    audit.accounts = ledgers.values().map(|totals| totals.accounts).sum();
-    audit.ledgers = ledgers;
-    true
+    merge_replica_audits(&client.verify(&|_loans| ()).await.map_err(client_failure)?)
 }
 
 /// Merges the totals of one replica per shard with the errors of all replicas.
