@@ -14,7 +14,12 @@ use crate::join::join_all;
 use crate::node::NodeContext;
 use fen_api::{ErrorCause, wire};
 use fen_net::{NodeId, ReleaseVersions};
+use std::time::Duration;
 use tokio::time::Instant;
+
+/// How long an upgrade waits for a node that does not report its version, because it may be starting.
+const STARTING_NODE_TIMEOUT: Duration = Duration::from_secs(3);
+const STARTING_NODE_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// Returns an error message if this binary does not support the cluster directory's behaviour version.
 pub(crate) fn release_too_old_reason(release: ReleaseVersions, directory: &Directory) -> Option<String> {
@@ -49,7 +54,12 @@ impl NodeContext {
         to: Option<u16>,
         deadline: Instant,
     ) -> Result<(), ServeError> {
-        let releases = self.fetch_node_releases().await;
+        let mut releases = self.fetch_node_releases().await;
+        let retry_until = deadline.min(Instant::now() + STARTING_NODE_TIMEOUT);
+        while releases.iter().any(|node| !node.fault.is_empty()) && Instant::now() < retry_until {
+            tokio::time::sleep(STARTING_NODE_RETRY_DELAY).await;
+            releases = self.fetch_node_releases().await;
+        }
         let newest = releases.iter().map(|node| node.behaviour).max().unwrap_or_default();
         let target = to.map_or(newest, u32::from);
         let outdated = releases.iter().filter(|node| node.behaviour < target).map(|node| {
