@@ -196,9 +196,10 @@ impl Replica {
 
     pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {
         Box::pin(async move {
-            self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
-            // By now the leader's applied index is at least the read index.
-            Ok(self.status().last_applied.map_or(0, |position| position.index))
+            let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
+            // The published status can lag behind acknowledged writes, so it is not enough by itself.
+            let applied = self.status().last_applied.map_or(0, |position| position.index);
+            Ok(applied.max(confirmed.index()))
         })
     }
 

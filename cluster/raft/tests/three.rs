@@ -341,6 +341,21 @@ async fn followers_apply_deferrable_entries_under_continuous_load() {
     assert_converged(&nodes, count).await;
 }
 
+/// A split copies its parent at the read index, so a lower one would lose acknowledged commands.
+#[tokio::test(flavor = "multi_thread")]
+async fn read_index_covers_every_acknowledged_write() {
+    let nodes = bootstrap(1).await;
+    propose(&nodes, b"first").await;
+    let group = nodes[0].group();
+    let before = group.wait_for_status(TIMEOUT, |status| status.last_applied.is_some_and(|at| at.index >= 2));
+    let first_index = before.await.unwrap().last_applied.unwrap().index;
+    for written in 1..=5_000 {
+        propose(&nodes, b"next").await;
+        let read_index = group.read_index().await.unwrap();
+        assert!(read_index >= first_index + written, "{read_index} after write {}", first_index + written);
+    }
+}
+
 /// Waits until the leader is idle and returns its index.
 async fn wait_until_idle(nodes: &[Node]) -> usize {
     let poll = async {
