@@ -104,8 +104,8 @@ fn pay_across_shards(bank: &mut Bank, (payer, payee): (AccountId, AccountId), am
 #[test]
 fn cross_shard_payment_counts_from_the_next_day_on_any_booking_date() {
     for booked_on in ["2026-04-28", LAST_DAY, "2026-05-01", "2026-05-03"] {
-        let [mut credited, mut debited] =
-            [Bank::new(), Bank::new()].map(|bank| open_savings(bank, &monthly_terms()));
+        let mut credited = open_savings(Bank::new(), &monthly_terms());
+        let mut debited = open_savings(Bank::new(), &monthly_terms());
         debited.deposit_or_withdraw(AMOUNT);
         for (bank, parties, amount, interest) in [
             (&mut credited, (CASH, SAVINGS), AMOUNT, 111_600),
