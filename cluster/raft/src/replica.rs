@@ -439,6 +439,12 @@ fn status_from_metrics(metrics: &RaftMetrics<RaftTypes>) -> GroupStatus {
         last_applied: metrics.last_applied.map(LogPosition::from_log_id),
         last_purged: metrics.purged.map(LogPosition::from_log_id),
         voters: membership.voter_ids().map(NodeId).collect(),
+        next_voters: membership
+            .get_joint_config()
+            .get(1)
+            .map(|next| next.iter().copied().map(NodeId).collect()),
+        is_membership_committed: metrics.membership_config.log_id()
+            == metrics.committed_membership_config.log_id(),
         learners: membership.learner_ids().map(NodeId).collect(),
         lag_entries_by_replica: lag.collect(),
         replicas_without_ack: unacknowledged.map(|(node, _)| NodeId(*node)).collect(),

@@ -49,8 +49,13 @@ pub struct GroupStatus {
     pub last_applied: Option<LogPosition>,
     /// The last entry purged from this node's log. A replica that is missing it is sent a snapshot.
     pub last_purged: Option<LogPosition>,
-    /// Voters.
+    /// Voters. In a joint configuration, those of both halves.
     pub voters: BTreeSet<NodeId>,
+    /// In a joint configuration, the voters that it leads to. Until they are set again, a quorum needs a majority of the
+    /// earlier voters too.
+    pub next_voters: Option<BTreeSet<NodeId>>,
+    /// Whether the entry that set the voters and learners is committed.
+    pub is_membership_committed: bool,
     /// Learners.
     pub learners: BTreeSet<NodeId>,
     /// On the leader: the number of entries by which each other replica lags.

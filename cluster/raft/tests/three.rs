@@ -323,6 +323,33 @@ async fn new_replica_installs_snapshot_and_becomes_voter() {
     assert_converged(&nodes, 3_002).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn interrupted_change_of_voters_is_reported_and_can_be_completed() {
+    let mut nodes = bootstrap(1).await;
+    propose(&nodes, b"first").await;
+    let mut second = Node::new(2).await;
+    second.start().await;
+    nodes[0].group().add_learner(second.id, second.peer()).await.unwrap();
+    second.stop().await;
+    let (group, voters) = (nodes[0].group(), BTreeSet::from([NodeId(1), NodeId(2)]));
+    let joint = tokio::select! {
+        result = group.set_voters(voters.clone()) => panic!("committed without node 2: {result:?}"),
+        status = group.wait_for_status(TIMEOUT, |status| status.next_voters.is_some()) => status.unwrap(),
+    };
+    assert!(!joint.is_membership_committed);
+
+    second.start().await;
+    nodes.push(second);
+    propose(&nodes, b"second").await;
+    let group = nodes[leader(&nodes).await].group();
+    let joint = group.wait_for_status(TIMEOUT, |status| status.is_membership_committed).await.unwrap();
+    assert_eq!((&joint.voters, joint.next_voters.as_ref()), (&voters, Some(&voters)));
+    group.set_voters(voters.clone()).await.unwrap();
+    let is_settled =
+        |status: &fen_raft::GroupStatus| status.is_membership_committed && status.next_voters.is_none();
+    assert_eq!(group.wait_for_status(TIMEOUT, is_settled).await.unwrap().voters, voters);
+}
+
 /// A busy leader omits heartbeats, but not those that must carry a commit index.
 #[tokio::test(flavor = "multi_thread")]
 async fn followers_apply_deferrable_entries_under_continuous_load() {

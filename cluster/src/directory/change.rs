@@ -119,6 +119,10 @@ pub enum DirectoryChange {
     DepartingReplicasRemoved {
         /// The shard.
         group: u32,
+        /// The voters that the shard was found to have. The change has no effect if others are desired by now. Empty
+        /// before `Behaviour::balances_replicas`, because earlier releases cannot decode it.
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        voters: Vec<u64>,
     },
     /// Records that a departing node no longer belongs to any group.
     #[serde(rename = "retire")]
@@ -266,9 +270,11 @@ impl Directory {
                 self.finish_split(group);
                 Ok(())
             }
-            DirectoryChange::DepartingReplicasRemoved { group } => {
+            DirectoryChange::DepartingReplicasRemoved { group, voters } => {
                 let shard = self.shard_mut(group)?;
-                shard.replica_nodes.clone_from(&shard.desired_voters);
+                if voters.is_empty() || voters == shard.desired_voters {
+                    shard.replica_nodes.clone_from(&shard.desired_voters);
+                }
                 Ok(())
             }
             DirectoryChange::NodeRemovalCompleted { node } => self.finish_node_removal(node),
@@ -472,8 +478,21 @@ mod tests {
             [1, 2, 3, 4],
             "the old node stays a holder until it has left"
         );
-        directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group: 1 }).unwrap();
+        directory
+            .apply_change(DirectoryChange::DepartingReplicasRemoved { group: 1, voters: Vec::new() })
+            .unwrap();
         assert_eq!(directory.shards[0].replica_nodes, [2, 3, 4]);
+    }
+
+    #[test]
+    fn replica_stays_if_its_move_began_after_the_voters_were_checked() {
+        let mut directory = initialised_directory(5);
+        let shard = directory.shard_mut(1).unwrap();
+        (shard.replica_nodes, shard.desired_voters) = (vec![1, 2, 3, 4, 5], vec![3, 4, 5]);
+        for (voters, replicas) in [(vec![2, 3, 4], vec![1, 2, 3, 4, 5]), (vec![3, 4, 5], vec![3, 4, 5])] {
+            directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group: 1, voters }).unwrap();
+            assert_eq!(directory.shard_mut(1).unwrap().replica_nodes, replicas);
+        }
     }
 
     #[test]
@@ -494,7 +513,9 @@ mod tests {
             "the node still has shard replicas"
         );
         for group in [1, 2] {
-            directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group }).unwrap();
+            directory
+                .apply_change(DirectoryChange::DepartingReplicasRemoved { group, voters: Vec::new() })
+                .unwrap();
         }
         directory.apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).unwrap();
         directory.apply_change(replace).unwrap();

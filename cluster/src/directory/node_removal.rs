@@ -128,7 +128,9 @@ mod tests {
             "the node still hosts shards"
         );
         for group in [1, 2] {
-            directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group }).unwrap();
+            directory
+                .apply_change(DirectoryChange::DepartingReplicasRemoved { group, voters: Vec::new() })
+                .unwrap();
         }
         directory.apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).unwrap();
         directory.apply_change(remove).unwrap();
@@ -168,7 +170,9 @@ mod tests {
             .apply_change(DirectoryChange::Replace { lost: 2, node: 9, entry: sample_node_entry(90) })
             .unwrap();
         for group in [1, 2] {
-            directory.apply_change(DirectoryChange::DepartingReplicasRemoved { group }).unwrap();
+            directory
+                .apply_change(DirectoryChange::DepartingReplicasRemoved { group, voters: Vec::new() })
+                .unwrap();
         }
         directory.apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).unwrap();
         assert!(directory.data_dir_ids_by_node.is_empty());

@@ -54,8 +54,8 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
     let mut day_end_progress_by_shard = DayEndProgressByShard::new();
     let mut balancer_timers = BalancerTimers::new(config.clone());
     loop {
+        let is_leader = is_confirmed_leader(&router).await;
         let directory = changes.borrow_and_update().clone();
-        let is_leader = router.directory_group().is_some_and(|group| group.status().is_leader);
         let outcome = if is_leader && directory.is_initialised() {
             balancer_timers.update_for_round(&router, &directory);
             let (day_end_progress_by_shard, balancer_timers, leaders_by_group) =
@@ -92,6 +92,13 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
             return;
         }
     }
+}
+
+/// Returns whether this node leads the cluster directory and has applied all its changes. A deposed or newly elected leader
+/// would send outdated products and voters to the shards.
+async fn is_confirmed_leader(router: &ShardRouter) -> bool {
+    let Some(group) = router.directory_group().filter(|group| group.status().is_leader) else { return false };
+    matches!(tokio::time::timeout(STEP_TIMEOUT, group.read_index()).await, Ok(Ok(_)))
 }
 
 /// Returns whether the cluster directory changes within `timeout`, or `None` if the node stops.
@@ -169,8 +176,16 @@ impl ReconcilerRound<'_> {
             let group = GroupId(shard.group);
             let is_settled = self.reconcile_group_membership(group, &shard.desired_voters, &[]).await;
             if is_settled && sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
-                self.try_change_directory(&DirectoryChange::DepartingReplicasRemoved { group: shard.group })
-                    .await;
+                let voters = if self.cluster_directory.has_balancer() {
+                    shard.desired_voters.clone()
+                } else {
+                    Vec::new()
+                };
+                self.try_change_directory(&DirectoryChange::DepartingReplicasRemoved {
+                    group: shard.group,
+                    voters,
+                })
+                .await;
             }
             // Do not act on state that came from another site's log.
             if self.router.read_only_reason().is_none() {

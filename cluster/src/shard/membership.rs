@@ -28,6 +28,14 @@ pub(crate) async fn serve_membership_request<M: StateMachine>(
     }
     match request {
         MembershipRequest::Status => {
+            if !status.is_membership_committed {
+                return Err(ServeError::conflict("a membership change is not committed yet"));
+            }
+            // A change of voters takes two entries. A timeout or an election can interrupt it after the first.
+            if let Some(voters) = status.next_voters {
+                group.set_voters(voters).await?;
+                return Err(ServeError::conflict("an interrupted change of voters has just been completed"));
+            }
             return Ok(Bytes::from(group_status_to_wire(group.id(), &status).encode_to_vec()));
         }
         MembershipRequest::AddLearner(node) => {
