@@ -73,7 +73,10 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
             .run()
             .await
         } else {
-            balancer_timers = BalancerTimers::new(config.clone());
+            // A stall of the quorum must not postpone the repair of a lost node.
+            if !router.directory_group().is_some_and(|group| group.status().is_leader) {
+                balancer_timers = BalancerTimers::new(config.clone());
+            }
             ReconcilerRoundOutcome::default()
         };
         let ReconcilerRoundOutcome { pending_steps: steps, balancer_view, has_own_work_pending } = outcome;
