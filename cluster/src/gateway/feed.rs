@@ -18,13 +18,7 @@ use crate::node::router::fail_fast::without_fail_fast;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation};
-use fen_api::wire::change::ChangePayload;
-use fen_api::{ErrorCause, records, wire};
-use fen_book::AccountId;
-use fen_book::home::{Home, home};
-use fen_book::loan::sale::is_sale_result_account;
-use fen_book::non_money::{DEPOSIT_PRODUCT_CODE, PRODUCT_CODE};
-use fen_book::receivables::is_discount_account;
+use fen_api::{ErrorCause, wire};
 use fen_ledger::FeedPosition;
 use fen_raft::GroupId;
 use fen_raft::task;
@@ -44,37 +38,7 @@ const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum delay before retrying a busy or unavailable shard.
 const FEED_RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 
-/// The shard whose feed reports the changes that every shard applies. Every cluster has it from the start.
-const BANK_WIDE_CHANGES_SHARD: u32 = 1;
-
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
-
-/// The shards from which a feed reports products and the openings of the bank's own accounts.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum BankWideChanges {
-    FromFirstShard,
-    FromEveryShard,
-}
-
-/// Returns whether each shard opens its part of one of the bank's own accounts when it first posts to it. The first
-/// shard may have no part of such an account.
-fn is_opened_on_first_use(account: AccountId) -> bool {
-    is_discount_account(account) || is_sale_result_account(account)
-}
-
-/// Returns whether a command defines a loan or deposit product.
-pub(super) fn is_product_command(command: &wire::AppliedCommand) -> bool {
-    matches!(u16::try_from(command.code), Ok(PRODUCT_CODE | DEPOSIT_PRODUCT_CODE))
-}
-
-/// Returns whether every shard applies a change.
-fn is_bank_wide(change: &wire::FeedChange) -> bool {
-    if let Some(ChangePayload::Opened(account)) = &change.what {
-        let id = AccountId::new(records::u128_from_wire(account.id));
-        return home(id) == Home::Everywhere && !is_opened_on_first_use(id);
-    }
-    matches!(&change.what, Some(ChangePayload::Applied(command)) if is_product_command(command))
-}
 
 /// A reader's position on each shard.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -149,15 +113,6 @@ impl Gateway {
         &self,
         request: &wire::FeedRequest,
     ) -> Result<mpsc::Receiver<ShardFeedPage>, ServeError> {
-        self.start_change_feed_with(request, BankWideChanges::FromFirstShard)
-    }
-
-    /// Like [`Self::start_change_feed`], with a choice of the shards that report bank-wide changes.
-    pub(super) fn start_change_feed_with(
-        &self,
-        request: &wire::FeedRequest,
-        bank_wide: BankWideChanges,
-    ) -> Result<mpsc::Receiver<ShardFeedPage>, ServeError> {
         let mut request = request.clone();
         Self::set_audit_subject(|| {
             format!(
@@ -186,7 +141,7 @@ impl Gateway {
         for shard in &shards {
             let from = cursor.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
             let request = wire::FeedRequest { from, ..request.clone() };
-            let stream = self.clone().stream_shard_changes(*shard, request, bank_wide, parts_tx.clone());
+            let stream = self.clone().stream_shard_changes(*shard, request, parts_tx.clone());
             // The shard checks each page against its own grants.
             match Caller::current() {
                 Some(caller) => task::spawn(caller.run_in_scope(stream)),
@@ -235,7 +190,6 @@ impl Gateway {
         self,
         shard: u32,
         mut request: wire::FeedRequest,
-        bank_wide: BankWideChanges,
         pages: mpsc::Sender<(u32, ShardFeedPage)>,
     ) {
         let mut last_sent_at: Option<Instant> = None;
@@ -244,7 +198,7 @@ impl Gateway {
                 page = read_page_with_retry(request.follow, || self.read_shard_feed_page(shard, &request)) => page,
                 () = pages.closed() => return,
             };
-            let mut page = match page {
+            let page = match page {
                 Ok(page) => page,
                 Err(error) => {
                     // The reader may have disconnected.
@@ -252,9 +206,6 @@ impl Gateway {
                     return;
                 }
             };
-            if bank_wide == BankWideChanges::FromFirstShard && shard != BANK_WIDE_CHANGES_SHARD {
-                page.changes.retain(|change| !is_bank_wide(change));
-            }
             request.from.clone_from(&page.position);
             let is_last = page.is_end && !request.follow;
             let has_content = !page.changes.is_empty() || !page.gaps.is_empty();

@@ -1,7 +1,6 @@
 //! Operator commands for a two-site deployment, and the calls that a fenced site still serves after a
 //! failover.
 
-use super::feed::{BankWideChanges, is_product_command};
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
@@ -15,7 +14,7 @@ use fen_api::wire::change::ChangePayload;
 use fen_api::{ErrorCause, RESPONSE_AGE_METADATA_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::{Transfer, TransferId};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use tonic::Status;
 
 /// Maximum number of payments and accounts in one response, except that a started feed page is completed.
@@ -159,9 +158,7 @@ impl Gateway {
             return Err(ServeError::conflict(reason));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
-        // Each shard is replicated separately, so any of them can be the only one that lost a bank-wide change.
-        let mut pages = self.start_change_feed_with(&request, BankWideChanges::FromEveryShard)?;
-        let (mut seen_accounts, mut seen_products) = (BTreeSet::new(), BTreeSet::new());
+        let mut pages = self.start_change_feed(&request)?;
         let mut reply = wire::FailoverLossPage::default();
         let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
         while !reply.is_end
@@ -171,22 +168,14 @@ impl Gateway {
             (reply.position, reply.is_end) = (page.position, page.is_end);
             for change in page.changes {
                 match change.what {
-                    Some(ChangePayload::Opened(account)) => {
-                        if seen_accounts.insert(records::u128_from_wire(account.id)) {
-                            reply.accounts.extend(account.id);
-                        }
-                    }
+                    Some(ChangePayload::Opened(account)) => reply.accounts.extend(account.id),
                     Some(ChangePayload::Transfer(record)) => {
                         let record = records::decode_transfer(&record).map_err(ServeError::malformed)?;
                         if let Some(id) = payment_id_of_record(&record) {
                             records.entry(id).or_insert(record);
                         }
                     }
-                    Some(ChangePayload::Applied(command)) => {
-                        if !is_product_command(&command) || seen_products.insert(command.command) {
-                            reply.others += 1;
-                        }
-                    }
+                    Some(ChangePayload::Applied(_)) => reply.others += 1,
                     Some(ChangePayload::Expired(record)) => reply.expired.extend(record.pending_id),
                     // A rejected transfer must not be resubmitted.
                     Some(ChangePayload::Burned(_)) | None => {}

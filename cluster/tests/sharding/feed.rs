@@ -3,11 +3,10 @@
 use super::cluster_pair::{
     Request, SingleAndShardedClusters, customer_on_shard, post_of_reservation, reserve,
 };
-use crate::test_cluster::{PRODUCT, pay};
+use crate::test_cluster::pay;
+use fen_api::Client;
 use fen_api::wire::FeedRequest;
-use fen_api::{Client, records};
 use fen_book::clearing::is_clearing;
-use fen_book::home::{Home, home};
 use fen_book::non_money::CALLER_RECORD_CODE;
 use fen_book::{AccountId, Amount, TimeoutSeconds, Transfer, TransferFlags};
 use fen_ledger::Change;
@@ -36,10 +35,10 @@ fn describe_transfer(record: &Transfer) -> String {
     format!("transfer {id} of {amount} from {debit_account_id}, ends {pending_id}, {flags:?}")
 }
 
-/// Describes the changes without their order. Omits callers, and the payee's side of cross-shard reservations.
+/// Describes the changes without their order. Omits callers, clearing accounts, and the payee's side of cross-shard reservations.
 fn describe_changes(changes: &[Change]) -> Vec<String> {
     let describe = |change: &Change| match change {
-        Change::Opened(account) => Some(format!("account {}", account.id)),
+        Change::Opened(account) => (!is_clearing(account.id)).then(|| format!("account {}", account.id)),
         Change::Transfer(record) | Change::Expired(record) | Change::Burned(record) => {
             (!is_clearing(record.debit_account_id)).then(|| describe_transfer(record))
         }
@@ -103,43 +102,6 @@ async fn positions_list_the_original_ids_of_reservations_after_a_split() {
     clusters.expect(Request::Transfers(vec![reserve(14, anna, carl, 5)]), &["created"]).await;
     let single = open_reservations(&clusters.single_shard_cluster.client).await;
     assert_eq!(open_reservations(&clusters.sharded_cluster.client).await, single);
-    clusters.stop().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn feed_has_bank_accounts_and_products_once_and_no_clearing_accounts() {
-    let [anna, _, carl, _] = customers();
-    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
-    clusters.expect(Request::Json(PRODUCT.to_owned()), &["created"]).await;
-    let payments = vec![pay(10, anna, carl, 5), pay(11, carl, anna, 7)];
-    clusters.expect(Request::Transfers(payments), &["created"; 2]).await;
-    assert_same_feed(&clusters).await;
-    clusters.finish().await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn fenced_site_lists_bank_wide_changes_that_only_the_second_shard_lost() {
-    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers(), 1_000).await;
-    clusters.expect(Request::Json(PRODUCT.to_owned()), &["created"]).await;
-    let client = &clusters.sharded_cluster.client;
-    let bank_accounts: Vec<AccountId> = read_changes(client, 0)
-        .await
-        .into_iter()
-        .filter_map(|change| if let Change::Opened(account) = change { Some(account.id) } else { None })
-        .filter(|id| home(*id) == Home::Everywhere)
-        .collect();
-    assert!(!bank_accounts.is_empty());
-    client.fence(&client.status().await.unwrap().cluster_id, "north", 1).await.unwrap();
-    let all = client.list_lost_records("").await.unwrap();
-    let end_of_first_shard = all.position.split(',').next().unwrap();
-    let second_shard = client.list_lost_records(end_of_first_shard).await.unwrap();
-    for page in [&all, &second_shard] {
-        let listed = page.accounts.iter().map(|id| AccountId::new(records::u128_from_wire(Some(*id))));
-        let listed: Vec<AccountId> = listed.collect();
-        for account in &bank_accounts {
-            assert_eq!(listed.iter().filter(|id| *id == account).count(), 1, "account {account}");
-        }
-    }
     clusters.stop().await;
 }
 

@@ -251,17 +251,16 @@ fn report_record_as_gap(gaps: &mut Vec<Gap>, position: FeedPosition, reason: &Ar
 }
 
 /// Reports each cross-shard payment only on the payer's shard, from payer to payee, and each consent withdrawal only
-/// on its account's shard. Omits clearing accounts. The gateway deduplicates products and the bank's own accounts.
+/// on its account's shard.
 fn deduplicate_across_shards(mut page: FeedPage) -> FeedPage {
     page.changes.retain_mut(|(_, change)| match change {
-        Change::Opened(account) => !is_clearing(account.id),
         Change::Applied(record) => !is_consent_copy(record),
         Change::Transfer(record) => {
             let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
             *record = to_submitted_transfer(record);
             !is_payees
         }
-        Change::Expired(_) | Change::Burned(_) => true,
+        Change::Opened(_) | Change::Expired(_) | Change::Burned(_) => true,
     });
     page
 }
