@@ -241,7 +241,6 @@ fn error_page(session: &Session, error: &Error) -> Markup {
     if let Some(id) = error.proposal() {
         let body = html! {
             p { (words.errors.awaiting_approval) " " a href=(format!("/console/proposals#{id}")) { (words.errors.proposal) " " (id) } }
-            p.quiet { (words.errors.approval_command) " " code { "fen approve " (id) } }
             (proposal_reason_form(session, id))
         };
         return layout::render_page(session, words.errors.awaiting_approval_title, &body);

@@ -223,7 +223,6 @@ async fn approved_console_payment_keeps_its_purpose() {
         format!("form={token}&id={:032x}&to=1002&amount=60.00&ledger={CNY}&purpose=Tuition&sure=yes", 78);
     let (_, _, page) = bank.browse("anna", "POST", "/console/accounts/1001/pay", &form);
     assert!(page.contains("/console/proposals#1"), "{page}");
-    assert!(page.contains("fen approve 1"), "{page}");
     assert!(bank.fen("bo", &["approve", "1"]).contains("created"));
     bank.log_in("bo").await;
     for account in ["1001", "1002"] {

@@ -10,7 +10,6 @@ console-errors-hint-reload = Go back, reload the page and submit the form again.
 console-errors-hint-grants = This requires a role that you do not have. A security officer can grant it with fen access grant.
 console-errors-awaiting-approval-title = Awaiting approval
 console-errors-awaiting-approval = Nothing has been executed yet. Another user must approve it:
-console-errors-approval-command = On the command line:
 console-errors-proposal = proposal
 console-errors-foreign-form = This form was not submitted from a page that you opened in this console.
 console-errors-cursor = This page of the list has expired. Start again from the first page.

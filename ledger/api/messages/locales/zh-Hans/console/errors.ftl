@@ -10,7 +10,6 @@ console-errors-hint-reload = 请返回，重新加载页面，再从那里提交
 console-errors-hint-grants = 需要具有相应角色的人来操作；安全员可以授予您：fen access grant。
 console-errors-awaiting-approval-title = 等待第二人审批
 console-errors-awaiting-approval = 尚未执行。需要另一人审批：
-console-errors-approval-command = 也可在命令行中审批：
 console-errors-proposal = 申请
 console-errors-foreign-form = 此表单不是来自您在这里打开的页面。
 console-errors-cursor = 列表的这一页已失效；请从第一页开始。
