@@ -51,17 +51,6 @@ pub fn is_discount_income_account(account: AccountId) -> bool {
     id >> 64 == LOW_64_BITS_MASK && id & 0xff == DISCOUNT_INCOME_ROLE
 }
 
-/// The low byte of an accrued discount account's id. No control account uses this role number.
-pub(crate) const ACCRUED_DISCOUNT_ROLE: u128 = 0xf9;
-
-/// Returns whether an account is a discount income account or an accrued discount account. A shard opens its part
-/// of such an account when it first posts to it, so other shards may have no part.
-pub fn is_discount_account(account: AccountId) -> bool {
-    let id = account.get();
-    is_discount_income_account(account)
-        || (id >> 64 == LOW_64_BITS_MASK && id & 0xff == ACCRUED_DISCOUNT_ROLE)
-}
-
 /// A role number that no control account of a deposit or loan product uses.
 const DISCOUNT_INCOME_ROLE: u128 = 0xf6;
 

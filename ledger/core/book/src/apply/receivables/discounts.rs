@@ -7,12 +7,13 @@ use crate::command_batch::{AccountBatch, InternalTransferBatch, run};
 use crate::loan::day_end::PRODUCT_ACCRUALS_PER_WORK_UNIT;
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, Amount, Code, LedgerCode, Timestamp};
-use crate::receivables::{
-    ACCRUED_DISCOUNT_ROLE, DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income_account,
-};
+use crate::receivables::{DISCOUNT_CODE, DISCOUNT_INCOME_CODE, discount_income_account};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
 use fen_terms::Day;
+
+/// The low byte of an accrued discount account's id. No control account uses this role number.
+const ACCRUED_DISCOUNT_ROLE: u128 = 0xf9;
 
 /// Returns the local account that accrues discounts in place of the bank's accounts with this code that are on
 /// other shards. It has the same code, so that the general ledger shows the same totals as with a single shard.
