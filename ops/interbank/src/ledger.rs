@@ -42,7 +42,7 @@ pub(crate) struct SettlementPosition {
     pub(crate) reserved_for_outgoing: i128,
 }
 
-/// What the ledger has for an incoming payment or return that is posted.
+/// The ledger records of a posted incoming payment or return.
 #[derive(Debug)]
 pub(crate) struct RecordedCredit {
     /// The account that the settlement account paid.
