@@ -94,17 +94,6 @@ pub fn build_post_transfer(reservation: u128, minor: u128) -> (u128, Transfer) {
     build_post_or_void_transfer(reservation, "post", TransferFlags::POST_PENDING_TRANSFER, minor)
 }
 
-/// Returns the payment that [`build_post_transfer`] made from a reservation, if any.
-///
-/// # Errors
-/// Same as [`Connection::read`].
-pub fn find_posted_payment(
-    books: &dyn Connection,
-    reservation: u128,
-) -> Result<Option<Transfer>, ConnectionError> {
-    books.transfer(TransferId::new(FileIds::derive_id(reservation, "post")))
-}
-
 /// Builds the transfer, with its id, that voids a reservation.
 pub fn build_void_transfer(reservation: u128) -> (u128, Transfer) {
     build_post_or_void_transfer(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
