@@ -4,7 +4,7 @@
 mod outage;
 mod payee_codes;
 
-use super::transfer_search::{TransferMatchesByShard, search_transfers};
+use super::transfer_search::{TransferMatchesByShard, is_payer_record, search_transfers};
 use crate::error::{ServeError, malformed_response};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{PeerRequest, Priority, ShardQuery};
@@ -29,22 +29,16 @@ const POST_OR_VOID: TransferFlags =
 /// gives the same record each time.
 const DUPLICATE_ID_LOOKUP_WAIT: Duration = Duration::from_millis(100);
 
-/// Returns whether a record is the payer's. A payment is reported by the payer's shard, once the payee's shard has
-/// acknowledged it.
-fn is_payers(record: &Transfer) -> bool {
-    !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
-}
-
 /// Looks up records by id on all shards and returns them as stored.
 async fn lookup_records(
     router: &ShardRouter,
     ids: &[TransferId],
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
-    let found = search_transfers(router, ids, is_payers, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
+    let found = search_transfers(router, ids, is_payer_record, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
     Ok(found
         .into_iter()
-        .map(|matches: TransferMatchesByShard| matches.into_values().find(is_payers))
+        .map(|matches: TransferMatchesByShard| matches.into_values().find(is_payer_record))
         .collect())
 }
 
@@ -67,7 +61,7 @@ pub(super) async fn lookup_requested_transfers(
     deadline: Instant,
 ) -> Result<Vec<Option<Transfer>>, ServeError> {
     let ids: Vec<TransferId> = requested.iter().map(|transfer| transfer.id).collect();
-    let matches = search_transfers(router, &ids, is_payers, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
+    let matches = search_transfers(router, &ids, is_payer_record, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
     let directory = router.directory();
     let mut found = Vec::with_capacity(requested.len());
     for (transfer, matches) in requested.iter().zip(matches) {
@@ -76,8 +70,8 @@ pub(super) async fn lookup_requested_transfers(
             Home::Slot(slot) => directory.shard_of_slot(slot),
             Home::Everywhere | Home::Inherited => None,
         });
-        let on_payer_shard = shard.and_then(|shard| matches.get(&shard).copied()).filter(is_payers);
-        found.push(on_payer_shard.or_else(|| matches.into_values().find(is_payers)));
+        let on_payer_shard = shard.and_then(|shard| matches.get(&shard).copied()).filter(is_payer_record);
+        found.push(on_payer_shard.or_else(|| matches.into_values().find(is_payer_record)));
     }
     to_client_views(router, found, deadline).await
 }
@@ -111,8 +105,7 @@ async fn to_client_views(
 /// Converts a record to the client's view, or returns `None` if the payer's shard reports it instead.
 pub(super) fn to_client_transfer(message: wire::Transfer) -> Option<wire::Transfer> {
     let record = records::decode_transfer(&message).ok()?;
-    let is_payees = record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
-    (!is_payees).then(|| records::encode_transfer(&to_submitted_transfer(&record)))
+    is_payer_record(&record).then(|| records::encode_transfer(&to_submitted_transfer(&record)))
 }
 
 /// Merges a reservation, or its post or void, on the source with the fields that only the leg has.

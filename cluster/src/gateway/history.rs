@@ -7,7 +7,7 @@
 //! **Invariants.** Consecutive pages return every record exactly once. Each shard's part of an export
 //! reflects a single point in time: when the first page was requested.
 
-use super::transfer_search::search_responding_shards;
+use super::transfer_search::{is_payer_record, search_responding_shards};
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
@@ -20,7 +20,7 @@ use fen_api::wire::history_server::History;
 use fen_api::{ErrorCause, records, search, wire};
 use fen_book::clearing::to_submitted_transfer;
 use fen_book::home::{Home, home};
-use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
+use fen_book::{AccountId, TransferId};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Period, TransferSearch, Turnover, Turnovers};
 use fen_raft::GroupId;
@@ -206,15 +206,15 @@ impl Gateway {
         id: TransferId,
         call: &CallContext,
     ) -> Result<(Vec<(SearchCursor, wire::Transfer)>, Vec<String>), ServeError> {
-        let is_payers = |record: &Transfer| !record.flags.contains(TransferFlags::FROM_OTHER_SHARD);
         let (router, ids) = (&self.node_context.shard_router, [id]);
         let (matches, omitted) =
-            search_responding_shards(router, &ids, is_payers, DUPLICATE_TRANSFER_WAIT, call.deadline).await?;
+            search_responding_shards(router, &ids, is_payer_record, DUPLICATE_TRANSFER_WAIT, call.deadline)
+                .await?;
         let mut found: Vec<(SearchCursor, wire::Transfer)> = Vec::new();
         for (group, record) in matches.into_iter().flatten() {
             let transfer = records::encode_transfer(&to_submitted_transfer(&record));
             // Both shards of a split have the records from before it.
-            if is_payers(&record) && found.iter().all(|(_, earlier)| *earlier != transfer) {
+            if is_payer_record(&record) && found.iter().all(|(_, earlier)| *earlier != transfer) {
                 found.push((SearchCursor { timestamp: transfer.timestamp, shard: group.0 }, transfer));
             }
         }

@@ -7,7 +7,7 @@ use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::{records, wire};
-use fen_book::{Transfer, TransferId};
+use fen_book::{Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
@@ -17,6 +17,12 @@ use tokio::time::{Instant, timeout_at};
 
 /// The stored records with one id, by shard.
 pub(super) type TransferMatchesByShard = BTreeMap<GroupId, Transfer>;
+
+/// Returns whether a record is the payer's. A payment is reported by the payer's shard, once the payee's shard has
+/// acknowledged it.
+pub(super) fn is_payer_record(record: &Transfer) -> bool {
+    !record.flags.contains(TransferFlags::FROM_OTHER_SHARD)
+}
 
 /// Returns the matches of each id. Once every id has a record that `is_wanted` accepts, the remaining shards
 /// have `grace` to respond, and those that fail or take longer are left out.
