@@ -12,7 +12,7 @@ use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
 use crate::join::join_all;
-use crate::node::router::gather::require_all_shard_results;
+use crate::node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, require_all_shard_results};
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::OwningCustomer;
 use fen_access::Operation;
@@ -28,14 +28,10 @@ use sha2::{Digest, Sha256};
 use std::cmp::Ordering;
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
-use std::time::Duration;
 use tonic::{Request, Response, Status};
 
 /// Maximum and default number of results of one search.
 const SEARCH_RESULTS_MAX: u32 = fen_ledger::search::SEARCH_LIMIT_MAX;
-
-/// How long a search for one id waits for the other shards once it has a match.
-const DUPLICATE_TRANSFER_WAIT: Duration = Duration::from_secs(1);
 
 /// Returns the id if it is the only criterion of a search's first page.
 fn only_searched_id(request: &wire::TransferSearch) -> Option<TransferId> {
@@ -208,7 +204,7 @@ impl Gateway {
     ) -> Result<(Vec<(SearchCursor, wire::Transfer)>, Vec<String>), ServeError> {
         let (router, ids) = (&self.node_context.shard_router, [id]);
         let (matches, omitted) =
-            search_responding_shards(router, &ids, is_payer_record, DUPLICATE_TRANSFER_WAIT, call.deadline)
+            search_responding_shards(router, &ids, is_payer_record, DUPLICATE_ID_SEARCH_WAIT, call.deadline)
                 .await?;
         let mut found: Vec<(SearchCursor, wire::Transfer)> = Vec::new();
         for (group, record) in matches.into_iter().flatten() {

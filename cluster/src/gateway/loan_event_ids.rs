@@ -7,16 +7,12 @@
 use super::execute::to_wire_ids;
 use super::{CallContext, Gateway};
 use crate::error::ServeError;
-use crate::node::router::gather::ShardResponses;
+use crate::node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, ShardResponses};
 use crate::peer_request::{self, ShardQuery};
 use fen_api::{ErrorCause, records, wire};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use tokio::time::Instant;
-
-/// How long a search waits for all shards before it tries to do without some.
-const DUPLICATE_EVENT_WAIT: Duration = Duration::from_secs(1);
 
 fn ids_from_wire(message: wire::Ids) -> Vec<u128> {
     message.ids.into_iter().map(|id| records::u128_from_wire(Some(id))).collect()
@@ -54,7 +50,7 @@ impl Gateway {
         let has_all = |responses: &ShardResponses| {
             decode_shards_by_id(responses).is_ok_and(|found| found.len() == ids.len())
         };
-        let wait = DUPLICATE_EVENT_WAIT.min(call.deadline.saturating_duration_since(Instant::now()) / 4);
+        let wait = DUPLICATE_ID_SEARCH_WAIT.min(call.deadline.saturating_duration_since(Instant::now()) / 4);
         let responses = match tokio::time::timeout(wait, self.query_all_shards(&query, call)).await {
             Ok(Ok(responses)) => responses,
             Ok(Err(_)) | Err(_) => self.query_shards_until_conclusive(&query, &has_all, call).await?,

@@ -20,6 +20,7 @@ use crate::directory::Directory;
 use crate::directory::batch_split::{self, SplitTransferBatch};
 use crate::error::ServeError;
 use crate::join::try_join_all;
+use crate::node::router::gather::DUPLICATE_ID_SEARCH_WAIT;
 use crate::shard::kind;
 use bank_reversals::BankReversalRoutes;
 use bytes::Bytes;
@@ -29,11 +30,7 @@ use fen_book::home::{SlotRoute, owning_slot, slot_route};
 use fen_book::{Behaviour, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 use zerocopy::IntoBytes;
-
-/// How long the other shards have to report a second reservation with the same id.
-const DUPLICATE_RESERVATION_WAIT: Duration = Duration::from_secs(1);
 
 /// The status of an ambiguous post or void. Its name states the remedy, which is to specify the debit account,
 /// and released clients can decode it.
@@ -250,7 +247,7 @@ impl Gateway {
             &self.node_context.shard_router,
             ids,
             is_reservation,
-            DUPLICATE_RESERVATION_WAIT,
+            DUPLICATE_ID_SEARCH_WAIT,
             call.deadline,
         )
         .await
@@ -271,7 +268,7 @@ impl Gateway {
             &self.node_context.shard_router,
             &ids,
             |_| true,
-            DUPLICATE_RESERVATION_WAIT,
+            DUPLICATE_ID_SEARCH_WAIT,
             call.deadline,
         );
         for (index, matches) in ambiguous.into_iter().zip(found.await?) {

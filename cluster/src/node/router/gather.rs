@@ -27,6 +27,9 @@ const SLOW_SHARD_RESPONSE_GRACE: Duration = Duration::from_millis(10);
 const SLOW_SHARD_RECORD_TTL: Duration = Duration::from_secs(3);
 /// A shard is considered down if no leader confirms its quorum within this time.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a search by id waits for a duplicate on another shard before it does without that shard. The ids of
+/// transfers, reservations and loan events are unique only within a shard.
+pub(crate) const DUPLICATE_ID_SEARCH_WAIT: Duration = Duration::from_secs(1);
 
 /// A read of one shard that has not finished.
 pub(crate) type PendingShardRead<'a> = (GroupId, BoxFuture<'a, Result<Bytes, ServeError>>);
