@@ -9,41 +9,26 @@
 //! authorised on the shard that received it. Tested here and by the simulator, which changes grants while
 //! clients pay.
 
+mod facts;
+mod limit_usage;
 pub(crate) mod preview;
 mod rule_changes;
 
 use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
-use crate::command_subjects::{
-    AuthorisationFacts, CommandAuthoriser, LedgerAndProduct, LoanEventDetails, MovedAmount,
-    ReservationDetails, amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
-    amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, is_consent_copy,
-    owning_customer_id,
-};
+use crate::command_subjects::{CommandAuthoriser, is_consent_copy};
 use crate::error::{ErrorDetail, ServeError};
 use crate::shard::cross_shard_transfer::steps::{self, LEDGER_INITIATED_FLAG, kind};
 use bytes::Bytes;
-use fen_access::allowed_sums::DailyLimitCommand;
-use fen_access::day_sums::DailyTotalKind;
-use fen_access::role::Permission;
 use fen_access::shard_grants::{GrantsUpdate, RequesterAndApprover};
-use fen_access::{AccessDenial, Operation, Principal, ShardGrants};
-use fen_api::records::unpack_results;
-use fen_api::wire;
+use fen_access::{AccessDenial, Operation, ShardGrants};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
-use fen_book::clearing::{Step, step_id};
 use fen_book::command::kind as book;
-use fen_book::customer::CustomerRecord;
 use fen_book::loan::command::LoanCommand;
-use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
-use fen_book::loan::product::ProductId;
-use fen_book::pendings::Pending;
-use fen_book::purpose::rule::SpendingRule;
+use fen_book::loan::order::LoanOperation;
 use fen_book::receivables::order::ReceivableAction;
-use fen_book::{AccountId, Amount, Behaviour, BusinessDate, Command, LedgerCode, Transfer, TransferId};
-use prost::Message as _;
-use std::collections::BTreeMap;
+use fen_book::{Behaviour, Command, Transfer};
 use std::io;
 use thiserror::Error;
 
@@ -151,32 +136,6 @@ impl ShardLedger {
             self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
         }
         Ok(Bytes::new())
-    }
-
-    /// Adjusts a user's daily total across all shards: allots a further amount of their daily limit, or releases
-    /// an unused amount.
-    pub(super) fn apply_daily_total(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
-        let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
-        let day = self.day_for_daily_totals(proposed_time);
-        let reply = self.access_grants.apply_daily_limit_command(day, order);
-        // Counts this as a command, so that ledgers at the same command count are identical.
-        self.timestamp_and_apply(proposed_time, &Command::Pulse)?;
-        Ok(Bytes::from(serde_json::to_vec(&reply).map_err(invalid_entry_error)?))
-    }
-
-    /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
-    pub(crate) fn loan_event_details(&self, orders: &[LoanOperation]) -> Vec<LoanEventDetails> {
-        let details = |order: &LoanOperation| {
-            let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
-            let amount = amount_of_loan_event(order, self).get();
-            LoanEventDetails { ledger, product: product.to_string(), amount: amount.to_string() }
-        };
-        orders.iter().map(details).collect()
-    }
-
-    /// Returns the details of the given pending transfers that are open on this shard.
-    pub(crate) fn reservation_details(&self, pendings: &[TransferId]) -> Vec<Option<ReservationDetails>> {
-        pendings.iter().map(|pending| ReservationDetails::look_up_open_reservation(*pending, self)).collect()
     }
 
     /// Returns the response to a command that its callers are not authorised for, or `None` if they are.
@@ -306,126 +265,6 @@ impl ShardLedger {
         })
     }
 
-    /// Returns the day to which daily totals apply: the business date or, before there is one, the date of
-    /// the log time as advanced by the leader's clock.
-    pub(crate) fn day_for_daily_totals(&self, proposed: u64) -> i32 {
-        let book = self.storage.book();
-        let time = || book.clock().get().max(proposed);
-        let by_clock = || i32::try_from(time() / NANOSECONDS_PER_DAY).unwrap_or(i32::MAX);
-        book.loans().business_date().map_or_else(by_clock, BusinessDate::get)
-    }
-
-    /// Returns the per-event amounts that a command would add to a user's daily total, and the customer
-    /// limits that it would set.
-    pub(super) fn command_limit_usage(&self, number: u16, body: &[u8]) -> CommandLimitUsage {
-        let mut usage_of = CommandLimitUsage::default();
-        if self.current_caller.name.is_empty()
-            || !self.access_grants.is_enforced()
-            || !self.storage.book().behaviour().authorises_all_money_movements()
-        {
-            return usage_of;
-        }
-        let has_daily_limit = self.access_grants.accountable_person(&self.cached_parsed_caller.1).is_some();
-        match number {
-            book::LOANS if has_daily_limit => {
-                if let Ok(LoanCommand::Orders(orders)) = LoanCommand::decode(body) {
-                    usage_of.moved_amounts_by_event =
-                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
-                }
-            }
-            book::AGREEMENTS => match AgreementCommand::decode(body) {
-                Ok(AgreementCommand::Orders(orders)) => {
-                    usage_of.moved_amounts_by_event = if has_daily_limit {
-                        index_amounts_by_event(amounts_moved_by_agreements(&orders, self))
-                    } else {
-                        Vec::new()
-                    };
-                    usage_of.customer_limit_changes =
-                        orders.iter().filter_map(|order| self.customer_limits_set_by(order)).collect();
-                }
-                Ok(AgreementCommand::Lend(loans)) if has_daily_limit => {
-                    let orders: Vec<LoanOperation> = loans.into_iter().map(|loan| loan.order).collect();
-                    usage_of.moved_amounts_by_event =
-                        index_amounts_by_event(amounts_moved_by_loan_events(&orders, self));
-                }
-                Ok(AgreementCommand::Lend(_) | AgreementCommand::PutProduct(_)) | Err(_) => {}
-            },
-            kind::RESERVE_ON_SOURCE
-            | book::CREATE_TRANSFERS
-            | book::CREATE_TRANSFERS_WITH_BALANCES
-            | book::OPEN_ACCOUNTS
-                if has_daily_limit =>
-            {
-                usage_of.moved_amounts_by_event =
-                    index_amounts_by_event(amounts_moved_by_records(number, body, self));
-                if number == kind::RESERVE_ON_SOURCE {
-                    self.omit_centrally_counted_transfers(&mut usage_of.moved_amounts_by_event, body);
-                }
-            }
-            book::END_CHAINS if has_daily_limit => {
-                usage_of.moved_amounts_by_event = amounts_moved_by_chain_ends(body, self);
-            }
-            _moves_nothing => {}
-        }
-        usage_of
-    }
-
-    /// Removes the amounts of cross-shard transfers. The payee's shard can still reject them, and only the cluster's
-    /// totals are then corrected. A gateway reserves every such transfer there, provided that it knows the daily limit,
-    /// so those from a gateway with older grants count here.
-    fn omit_centrally_counted_transfers(&self, moved: &mut Vec<(usize, MovedAmount)>, body: &[u8]) {
-        if self.storage.book().behaviour().counts_cross_shard_transfers_centrally()
-            && self.current_caller.grants_version >= self.access_grants.version()
-            && let Ok(events) = steps::borrow_aligned_records::<Transfer>(body)
-        {
-            moved.retain(|(index, _)| events.get(*index).and_then(steps::unmark_cross_shard).is_none());
-        }
-    }
-
-    /// Returns the customer whose limits a command sets, and whether the limits then count as set by a teller. They
-    /// do if the caller lacks the `Lend` permission, and the customer had either no limits or limits set by a
-    /// teller.
-    fn customer_limits_set_by(&self, order: &AgreementOperation) -> Option<(u128, bool)> {
-        let AgreementAction::SetCustomer(_) = &order.act else { return None };
-        let (principal, customer) =
-            (self.cached_parsed_caller.1.requester.as_ref()?, owning_customer_id(order.account_id));
-        let can_lend = self
-            .access_grants
-            .permission_table()
-            .get(principal)
-            .is_some_and(|permissions| permissions.has_permission(Permission::Lend));
-        let had_none = self.customer_record_of_account(order.account_id).is_none();
-        Some((customer, !can_lend && (had_none || self.access_grants.has_teller_set_limits(customer))))
-    }
-
-    /// Records the events that took effect. Duplicates were already counted the first time.
-    pub(super) fn record_usage(&mut self, usage_of: CommandLimitUsage, number: u16, response: &[u8]) {
-        for (customer, by_teller) in usage_of.customer_limit_changes {
-            if self.access_grants.has_teller_set_limits(customer) != by_teller {
-                self.access_grants.record_limit_setter(customer, by_teller);
-            }
-        }
-        if usage_of.moved_amounts_by_event.is_empty() {
-            return;
-        }
-        let Some(person) = self.access_grants.accountable_person(&self.cached_parsed_caller.1).cloned()
-        else {
-            return;
-        };
-        let (day, done) =
-            (self.day_for_daily_totals(self.leader_timestamp), which_events_were_applied(number, response));
-        for (index, (ledger, kind, amount)) in usage_of.moved_amounts_by_event {
-            if done.get(index) == Some(&true) {
-                self.access_grants.unapproved_daily_totals_mut().add(&person, day, (ledger, kind), amount);
-            }
-        }
-    }
-
-    fn customer_record_of_account(&self, account: AccountId) -> Option<CustomerRecord> {
-        let (_, customer) = self.storage.book().restrictions_and_customer(account)?;
-        customer.map(|customer| customer.record)
-    }
-
     /// Returns whether an approved command is a duplicate that its requester may send without the approver, whose daily
     /// total already includes it.
     fn is_approved_duplicate(
@@ -479,215 +318,6 @@ impl ShardLedger {
             _other => Ok(false),
         }
     }
-}
-
-/// Returns, for each event of a command, whether the response shows it as newly applied.
-fn which_events_were_applied(number: u16, response: &[u8]) -> Vec<bool> {
-    let is_created = |name: &str| name == "created";
-    match number {
-        kind::RESERVE_ON_SOURCE => {
-            let results = steps::decode_step_results(response).unwrap_or_default();
-            let is_new = |progress| {
-                !matches!(
-                    progress,
-                    steps::EventDisposition::AlreadyInFlight | steps::EventDisposition::AlreadyDecided
-                )
-            };
-            results.into_iter().map(|(result, progress)| result.status == 0 && is_new(progress)).collect()
-        }
-        book::CREATE_TRANSFERS => {
-            let results = unpack_results(response).unwrap_or_default();
-            results.into_iter().map(|result| result.status == 0).collect()
-        }
-        book::CREATE_TRANSFERS_WITH_BALANCES => {
-            let receipts = wire::TransferReceipts::decode(response).unwrap_or_default().receipts;
-            receipts.iter().map(|receipt| is_created(&receipt.name)).collect()
-        }
-        book::OPEN_ACCOUNTS => {
-            let openings = wire::AccountOpeningResults::decode(response).unwrap_or_default().openings;
-            openings.iter().map(|opening| is_created(&opening.name)).collect()
-        }
-        book::END_CHAINS => {
-            let results = wire::PendingChainResults::decode(response).unwrap_or_default().results;
-            results.iter().map(|result| is_created(&result.name)).collect()
-        }
-        _of_results => {
-            let results = wire::LoanCommandReply::decode(response).unwrap_or_default().results;
-            results.iter().map(|result| is_created(&result.name)).collect()
-        }
-    }
-}
-
-/// A command's prospective changes to the per-user state stored alongside the ledger.
-#[derive(Default)]
-pub(super) struct CommandLimitUsage {
-    /// Each amount with the index of its event.
-    moved_amounts_by_event: Vec<(usize, MovedAmount)>,
-    /// The customers whose limits the command sets, and whether those limits then count as teller-set.
-    customer_limit_changes: Vec<(u128, bool)>,
-}
-
-/// Indexes a list that has one amount per event.
-fn index_amounts_by_event(moved: Vec<MovedAmount>) -> Vec<(usize, MovedAmount)> {
-    moved.into_iter().enumerate().collect()
-}
-
-/// Returns the currency and amount of an open pending transfer.
-fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
-    (open.transfer.ledger, open.transfer.amount)
-}
-
-impl AuthorisationFacts for ShardLedger {
-    fn loan_ledger_and_product(
-        &self,
-        order: &LoanOperation,
-        specified_product: ProductId,
-    ) -> LedgerAndProduct {
-        if specified_product != 0 {
-            return (self.ledger_of_product(specified_product), specified_product);
-        }
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
-        let event =
-            || order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
-        let loan_id =
-            if order.loan_id == 0 { event().map_or(0, |(event, _)| event.loan_id) } else { order.loan_id };
-        let product_id = self.product_of_loan(loan_id);
-        (self.ledger_of_product(product_id), product_id)
-    }
-
-    fn ledger_of_product(&self, product_id: ProductId) -> u32 {
-        self.storage.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
-    }
-
-    fn product_of_loan(&self, loan_id: LoanId) -> ProductId {
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
-        // Collections also apply to takings loans, which are not in the loan register.
-        let of_case = || self.storage.book().collections().case(loan_id).map(|case| case.product_id);
-        let product_id =
-            loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case);
-        product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
-    }
-
-    fn amount_moved_by(&self, order: &LoanOperation) -> Amount {
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
-        let counts_changes = self.storage.book().behaviour().counts_loan_changes_towards_limits();
-        let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
-        if matches!(order.act, LoanAction::Reschedule(_)) {
-            let owed = view_of(order.loan_id)
-                .map(|view| view.owed_today.total().clamp_to_non_negative().to_amount());
-            return owed.unwrap_or_default();
-        }
-        let id = order.act.referenced_event_id().unwrap_or(order.id);
-        if let Some((event, _)) = loans.applied_operation(id, accounts) {
-            // The amount of a waiver or write-off is the amount that it forgave. For any other event without an
-            // amount, it is the amount owed.
-            let by_effect = || {
-                let view = view_of(event.loan_id)?;
-                let forgiven = view.event_amount(id).filter(|amount| !amount.is_zero());
-                Some(forgiven.unwrap_or_else(|| view.owed_today.total().clamp_to_non_negative().to_amount()))
-            };
-            return event.act.amount().or_else(by_effect).unwrap_or_default();
-        }
-        let Some(view) = loans.view(order.loan_id, accounts) else { return Amount::ZERO };
-        let through = view.as_of.number().max(order.effective_on.get());
-        let due = view.rows.iter().filter(|row| row.due_on.number() <= through);
-        due.map(|row| row.outstanding().total().clamp_to_non_negative().to_amount())
-            .fold(Amount::ZERO, |sum, row| sum.checked_add(row).unwrap_or(Amount::MAX))
-    }
-
-    fn ledger_of(&self, account: AccountId) -> LedgerCode {
-        let accounts = self.storage.book().accounts();
-        accounts.slot_of(account).map_or_else(LedgerCode::default, |slot| accounts.get(slot).ledger)
-    }
-
-    fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
-        let pendings = self.storage.book().pendings();
-        let open = pendings.get(pending).or_else(|| pendings.get(step_id(pending, Step::Hold)));
-        open.map_or_else(Default::default, reserved_amount)
-    }
-
-    fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
-        let pendings = self.storage.book().pendings();
-        let Some(open) = pendings.get(pending) else { return vec![self.reservation(pending)] };
-        let mut sums: BTreeMap<LedgerCode, Amount> = BTreeMap::new();
-        for (ledger, amount) in pendings.in_linked_chain(open.chain).map(reserved_amount) {
-            let sum = sums.entry(ledger).or_default();
-            *sum = sum.checked_add(amount).unwrap_or(Amount::MAX);
-        }
-        sums.into_iter().collect()
-    }
-
-    fn currencies_of_changed_limits(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
-        let existing = self.customer_record_of_account(account);
-        let limits = |record: &CustomerRecord| (record.ledger, customer_limit_amounts(record));
-        let is_limited =
-            |record: &&CustomerRecord| customer_limit_amounts(record).iter().any(Option::is_some);
-        if existing.as_ref().map(limits) == Some(limits(record)) {
-            return Vec::new();
-        }
-        existing.iter().chain([record]).filter(is_limited).map(|record| record.ledger).collect()
-    }
-
-    fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
-        self.customer_record_of_account(account)
-            .is_some_and(|existing| relaxes_customer_restrictions(&existing, record))
-            && !self.access_grants.has_teller_set_limits(owning_customer_id(account))
-    }
-
-    fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
-        let today = self.day_for_daily_totals(self.leader_timestamp);
-        let current = self.storage.book().restrictions_and_customer(account);
-        current.is_some_and(|(current, _)| rule_changes::relaxes_spending_rule(&current, rule, today))
-    }
-
-    fn funds_free_of_holds(&self, account: AccountId) -> Option<u128> {
-        let book = self.storage.book();
-        let (restrictions, _) =
-            book.restrictions_and_customer(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
-        let held = restrictions.holds.values().map(|hold| hold.amount.get()).fold(0, u128::saturating_add);
-        let account = book.account(account)?;
-        let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
-        Some(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
-    }
-
-    fn debit_of_payout_reversal(&self, order: &LoanOperation) -> Option<(AccountId, Amount)> {
-        let LoanAction::Reverse { event_id } = order.act else { return None };
-        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
-        let (event, _) = loans.applied_operation(event_id, accounts)?;
-        if !matches!(
-            event.act,
-            LoanAction::Disburse(_) | LoanAction::Refund { .. } | LoanAction::Chargeback { .. }
-        ) {
-            return None;
-        }
-        let own_account = || loans.loan(event.loan_id, accounts).map(|loan| loan.account_id);
-        let account = event.act.account().filter(|account| !account.is_zero()).or_else(own_account)?;
-        Some((account, event.act.amount()?))
-    }
-
-    fn daily_limit_usage(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
-        let day = self.day_for_daily_totals(self.leader_timestamp);
-        self.access_grants.unapproved_daily_totals().total_for(
-            self.access_grants.resolve_person_alias(principal),
-            day,
-            ledger,
-            kind,
-        )
-    }
-}
-
-/// Returns whether the later record allows the customer something that the earlier one forbids.
-fn relaxes_customer_restrictions(earlier: &CustomerRecord, later: &CustomerRecord) -> bool {
-    let is_raised = |(before, after): (Option<Amount>, Option<Amount>)| {
-        before
-            .is_some_and(|before| after.is_none_or(|after| after > before || earlier.ledger != later.ledger))
-    };
-    later.state.number() < earlier.state.number()
-        || customer_limit_amounts(earlier).into_iter().zip(customer_limit_amounts(later)).any(is_raised)
-}
-
-fn customer_limit_amounts(record: &CustomerRecord) -> [Option<Amount>; 4] {
-    [record.day_max, record.year_max, record.balance_max, record.owed_max]
 }
 
 /// Returns whether a command reports the outcome of a receivable payment.

@@ -1,0 +1,198 @@
+//! Reads the facts that authorisation needs from a shard's ledger: the currency, product and amount of an event, and
+//! whether a change relaxes a customer's restrictions.
+
+use super::{ShardLedger, rule_changes};
+use crate::command_subjects::{
+    AuthorisationFacts, LedgerAndProduct, LoanEventDetails, ReservationDetails, amount_of_loan_event,
+    classify_loan_event, owning_customer_id,
+};
+use fen_access::Principal;
+use fen_access::day_sums::DailyTotalKind;
+use fen_book::clearing::{Step, step_id};
+use fen_book::customer::CustomerRecord;
+use fen_book::loan::order::{LoanAction, LoanId, LoanOperation};
+use fen_book::loan::product::ProductId;
+use fen_book::pendings::Pending;
+use fen_book::purpose::rule::SpendingRule;
+use fen_book::{AccountId, Amount, LedgerCode, TransferId};
+use std::collections::BTreeMap;
+
+impl ShardLedger {
+    /// Returns the details that a gateway needs to authorise loan events, as far as this shard knows them.
+    pub(crate) fn loan_event_details(&self, orders: &[LoanOperation]) -> Vec<LoanEventDetails> {
+        let details = |order: &LoanOperation| {
+            let (ledger, product) = self.loan_ledger_and_product(order, classify_loan_event(&order.act).1);
+            let amount = amount_of_loan_event(order, self).get();
+            LoanEventDetails { ledger, product: product.to_string(), amount: amount.to_string() }
+        };
+        orders.iter().map(details).collect()
+    }
+
+    /// Returns the details of the given pending transfers that are open on this shard.
+    pub(crate) fn reservation_details(&self, pendings: &[TransferId]) -> Vec<Option<ReservationDetails>> {
+        pendings.iter().map(|pending| ReservationDetails::look_up_open_reservation(*pending, self)).collect()
+    }
+
+    pub(super) fn customer_record_of_account(&self, account: AccountId) -> Option<CustomerRecord> {
+        let (_, customer) = self.storage.book().restrictions_and_customer(account)?;
+        customer.map(|customer| customer.record)
+    }
+}
+
+/// Returns the currency and amount of an open pending transfer.
+fn reserved_amount(open: &Pending) -> (LedgerCode, Amount) {
+    (open.transfer.ledger, open.transfer.amount)
+}
+
+impl AuthorisationFacts for ShardLedger {
+    fn loan_ledger_and_product(
+        &self,
+        order: &LoanOperation,
+        specified_product: ProductId,
+    ) -> LedgerAndProduct {
+        if specified_product != 0 {
+            return (self.ledger_of_product(specified_product), specified_product);
+        }
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        let event =
+            || order.act.referenced_event_id().and_then(|event| loans.applied_operation(event, accounts));
+        let loan_id =
+            if order.loan_id == 0 { event().map_or(0, |(event, _)| event.loan_id) } else { order.loan_id };
+        let product_id = self.product_of_loan(loan_id);
+        (self.ledger_of_product(product_id), product_id)
+    }
+
+    fn ledger_of_product(&self, product_id: ProductId) -> u32 {
+        self.storage.book().loans().product(product_id).map_or(0, |product| product.ledger.get())
+    }
+
+    fn product_of_loan(&self, loan_id: LoanId) -> ProductId {
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        // Collections also apply to takings loans, which are not in the loan register.
+        let of_case = || self.storage.book().collections().case(loan_id).map(|case| case.product_id);
+        let product_id =
+            loans.loan(loan_id, accounts).map(|loan| loans.product_of(&loan).id).or_else(of_case);
+        product_id.filter(|id| loans.product(*id).is_some()).unwrap_or(0)
+    }
+
+    fn amount_moved_by(&self, order: &LoanOperation) -> Amount {
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        let counts_changes = self.storage.book().behaviour().counts_loan_changes_towards_limits();
+        let view_of = |loan| counts_changes.then(|| loans.view(loan, accounts)).flatten();
+        if matches!(order.act, LoanAction::Reschedule(_)) {
+            let owed = view_of(order.loan_id)
+                .map(|view| view.owed_today.total().clamp_to_non_negative().to_amount());
+            return owed.unwrap_or_default();
+        }
+        let id = order.act.referenced_event_id().unwrap_or(order.id);
+        if let Some((event, _)) = loans.applied_operation(id, accounts) {
+            // The amount of a waiver or write-off is the amount that it forgave. For any other event without an
+            // amount, it is the amount owed.
+            let by_effect = || {
+                let view = view_of(event.loan_id)?;
+                let forgiven = view.event_amount(id).filter(|amount| !amount.is_zero());
+                Some(forgiven.unwrap_or_else(|| view.owed_today.total().clamp_to_non_negative().to_amount()))
+            };
+            return event.act.amount().or_else(by_effect).unwrap_or_default();
+        }
+        let Some(view) = loans.view(order.loan_id, accounts) else { return Amount::ZERO };
+        let through = view.as_of.number().max(order.effective_on.get());
+        let due = view.rows.iter().filter(|row| row.due_on.number() <= through);
+        due.map(|row| row.outstanding().total().clamp_to_non_negative().to_amount())
+            .fold(Amount::ZERO, |sum, row| sum.checked_add(row).unwrap_or(Amount::MAX))
+    }
+
+    fn ledger_of(&self, account: AccountId) -> LedgerCode {
+        let accounts = self.storage.book().accounts();
+        accounts.slot_of(account).map_or_else(LedgerCode::default, |slot| accounts.get(slot).ledger)
+    }
+
+    fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
+        let pendings = self.storage.book().pendings();
+        let open = pendings.get(pending).or_else(|| pendings.get(step_id(pending, Step::Hold)));
+        open.map_or_else(Default::default, reserved_amount)
+    }
+
+    fn linked_reservation_totals(&self, pending: TransferId) -> Vec<(LedgerCode, Amount)> {
+        let pendings = self.storage.book().pendings();
+        let Some(open) = pendings.get(pending) else { return vec![self.reservation(pending)] };
+        let mut sums: BTreeMap<LedgerCode, Amount> = BTreeMap::new();
+        for (ledger, amount) in pendings.in_linked_chain(open.chain).map(reserved_amount) {
+            let sum = sums.entry(ledger).or_default();
+            *sum = sum.checked_add(amount).unwrap_or(Amount::MAX);
+        }
+        sums.into_iter().collect()
+    }
+
+    fn currencies_of_changed_limits(&self, account: AccountId, record: &CustomerRecord) -> Vec<LedgerCode> {
+        let existing = self.customer_record_of_account(account);
+        let limits = |record: &CustomerRecord| (record.ledger, customer_limit_amounts(record));
+        let is_limited =
+            |record: &&CustomerRecord| customer_limit_amounts(record).iter().any(Option::is_some);
+        if existing.as_ref().map(limits) == Some(limits(record)) {
+            return Vec::new();
+        }
+        existing.iter().chain([record]).filter(is_limited).map(|record| record.ledger).collect()
+    }
+
+    fn relaxes_restrictions(&self, account: AccountId, record: &CustomerRecord) -> bool {
+        self.customer_record_of_account(account)
+            .is_some_and(|existing| relaxes_customer_restrictions(&existing, record))
+            && !self.access_grants.has_teller_set_limits(owning_customer_id(account))
+    }
+
+    fn relaxes_rule(&self, account: AccountId, rule: &SpendingRule) -> bool {
+        let today = self.day_for_daily_totals(self.leader_timestamp);
+        let current = self.storage.book().restrictions_and_customer(account);
+        current.is_some_and(|(current, _)| rule_changes::relaxes_spending_rule(&current, rule, today))
+    }
+
+    fn funds_free_of_holds(&self, account: AccountId) -> Option<u128> {
+        let book = self.storage.book();
+        let (restrictions, _) =
+            book.restrictions_and_customer(account).filter(|(agreed, _)| !agreed.holds.is_empty())?;
+        let held = restrictions.holds.values().map(|hold| hold.amount.get()).fold(0, u128::saturating_add);
+        let account = book.account(account)?;
+        let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
+        Some(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
+    }
+
+    fn debit_of_payout_reversal(&self, order: &LoanOperation) -> Option<(AccountId, Amount)> {
+        let LoanAction::Reverse { event_id } = order.act else { return None };
+        let (loans, accounts) = (self.storage.book().loans(), self.storage.book().accounts());
+        let (event, _) = loans.applied_operation(event_id, accounts)?;
+        if !matches!(
+            event.act,
+            LoanAction::Disburse(_) | LoanAction::Refund { .. } | LoanAction::Chargeback { .. }
+        ) {
+            return None;
+        }
+        let own_account = || loans.loan(event.loan_id, accounts).map(|loan| loan.account_id);
+        let account = event.act.account().filter(|account| !account.is_zero()).or_else(own_account)?;
+        Some((account, event.act.amount()?))
+    }
+
+    fn daily_limit_usage(&self, principal: &Principal, ledger: u32, kind: DailyTotalKind) -> u128 {
+        let day = self.day_for_daily_totals(self.leader_timestamp);
+        self.access_grants.unapproved_daily_totals().total_for(
+            self.access_grants.resolve_person_alias(principal),
+            day,
+            ledger,
+            kind,
+        )
+    }
+}
+
+/// Returns whether the later record allows the customer something that the earlier one forbids.
+fn relaxes_customer_restrictions(earlier: &CustomerRecord, later: &CustomerRecord) -> bool {
+    let is_raised = |(before, after): (Option<Amount>, Option<Amount>)| {
+        before
+            .is_some_and(|before| after.is_none_or(|after| after > before || earlier.ledger != later.ledger))
+    };
+    later.state.number() < earlier.state.number()
+        || customer_limit_amounts(earlier).into_iter().zip(customer_limit_amounts(later)).any(is_raised)
+}
+
+fn customer_limit_amounts(record: &CustomerRecord) -> [Option<Amount>; 4] {
+    [record.day_max, record.year_max, record.balance_max, record.owed_max]
+}

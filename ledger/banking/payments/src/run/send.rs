@@ -1,0 +1,136 @@
+//! Adds items to the next command, and sends it once the commands that it depends on have their results.
+
+use super::order::{CommandParties, ItemParties};
+use super::{ChunkItem, InFlightCommand, InFlightItem, ItemAction, RunContext, RunError};
+use crate::item::{ItemOperation, PaymentItem};
+use crate::ledger::{ItemEventBatch, PaymentLedger, PendingOutcomes};
+use crate::outcome::{ItemOutcome, ItemStatus};
+use crate::plan::ItemCommandBuilder;
+use fen_book::TransferFlags;
+use fen_book::payment_files::{BatchAcceptanceMode, BatchNextStep};
+use std::time::Duration;
+
+/// The interval at which outcomes are synced and reported to the registry.
+const PROGRESS_REPORT_INTERVAL: Duration = Duration::from_secs(1);
+
+impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
+    /// Adds an item to the command. To preserve the file's order, the command is sent first if it holds
+    /// another kind of item, or one that the shards could execute out of order with this one.
+    pub(super) fn enqueue_item(
+        &mut self,
+        item: PaymentItem,
+        position: u64,
+        previous_outcome: ItemOutcome,
+    ) -> Result<(), RunError> {
+        let is_transfer = item.operation == ItemOperation::Transfer;
+        let kind_changes = if is_transfer {
+            !self.next_command.loan_operations.is_empty() || self.next_command.parties.has_repayments
+        } else {
+            !self.next_command.transfers.is_empty()
+        };
+        let parties = self.separates_dependent_items.then(|| ItemParties::of(&item));
+        let conflicts =
+            parties.as_ref().is_some_and(|parties| self.next_command.parties.conflicts_with(parties));
+        if kind_changes || conflicts {
+            self.send()?;
+        }
+        self.next_command.parties.add_kind(item.operation);
+        if let Some(parties) = &parties {
+            self.next_command.parties.add_customers(parties);
+        }
+        self.next_command.accounts_to_create.extend(self.planner.account_to_open(&item));
+        let sent_item =
+            InFlightItem { id: self.planner.ids.item_id(&item, position), position, previous_outcome, item };
+        if previous_outcome.status == ItemStatus::ShortfallToRetry {
+            self.next_command.entries.push(ChunkItem::ShortfallRetry(sent_item));
+            return Ok(());
+        }
+        let (planner, source_item) = (&self.planner, &sent_item.item);
+        match self.item_action {
+            ItemAction::Execute if is_transfer => {
+                self.next_command.transfers.push(planner.build_transfer(source_item, sent_item.id));
+            }
+            ItemAction::Execute => self.next_command.loan_operations.push(planner.loan_command(
+                source_item,
+                sent_item.id,
+                source_item.amount,
+            )),
+            ItemAction::Reserve => {
+                self.next_command.transfers.push(planner.build_pending_transfer(source_item, sent_item.id));
+            }
+            ItemAction::Post => {
+                self.next_command.transfers.push(planner.build_post_transfer(source_item, sent_item.id));
+            }
+            ItemAction::Void => {
+                if previous_outcome.status == ItemStatus::Unprocessed {
+                    self.next_command
+                        .reservations_before_void
+                        .push(planner.build_pending_transfer(source_item, sent_item.id));
+                }
+                self.next_command.transfers.push(ItemCommandBuilder::build_void_transfer(sent_item.id));
+            }
+        }
+        self.next_command.entries.push(ChunkItem::InCommand(sent_item));
+        Ok(())
+    }
+
+    /// Returns whether a command may be sent only after an earlier one has its results.
+    fn must_wait_for(&self, earlier: &CommandParties, later: &CommandParties) -> bool {
+        // On any ledger, a shortfall is collected only when its command's reply is read.
+        let may_collect = earlier.has_repayments && self.file_run.rules.collect.allows_partial_or_retry();
+        (may_collect && later.has_other_items)
+            || (self.separates_dependent_items
+                && (later.may_spend_credits_of(earlier) || earlier.may_spend_credits_of(later)))
+    }
+
+    /// Sends the chunk, after the commands that it depends on have their results. If too many commands are in
+    /// flight, waits for the oldest.
+    pub(super) fn send(&mut self) -> Result<(), RunError> {
+        let mut chunk = std::mem::take(&mut self.next_command);
+        if self.file_run.registry_entry.file.acceptance == BatchAcceptanceMode::Whole
+            && !self.recover_applied_chain(&mut chunk)?
+        {
+            let count = chunk.transfers.len();
+            for transfer in chunk.transfers.iter_mut().take(count.saturating_sub(1)) {
+                transfer.flags = TransferFlags::LINKED;
+            }
+        }
+        if self.was_cancelled() || (self.has_ended() && !chunk.loan_operations.is_empty()) {
+            self.retain_already_applied_events(&mut chunk)?;
+        }
+        let work = if chunk.loan_operations.is_empty() {
+            ItemEventBatch::Transfers(chunk.transfers)
+        } else {
+            ItemEventBatch::LoanEvents(chunk.loan_operations)
+        };
+        let has_work = chunk.entries.iter().any(|chunk_item| matches!(chunk_item, ChunkItem::InCommand(_)));
+        let books = self.ledger;
+        let in_flight_max = self.throttle.in_flight_max(books.command_count(), self.limits);
+        while self.in_flight.iter().any(|earlier| self.must_wait_for(&earlier.parties, &chunk.parties)) {
+            self.await_oldest_command()?;
+        }
+        let mut reservation_outcomes = None;
+        if !chunk.reservations_before_void.is_empty() {
+            let openings = std::mem::take(&mut chunk.accounts_to_create);
+            reservation_outcomes =
+                Some(books.send(openings, ItemEventBatch::Transfers(chunk.reservations_before_void))?);
+        }
+        let pending_outcomes: PendingOutcomes<'a> =
+            if has_work { books.send(chunk.accounts_to_create, work)? } else { Box::new(|| Ok(Vec::new())) };
+        self.in_flight.push_back(InFlightCommand {
+            entries: chunk.entries,
+            reservation_outcomes,
+            pending_outcomes,
+            parties: chunk.parties,
+        });
+        self.has_sent_command = true;
+        while self.in_flight.len() >= in_flight_max {
+            self.await_oldest_command()?;
+        }
+        if self.last_progress_report_at.elapsed() >= PROGRESS_REPORT_INTERVAL {
+            self.report_progress(BatchNextStep::GoesOn)?;
+        }
+        self.throttle.pause_if_contended(|| books.command_count());
+        Ok(())
+    }
+}
