@@ -3,7 +3,7 @@
 //! `node/router/id_claims.rs`.
 //!
 //! **Invariant.** An id is announced from before any other shard is contacted until its command is applied or
-//! this node loses leadership. Announcements exist only in the leader's memory.
+//! this node loses leadership. Announcements exist only in the leader's memory, so each is valid for one term.
 
 use crate::shard::kind;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
@@ -194,7 +194,16 @@ impl Drop for PreUpgradeCommandGuard {
 pub(crate) struct IdAnnouncementGuard {
     announced_id_registry: PendingCreationIds,
     ids: Vec<IdWithOwner>,
+    term: u64,
     _pre_upgrade_guard: Option<PreUpgradeCommandGuard>,
+}
+
+impl IdAnnouncementGuard {
+    /// Returns the only Raft term in which the command may be logged. The leader of a later term may confirm that
+    /// the ids are unused, after which another shard can take them.
+    pub(crate) fn term(&self) -> u64 {
+        self.term
+    }
 }
 
 impl PendingCreationIds {
@@ -202,9 +211,11 @@ impl PendingCreationIds {
         self.reference_counts_by_id.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Announces ids on the leader of this term.
     pub(crate) fn announce(
         &self,
         ids: &[IdWithOwner],
+        term: u64,
         unrecorded: Option<PreUpgradeCommandGuard>,
     ) -> IdAnnouncementGuard {
         let mut announced = self.lock_ids();
@@ -214,6 +225,7 @@ impl PendingCreationIds {
         IdAnnouncementGuard {
             announced_id_registry: self.clone(),
             ids: ids.to_vec(),
+            term,
             _pre_upgrade_guard: unrecorded,
         }
     }

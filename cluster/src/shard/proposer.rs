@@ -84,7 +84,7 @@ struct ResponseWaiter {
     /// Ensures that no cross-shard step is applied while a backup's snapshot is being taken.
     _snapshot_exclusion_guard: Option<OwnedRwLockReadGuard<()>>,
     /// Keeps these ids reserved against other shards, even if the caller has gone.
-    _id_reservation_guard: Option<IdAnnouncementGuard>,
+    id_announcement: Option<IdAnnouncementGuard>,
 }
 
 /// Batches and proposes a shard's commands; see the module documentation. Cheap to clone.
@@ -273,7 +273,8 @@ impl Proposer {
         self.submit_with_announced_ids(command, None).await
     }
 
-    /// Submits a command that uses ids which must be unique in the cluster.
+    /// Submits a command that uses ids which must be unique in the cluster. Returns `NotLeader` if the term of
+    /// their announcement ends before the command is proposed.
     pub(crate) async fn submit_with_announced_ids(
         &self,
         command: PackedCommand,
@@ -319,7 +320,7 @@ impl Proposer {
             reply: response,
             _memory_permit: Some(memory_budget),
             _snapshot_exclusion_guard: step,
-            _id_reservation_guard: new_ids,
+            id_announcement: new_ids,
         };
         match queue.try_send(QueuedCommand { command, principal, waiter, queued_at: Instant::now() }) {
             Ok(()) => {
@@ -447,7 +448,7 @@ async fn advance_clock_when_idle(
                         reply: response,
                         _memory_permit: None,
                         _snapshot_exclusion_guard: None,
-                        _id_reservation_guard: None,
+                        id_announcement: None,
                     },
                 })
                 .is_ok()

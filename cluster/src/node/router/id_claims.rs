@@ -17,7 +17,8 @@
 //!
 //! **Leader changes.** A new leader has no announcements and needs none: its predecessor's proposals are
 //! either applied before it responds or never. Commands not yet proposed are dropped, because a command is
-//! submitted only in the term in which it was announced.
+//! proposed only in the term in which it was announced. The batcher enforces this: a command can wait in its queue
+//! while the node loses and regains leadership.
 
 use super::ShardRouter;
 use crate::directory::Directory;
@@ -115,9 +116,8 @@ impl ShardRouter {
         }
         let plan =
             group.read_local(move |machine| IdClaimPlan::new(machine.books(), &directory, created)).await?;
-        let announcement = proposer
-            .announced_ids()
-            .announce(&plan.new_ids, unrecorded.filter(|_| !plan.writes_forwarding_records));
+        let unrecorded = unrecorded.filter(|_| !plan.writes_forwarding_records);
+        let announcement = proposer.announced_ids().announce(&plan.new_ids, initial.term, unrecorded);
         let mut claims = Vec::new();
         if plan.queries_all_shards || !plan.ids_needing_forwarding.is_empty() {
             claims = self.reserve_ids(group.id(), &plan).await.map_err(into_claim_error)?;
@@ -128,6 +128,7 @@ impl ShardRouter {
                 return Err(ServeError::Busy);
             }
         }
+        // The batcher would reject the command too, but together with the rest of its entry batch.
         let status = group.status();
         if !status.is_leader || status.term != initial.term {
             return Err(ServeError::NotLeader(status.leader));

@@ -10,6 +10,9 @@
 //!
 //! Congested shards send their rounds of credits late, at different instants. An entry batch that holds only
 //! credits therefore waits for further ones. Any other command ends that wait.
+//!
+//! An entry batch with announced ids is proposed only in the term of their announcement. Otherwise all its commands
+//! return `NotLeader`, and the router retries them.
 
 use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
@@ -20,12 +23,13 @@ use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use crate::shard::caller::{CALLER_BYTES_MAX, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps;
+use crate::shard::new_ids::IdAnnouncementGuard;
 use crate::shard::proposer_hints::ProposerHints;
 use bytes::Bytes;
 use fen_api::BATCHING_DELAY_TIMEOUT;
 use fen_net::NodeId;
 use fen_raft::task;
-use fen_raft::{EntryBatch, ReplicationGroup};
+use fen_raft::{EntryBatch, MachineResponse, ReplicationGroup};
 use fen_store::disk_space::DiskSpace;
 use std::sync::Arc;
 use std::time::Duration;
@@ -115,12 +119,13 @@ pub(super) async fn run_batcher(
             carried_over = builder.fill_from_queue(&mut queue);
             None
         };
+        let required_term = builder.required_term;
         let (body, waiters) = builder.finish(clock.next_log_time());
         let entry_batch = EntryBatch { timestamp: clock.now(), body };
         let group = group.clone();
         task::spawn(async move {
             let proposed_at = Instant::now();
-            let result = group.propose(entry_batch).await.map_err(ServeError::from);
+            let result = propose(&group, entry_batch, required_term).await;
             if let Some(last_commit) = &mut small_permit {
                 **last_commit = proposed_at.elapsed();
             }
@@ -129,6 +134,18 @@ pub(super) async fn run_batcher(
             send_responses(result, waiters);
         });
     }
+}
+
+/// Proposes an entry batch, unless it requires a term in which this node is not the leader.
+async fn propose(
+    group: &ReplicationGroup<ShardMachine>,
+    entry_batch: EntryBatch,
+    required_term: Option<u64>,
+) -> Result<MachineResponse, ServeError> {
+    if required_term.is_some() && required_term != group.leader_term() {
+        return Err(ServeError::NotLeader(group.status().leader));
+    }
+    Ok(group.propose(entry_batch).await?)
 }
 
 /// An entry batch under construction.
@@ -144,6 +161,9 @@ struct BatchBuilder {
     has_only_credits: bool,
     /// The caller of the last command.
     last_caller: Option<LoggedIdentity>,
+    /// The earliest term in which any of the commands announced ids. Terms only increase, so if that is the current
+    /// term, all announcements are valid.
+    required_term: Option<u64>,
 }
 
 impl BatchBuilder {
@@ -156,6 +176,7 @@ impl BatchBuilder {
             has_only_large_commands: true,
             has_only_credits: true,
             last_caller: None,
+            required_term: None,
         };
         builder.add(first);
         builder
@@ -170,6 +191,9 @@ impl BatchBuilder {
         self.has_only_large_commands &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
             && !steps::kind::is_from_another_shard(queued.command.kind);
         self.has_only_credits &= queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET;
+        if let Some(term) = queued.waiter.id_announcement.as_ref().map(IdAnnouncementGuard::term) {
+            self.required_term = Some(self.required_term.map_or(term, |earliest| earliest.min(term)));
+        }
         self.packer.add_command(&queued.command);
         self.waiters.push(Some(queued.waiter));
         self.client_command_count += 1;
@@ -266,10 +290,7 @@ impl BatchBuilder {
     }
 }
 
-fn send_responses(
-    result: Result<fen_raft::MachineResponse, ServeError>,
-    waiters: Vec<Option<ResponseWaiter>>,
-) {
+fn send_responses(result: Result<MachineResponse, ServeError>, waiters: Vec<Option<ResponseWaiter>>) {
     let split = result.and_then(|response| {
         entry_batch::split_responses(response.0)
             .filter(|responses| responses.len() == waiters.len())
@@ -293,8 +314,22 @@ fn send_responses(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::SystemClock;
     use crate::shard::kind;
+    use crate::shard::machine::tests::{customer_account_id, sample_account};
+    use crate::shard::new_ids::PendingCreationIds;
+    use crate::shard::shard_dir::ShardDir;
+    use fen_net::{ClusterId, LinkPool, ReleaseVersions, SecurityMode};
+    use fen_raft::{
+        Executor, GroupContext, GroupId, GroupStatus, LogWriter, Members, Peer, RaftTiming, SnapshotInbox,
+    };
+    use fen_store::disk::MemoryDisk;
+    use fen_store::wal::WalOptions;
+    use std::path::{Path, PathBuf};
     use tokio::sync::{mpsc, oneshot};
+    use zerocopy::IntoBytes;
+
+    const NODE: NodeId = NodeId(1);
 
     /// Returns a command and the receiver of its response, without which it counts as abandoned.
     fn queued_command(
@@ -306,7 +341,7 @@ mod tests {
             reply,
             _memory_permit: None,
             _snapshot_exclusion_guard: None,
-            _id_reservation_guard: None,
+            id_announcement: None,
         };
         let command = PackedCommand { kind, body: vec![0; bytes].into() };
         (QueuedCommand { command, principal: None, waiter, queued_at: Instant::now() }, caller)
@@ -378,5 +413,80 @@ mod tests {
         let credit = steps::kind::APPLY_LEG_ON_TARGET;
         assert_eq!(fill_credit_batch(&[credit; 3]).await, (3, 100));
         assert_eq!(fill_credit_batch(&[kind::LOANS, credit]).await, (2, 40));
+    }
+
+    /// Starts a shard with one replica, and waits until that replica has committed an entry as the leader.
+    async fn start_single_replica() -> (ReplicationGroup<ShardMachine>, LogWriter) {
+        let disk = Arc::new(MemoryDisk::new());
+        let options = WalOptions { segment_bytes: 4 << 20, staging_bytes: 2 << 20, ..WalOptions::new(1) };
+        let log_writer =
+            LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1 << 20).unwrap();
+        let directory = ShardDir::open(disk.clone(), PathBuf::from("shards/1")).unwrap();
+        let behaviour_max = ReleaseVersions::CURRENT.behaviour_version_max;
+        let machine =
+            ShardMachine::open(1, behaviour_max, Executor::Threads, directory, log_writer.disk_space())
+                .unwrap();
+        let context = GroupContext {
+            node: NODE,
+            log_writer: &log_writer,
+            peer_connections: LinkPool::new(ClusterId(1), NODE, SecurityMode::Plaintext),
+            snapshot_inbox: SnapshotInbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap(),
+            timing: RaftTiming {
+                heartbeat_ms: 100,
+                election_timeout_ms_min: 1_000,
+                election_timeout_ms_max: 1_500,
+            },
+            replay_bytes_max: u64::MAX,
+            retained_log_entries: 100,
+        };
+        let group = ReplicationGroup::start(&context, GroupId(1), machine).await.unwrap();
+        group.bootstrap(&Members::from([(NODE, Peer::default())])).await.unwrap();
+        group.wait_for_leader_term_change(None).await;
+        let is_ready = |status: &GroupStatus| {
+            status.is_leader && status.last_applied.is_some_and(|applied| applied.term == status.term)
+        };
+        group.wait_for_status(Duration::from_mins(2), is_ready).await.unwrap();
+        (group, log_writer)
+    }
+
+    /// Queues commands that create the accounts of customers 1, 2 and so on, each with an announcement from the
+    /// given term, and then starts the batcher. Returns each command's error and whether its account exists.
+    async fn run_queued_commands(
+        group: &ReplicationGroup<ShardMachine>,
+        terms: &[Option<u64>],
+    ) -> Vec<(Option<ServeError>, bool)> {
+        let ((sender, clients), (_step_sender, steps)) = (mpsc::channel(terms.len()), mpsc::channel(1));
+        let (announced, mut callers) = (PendingCreationIds::default(), Vec::new());
+        for (account, term) in (1..).map(customer_account_id).zip(terms) {
+            let (mut queued, caller) = queued_command(kind::CREATE_ACCOUNTS, 0);
+            queued.command.body = Bytes::copy_from_slice(sample_account(account).as_bytes());
+            queued.waiter.id_announcement = term.map(|term| announced.announce(&[], term, None));
+            assert!(sender.try_send(queued).is_ok());
+            callers.push((account, caller));
+        }
+        let queue = CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
+        let (clock, disk) = (Arc::new(SystemClock), DiskSpace::default());
+        tokio::spawn(run_batcher(group.clone(), clock, queue, (disk, NODE), Arc::default()));
+        let mut outcomes = Vec::new();
+        for (account, caller) in callers {
+            let error = caller.await.unwrap().err();
+            let exists = group.read_local(move |machine| machine.shard().book().account(account).is_some());
+            outcomes.push((error, exists.await.unwrap()));
+        }
+        outcomes
+    }
+
+    /// A node that has lost and regained leadership finds commands of its earlier term in the queue.
+    #[tokio::test(flavor = "multi_thread")]
+    async fn ids_announced_in_an_earlier_term_are_not_logged() {
+        let (group, _log_writer) = start_single_replica().await;
+        let term = group.leader_term().unwrap();
+        let (current, earlier) = (Some(term), Some(term - 1));
+        for terms in [&[earlier][..], &[current, earlier, None], &[None, earlier, current]] {
+            let rejected = vec![(Some(ServeError::NotLeader(Some(NODE))), false); terms.len()];
+            assert_eq!(run_queued_commands(&group, terms).await, rejected, "{terms:?}");
+        }
+        assert_eq!(run_queued_commands(&group, &[None, current]).await, [(None, true), (None, true)]);
+        group.stop().await;
     }
 }
