@@ -78,6 +78,15 @@ pub(crate) enum ChangeError {
     SplitUnknownToStandby { group: u32 },
     #[error("only a standby can apply replicated entries")]
     ReplicationOnPrimary,
+    #[error("replication has ended: this site is taking over")]
+    ReplicationEnded,
+    #[error("the standby's replication state has changed since this request was prepared")]
+    StaleReplicationState,
+    #[error(
+        "some shards may have replicated more of the other site's log than the others: the archive must \
+         stay available a little longer"
+    )]
+    ReplicationRoundIncomplete,
     #[error("this site is a standby and needs no fence: stop its nodes instead")]
     FenceOnStandby,
     #[error("this site is not a standby, so it cannot be promoted")]
@@ -132,6 +141,9 @@ impl ChangeError {
             | Self::SplitTooLateToCancel { .. }
             | Self::SplitUnknownToStandby { .. }
             | Self::ReplicationOnPrimary
+            | Self::ReplicationEnded
+            | Self::StaleReplicationState
+            | Self::ReplicationRoundIncomplete
             | Self::FenceOnStandby
             | Self::PromotionOfPrimary => ErrorCause::Conflict,
         };

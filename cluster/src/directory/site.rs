@@ -5,6 +5,12 @@
 //! payment files come from the primary's log (`machine/followed.rs`). None of these can be changed locally
 //! while the site is a standby, or ever again once another site has taken over.
 //!
+//! **One cut for all shards.** The requests of a deposed directory leader can reach a shard at any time, so the
+//! directory's log orders replication rounds and the takeover. A round is recorded before any shard receives its
+//! entries ([`SiteChange::StartRound`]), and the final cut before any shard stops following
+//! ([`SiteChange::EndReplication`]). The cut is rejected while a round is incomplete, and every round is rejected
+//! after the cut. Entries that are still in flight at that point are duplicates, which the shards skip.
+//!
 //! **Maker-checker approval.** If grants are enforced, a standby is promoted when a second user requests it
 //! within [`PROMOTION_REQUEST_TTL_MS`]. This is separate from proposals, because proposals are part of the
 //! grants, which are replicated from the primary.
@@ -18,6 +24,8 @@ use std::path::PathBuf;
 
 /// How long a promotion request waits for a second user.
 const PROMOTION_REQUEST_TTL_MS: u64 = 3_600_000;
+/// The first behaviour version in which a standby records the start of each round and the final cut.
+const RECORDED_CUT_BEHAVIOUR_MIN: u16 = 6;
 
 /// A standby site, which replicates a primary site.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -37,6 +45,12 @@ pub struct Standby {
     /// The log time up to which all shards and the directory match the primary.
     #[serde(rename = "reached")]
     pub(crate) replicated_log_time: u64,
+    /// The latest log time up to which a round has been started. No shard has entries after it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    started_round_log_time: Option<u64>,
+    /// Whether `primary_log_indexes` is the final cut, at which every shard stops following.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_replication_ended: bool,
     /// The user who requested promotion, and when, in milliseconds since the Unix epoch.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[serde(rename = "asked")]
@@ -69,6 +83,8 @@ impl Standby {
             primary_archive_path,
             primary_log_indexes,
             replicated_log_time,
+            started_round_log_time: None,
+            has_replication_ended: false,
             promotion_request: None,
             promotion_started_at: None,
             request_accepts_data_loss: false,
@@ -79,6 +95,16 @@ impl Standby {
     /// Whether a promotion is approved; with `accept_data_loss`, one that may lose data.
     pub(crate) fn is_promotion_approved(&self, accept_data_loss: bool) -> bool {
         self.promotion_started_at.is_some() && (self.is_data_loss_approved || !accept_data_loss)
+    }
+
+    /// Returns whether progress up to this log time belongs to a started round that no other round has overtaken.
+    pub(super) fn expects_progress_to(&self, log_time: u64) -> bool {
+        (self.replicated_log_time..=self.shard_log_time_max()).contains(&log_time)
+    }
+
+    /// Returns the latest log time that any shard may have reached.
+    fn shard_log_time_max(&self) -> u64 {
+        self.started_round_log_time.unwrap_or(0).max(self.replicated_log_time)
     }
 }
 
@@ -148,6 +174,11 @@ pub struct SplitCopyOrigin {
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(rename_all = "snake_case")]
 pub enum SiteChange {
+    /// The shards are about to receive the primary's entries up to a log time. Requires behaviour version 6.
+    StartRound {
+        /// The log time.
+        until_log_time: u64,
+    },
     /// The primary's directory entries after a given entry. All shards have replicated up to the log time.
     #[serde(rename = "followed")]
     PrimaryEntriesReplicated {
@@ -180,6 +211,11 @@ pub enum SiteChange {
         /// Whether to take over although data is known to be missing.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         accept_data_loss: bool,
+    },
+    /// Fixes the cut at which all shards stop following. Requires behaviour version 6.
+    EndReplication {
+        /// The cut, which must be the standby's current position. See [`Standby`].
+        primary_log_indexes: BTreeMap<u32, u64>,
     },
     /// The failover is complete, and all shards are serving.
     TakenOver {
@@ -222,11 +258,21 @@ impl Directory {
             && self.standby.as_ref().is_some_and(|standby| standby.promotion_started_at.is_some())
     }
 
+    /// Returns whether a standby records the start of each round and the final cut.
+    pub(crate) fn records_replication_cut(&self) -> bool {
+        self.behaviour_version >= RECORDED_CUT_BEHAVIOUR_MIN
+    }
+
     /// Applies a two-site change.
     pub(super) fn apply_site_change(&mut self, change: SiteChange) -> Result<(), ChangeError> {
         match change {
             SiteChange::PrimaryEntriesReplicated { .. } => Err(ChangeError::ReplicationOnPrimary),
+            SiteChange::StartRound { until_log_time } => self.start_replication_round(until_log_time),
+            SiteChange::EndReplication { primary_log_indexes } => self.end_replication(&primary_log_indexes),
             SiteChange::CopyShard { copy, local_parent_log_index } => {
+                if self.standby.as_ref().is_some_and(|standby| standby.has_replication_ended) {
+                    return Err(ChangeError::ReplicationEnded);
+                }
                 self.start_standby_shard_copy(copy, local_parent_log_index)
             }
             SiteChange::Promote { by, at, accept_data_loss } => {
@@ -237,6 +283,11 @@ impl Directory {
                 unconfirmed_fence_reason: fence_error,
                 primary_stopped_log_time,
             } => {
+                if self.records_replication_cut()
+                    && self.standby.as_ref().is_some_and(|standby| !standby.has_replication_ended)
+                {
+                    return Err(ChangeError::StaleReplicationState);
+                }
                 if let Some(Standby {
                     site_name: site,
                     primary_cluster_id: cluster,
@@ -269,6 +320,27 @@ impl Directory {
                 Ok(())
             }
         }
+    }
+
+    fn start_replication_round(&mut self, until_log_time: u64) -> Result<(), ChangeError> {
+        let standby = self.standby.as_mut().ok_or(ChangeError::ReplicationOnPrimary)?;
+        if standby.has_replication_ended {
+            return Err(ChangeError::ReplicationEnded);
+        }
+        standby.started_round_log_time = standby.started_round_log_time.max(Some(until_log_time));
+        Ok(())
+    }
+
+    fn end_replication(&mut self, cut: &BTreeMap<u32, u64>) -> Result<(), ChangeError> {
+        let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
+        if standby.primary_log_indexes != *cut {
+            return Err(ChangeError::StaleReplicationState);
+        }
+        if standby.shard_log_time_max() > standby.replicated_log_time {
+            return Err(ChangeError::ReplicationRoundIncomplete);
+        }
+        standby.has_replication_ended = true;
+        Ok(())
     }
 
     fn promote_standby(

@@ -6,8 +6,12 @@
 //! in the shards, the cluster directory or the archive, so the next leader can resume.
 //!
 //! **Taking over.** The standby writes a fence into the primary's archive, unless it already knows that data would
-//! be lost. It keeps applying the archive until `promotion.rs` allows the takeover. Then the shards accept writes,
-//! and last the directory records the takeover.
+//! be lost. It keeps applying the archive until `promotion.rs` allows the takeover. Then the directory records the
+//! final cut, the shards accept writes, and last the directory records the takeover.
+//!
+//! **Deposed leaders.** A round outlives its node's leadership. So shards receive entries only after the directory
+//! has accepted the start of the round, and stop following only after it has accepted the cut. See
+//! `directory/site.rs`.
 
 mod shard_copy;
 
@@ -91,6 +95,7 @@ pub(crate) struct StandbyReplicator {
 }
 
 /// The entries of all groups up to one point in time.
+#[derive(Default)]
 struct ReplicationRound {
     until_log_time: u64,
     entries_by_group: BTreeMap<u32, Vec<CommittedEntry>>,
@@ -185,8 +190,9 @@ impl StandbyReplicator {
         }
         let (is_promoted, term) = (standby.promotion_started_at.is_some(), directory.site_failover_count + 1);
         // A previous leader has already started the final step of the failover.
-        if is_promoted
-            && self.fetch_shard_positions(directory).await?.values().any(|(position, _)| *position == 0)
+        if standby.has_replication_ended
+            || (is_promoted
+                && self.fetch_shard_positions(directory).await?.values().any(|(position, _)| *position == 0))
         {
             self.fence_other_site(&disk, cluster, standby, term).await?;
             let stopped_at = self.read_primary_stop_time(&disk, cluster).await;
@@ -214,8 +220,8 @@ impl StandbyReplicator {
             })
         {
             self.primary_log_readers.clear();
-            let parts = read.ok().flatten().map(|round| round.entries_by_group).unwrap_or_default();
-            return self.start_copy(copy, parts.get(&copy.parent_shard).map_or(&[][..], Vec::as_slice)).await;
+            let round = read.ok().flatten().unwrap_or_default();
+            return self.start_copy(copy, &round, directory).await;
         }
         // Fencing the primary is irreversible, so it is postponed while the takeover is known to lose data, unless
         // the operators have accepted the loss.
@@ -223,6 +229,7 @@ impl StandbyReplicator {
             self.fence_other_site(&disk, cluster, standby, term).await?;
         }
         let entered = if let Ok(Some(round)) = &read {
+            self.record_round_start(round, directory).await?;
             self.apply_round(round, standby).await?;
             self.last_progress_at = Instant::now();
             true
@@ -468,6 +475,18 @@ impl StandbyReplicator {
         }
     }
 
+    /// Records a round in the cluster directory. This must succeed before any shard receives the round's entries.
+    async fn record_round_start(
+        &self,
+        round: &ReplicationRound,
+        directory: &Directory,
+    ) -> Result<(), StandbyError> {
+        if !directory.records_replication_cut() {
+            return Ok(());
+        }
+        self.submit_site_change(SiteChange::StartRound { until_log_time: round.until_log_time }).await
+    }
+
     /// Applies a round: each shard's part first, then the cluster directory's.
     async fn apply_round(&self, round: &ReplicationRound, standby: &Standby) -> Result<(), StandbyError> {
         let shards = standby.primary_log_indexes.keys().copied().filter(|group| *group != 0);
@@ -541,7 +560,7 @@ impl StandbyReplicator {
         changed.map_err(StandbyError::ClusterDirectory)
     }
 
-    /// Makes all shards start serving, then records the failover in the cluster directory.
+    /// Fixes the final cut, makes all shards start serving, then records the failover in the cluster directory.
     async fn take_over(
         &self,
         standby: &Standby,
@@ -553,6 +572,10 @@ impl StandbyReplicator {
             if *position != 0 && standby.primary_log_indexes.get(group) != Some(position) {
                 return Err(StandbyError::ShardAheadOfOthers { group: *group });
             }
+        }
+        if directory.records_replication_cut() {
+            let primary_log_indexes = standby.primary_log_indexes.clone();
+            self.submit_site_change(SiteChange::EndReplication { primary_log_indexes }).await?;
         }
         let end = || PrimarySiteEntries { entries: Vec::new(), is_end_of_log: true };
         try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;

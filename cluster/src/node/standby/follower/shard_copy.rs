@@ -4,12 +4,12 @@
 //! Each node of the parent copies its own replica (`server/shard_supervisor.rs`). All copies are identical, so none of these nodes
 //! is essential. A node that makes no copy during the pause receives a snapshot later.
 
-use super::{ROUND_TIMEOUT, StandbyReplicator, split_into_chunks};
-use crate::directory::{DirectoryChange, SiteChange, SplitCopyOrigin};
+use super::{ROUND_TIMEOUT, ReplicationRound, StandbyReplicator, split_into_chunks};
+use crate::directory::{Directory, DirectoryChange, SiteChange, SplitCopyOrigin};
 use crate::node::standby::error::StandbyError;
 use crate::peer_request::PeerRequest;
 use crate::shard::machine::followed::propose::PrimarySiteEntries;
-use fen_raft::{CommittedEntry, GroupId};
+use fen_raft::GroupId;
 use tokio::time::Instant;
 
 impl StandbyReplicator {
@@ -17,12 +17,18 @@ impl StandbyReplicator {
     pub(super) async fn start_copy(
         &self,
         copy: SplitCopyOrigin,
-        part: &[CommittedEntry],
+        round: &ReplicationRound,
+        directory: &Directory,
     ) -> Result<(), StandbyError> {
         let (SplitCopyOrigin { parent_shard, copied_parent_log_index, .. }, mut position) = (copy, 0);
-        for chunk in split_into_chunks(
-            &part[..part.partition_point(|entry| entry.position.index <= copied_parent_log_index)],
-        ) {
+        let part = round.entries_by_group.get(&parent_shard).map_or(&[][..], Vec::as_slice);
+        let part = &part[..part.partition_point(|entry| entry.position.index <= copied_parent_log_index)];
+        // If the parent is already at that entry, the round may end later than the new shard's log does. Recording
+        // it would then block a takeover.
+        if !part.is_empty() {
+            self.record_round_start(round, directory).await?;
+        }
+        for chunk in split_into_chunks(part) {
             (position, _) = self.append(parent_shard, chunk).await?;
         }
         if position != copied_parent_log_index {
