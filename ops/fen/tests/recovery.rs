@@ -249,6 +249,29 @@ async fn fence_unseen_by_primary_is_unconfirmed_and_lost_records_are_classified(
 }
 
 #[tokio::test]
+async fn bank_account_is_listed_as_lost_even_if_the_successor_finds_it() {
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.copy("archive", "copy");
+    sites.follow("copy");
+    sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND);
+    // A lookup has the same result whether one shard of the successor has its part of the bank's account, or all do.
+    let bank_account = ((u128::MAX << 64) | 0x7).to_string();
+    let accounts = [bank_account.as_str(), "3"].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
+    for node in [PRIMARY_NODE, STANDBY_NODE] {
+        let response = sites.exec(node, &json!({"op": "create_accounts", "events": accounts}));
+        assert_eq!(response.matches("\"created\"").count(), 2, "{response}");
+    }
+
+    let output = sites.run(
+        PRIMARY_NODE,
+        &[&FENCE_COMMAND[..], &["--lost", "--successor", &sites.address(STANDBY_NODE)]].concat(),
+    );
+    assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
+    let lost: Value = serde_json::from_slice(&output.stdout).unwrap();
+    assert_eq!(lost["accounts"], json!([bank_account]));
+}
+
+#[tokio::test]
 async fn a_standby_does_not_take_over_from_a_primary_that_keeps_writing() {
     let mut sites = PrimaryAndStandbySites::new().await;
     sites.copy("archive", "copy");

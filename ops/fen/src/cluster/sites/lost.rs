@@ -8,7 +8,8 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{count, currency, plural, unsigned_money};
 use fen_api::{Client, records};
 use fen_book::clearing::{Step, is_clearing, step_id};
-use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
+use fen_book::home::{Home, home};
+use fen_book::{Account, AccountId, Transfer, TransferFlags, TransferId};
 use fen_cluster::backup::RestorePoint;
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -110,8 +111,9 @@ impl LostRecords {
             let opened = accounts_to_reopen(opened, &mut seen_accounts);
             if !opened.is_empty() {
                 let found = successor.lookup_accounts(&opened).await.map_err(client_failure)?;
+                let looked_up = opened.into_iter().zip(found);
                 lost.accounts.extend(
-                    opened.into_iter().zip(found).filter(|(_, found)| found.is_none()).map(|(id, _)| id),
+                    looked_up.filter(|(id, found)| may_be_missing(*id, found.as_ref())).map(|(id, _)| id),
                 );
             }
             expired.extend(page.expired.iter().map(|id| TransferId::new(records::u128_from_wire(Some(*id)))));
@@ -217,6 +219,12 @@ fn accounts_to_reopen(
     seen: &mut BTreeSet<AccountId>,
 ) -> Vec<AccountId> {
     opened.into_iter().filter(|id| !is_clearing(*id) && seen.insert(*id)).collect()
+}
+
+/// Returns whether the successor may lack an account whose opening it did not replicate. A lookup finds one of the bank's
+/// own accounts if any shard has its part, so it cannot show that every shard does. Opening it again adds the missing parts.
+fn may_be_missing(id: AccountId, on_successor: Option<&Account>) -> bool {
+    on_successor.is_none() || home(id) == Home::Everywhere
 }
 
 /// A shard split voids a reservation between customers that it separates, and holds the amount again under a derived id. Removes both
