@@ -320,6 +320,35 @@ fn copy_with_omitted_segments(backups: &Path, name: &str, year: u16, count: u32)
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn point_in_time_restore_skips_a_backup_that_omits_history() {
+    let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (backups, archive) = (backups.path(), archive.path());
+    let test_cluster = bootstrap(archive).await;
+    wait_for_first_archive_files(archive).await;
+    let outcome =
+        backup::take_and_verify_backup(&test_cluster.client, backups, false, &ignore_progress).await;
+    let complete = outcome.unwrap().manifest_name;
+    let restore_point = RestorePoint { target_time_ns: now(), log_archive_path: archive.to_owned() };
+    wait_until_restorable(backups, archive, restore_point.target_time_ns).await;
+    let incomplete = copy_with_omitted_segments(backups, &complete, 9_999, 1);
+
+    let restore = |name: Option<&str>| {
+        let target = tempfile::tempdir().unwrap();
+        let data_dir = target.path().join("data");
+        let configs = [Config { cluster_id: "feed".to_owned(), data_dir, ..test_cluster.configs[0].clone() }];
+        backup::restore_to_point_in_time(backups, (name, &restore_point), &configs, None, &ignore_progress)
+    };
+    assert_eq!(restore(None).unwrap().backup_name, complete);
+
+    // An incomplete backup is reported if it is named, or if it is the only one.
+    fs::remove_file(backups.join(complete)).unwrap();
+    for name in [incomplete.file_name().unwrap().to_str(), None] {
+        let error = restore(name).unwrap_err().to_string();
+        assert!(error.contains("shard 1 lacks history segment 0"), "{error}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backup_that_omits_history_fails_verification() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (backups, archive) = (backups.path(), archive.path());

@@ -297,6 +297,15 @@ impl BackupDirectory {
             .ok_or_else(|| BackupError::Corrupt(hash.clone()))
     }
 
+    /// Returns an error for each shard of a backup that omits history segments.
+    fn find_omitted_history(&self, manifest: &Manifest) -> Result<Vec<BackupError>, BackupError> {
+        let mut errors = Vec::new();
+        for shard in &manifest.shards {
+            errors.extend(shard.check_history_is_complete(&self.read_contents_list(shard)?).err());
+        }
+        Ok(errors)
+    }
+
     /// Writes the manifest, which completes the backup.
     fn write_manifest(&self, manifest: &Manifest) -> Result<String, BackupError> {
         let text = serde_json::to_vec_pretty(manifest)

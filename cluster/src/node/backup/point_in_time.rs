@@ -135,7 +135,8 @@ pub(super) fn open_archive_disk(path: &Path) -> Result<Arc<dyn Disk>, BackupErro
     Ok(disk)
 }
 
-/// Returns the latest backup taken before the target time.
+/// Returns the latest complete backup taken before the target time. If all of those omit history, returns the latest
+/// one: it can still recover a shard whose own history is complete, and a restore reports what it lacks.
 pub(super) fn latest_backup_before(
     backup_dir: &BackupDirectory,
     target: &RestorePoint,
@@ -144,14 +145,20 @@ pub(super) fn latest_backup_before(
     if names.is_empty() {
         return Err(rejection_error(format!("{}: no completed backup found", backup_dir.path.display())));
     }
+    let mut latest_incomplete = None;
     for name in names.into_iter().rev() {
-        let Some(starts) = log_starts_after_backup(backup_dir, &backup_dir.read_manifest(&name)?)? else {
-            continue;
-        };
+        let manifest = backup_dir.read_manifest(&name)?;
+        let Some(starts) = log_starts_after_backup(backup_dir, &manifest)? else { continue };
         any_has_log_times = true;
         if starts.values().all(|start| start.latest_log_time <= target.target_time_ns) {
-            return Ok(name);
+            if backup_dir.find_omitted_history(&manifest)?.is_empty() {
+                return Ok(name);
+            }
+            latest_incomplete = latest_incomplete.or(Some(name));
         }
+    }
+    if let Some(name) = latest_incomplete {
+        return Ok(name);
     }
     let (backup_dir, time) = (backup_dir.path.display(), RestorePoint::format_time(target.target_time_ns));
     Err(rejection_error(if any_has_log_times {

@@ -160,14 +160,11 @@ pub fn find_restorable_span(
                 *start,
             )?);
         }
-        let mut is_complete = true;
-        for shard in &manifest.shards {
-            if let Err(error) = shard.check_history_is_complete(&backup_dir.read_contents_list(shard)?) {
-                span.corrupt_files.push(format!("{}: {error}", backup_dir.path.join(name).display()));
-                is_complete = false;
-            }
+        let omissions = backup_dir.find_omitted_history(manifest)?;
+        for error in &omissions {
+            span.corrupt_files.push(format!("{}: {error}", backup_dir.path.join(name).display()));
         }
-        if is_complete {
+        if omissions.is_empty() {
             span.add_range((from, until.saturating_sub(1).max(from)));
         }
     }
