@@ -5,9 +5,10 @@
 
 use crate::test_cluster;
 
-use fen_api::Client;
+use fen_api::{Client, ClusterConnection, wire};
 use fen_book::CreateTransferStatus as Status;
 use fen_cluster::{Config, Node, NodeEnvironment, NodeResourceLimits, backup};
+use fen_connection::Connection as _;
 use fen_net::ReleaseVersions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -106,6 +107,35 @@ async fn new_cluster_starts_on_the_newest_behaviour() {
     let oldest = directories
         .filter_map(|directory| directory.shards.iter().map(|shard| shard.behaviour_version).min());
     assert_eq!(oldest.max(), Some(ReleaseVersions::CURRENT.behaviour_version_max));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn open_connection_follows_the_upgrade_of_sandbox_limits() {
+    let mut cluster =
+        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
+            .await;
+    cluster.stop(2).await;
+    cluster.versions_by_node[2] = ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT };
+    cluster.start(2).await;
+    let nodes = cluster.configs.iter().map(|config| wire::Node {
+        id: config.node_id,
+        peer_address: config.peer_address.to_string(),
+        client_address: config.client_address.to_string(),
+    });
+    cluster.client.init(nodes.collect(), 2).await.unwrap();
+    let connection =
+        ClusterConnection::from_client(tokio::runtime::Handle::current(), cluster.client.clone());
+    let is_shared = || tokio::task::block_in_place(|| connection.limits_sandboxes_across_shards());
+    assert!(!is_shared());
+
+    cluster.stop(2).await;
+    cluster.versions_by_node[2] = ReleaseVersions::CURRENT;
+    cluster.start(2).await;
+    wait_until("timed out waiting for all nodes to support the version", async || {
+        cluster.client.upgrade(None).await.is_ok()
+    })
+    .await;
+    wait_until("timed out waiting for the connection to report the upgrade", async || is_shared()).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -338,8 +338,13 @@ impl Connection for ClusterConnection {
     }
 
     fn limits_sandboxes_across_shards(&self) -> bool {
-        self.shard_count_and_behaviour()
-            .is_some_and(|(_, behaviour)| behaviour.limits_sandboxes_across_shards())
+        let has_rule = |(_, behaviour): (usize, Behaviour)| behaviour.limits_sandboxes_across_shards();
+        let mut cached = self.cached_status.lock().unwrap_or_else(PoisonError::into_inner);
+        // The behaviour version never decreases, so only a version without the rule can be outdated.
+        if !cached.is_some_and(has_rule) {
+            *cached = self.fetch_shard_count_and_behaviour().or(*cached);
+        }
+        cached.is_some_and(has_rule)
     }
 
     fn remittance_nodes(&self) -> Option<Arc<dyn RemittanceNodes>> {

@@ -70,7 +70,8 @@ pub trait Connection: Send + Sync {
         self.execute_line(line)
     }
 
-    /// Returns the number of shards that process commands in parallel, or `None` for an embedded ledger.
+    /// Returns the number of shards that process commands in parallel, or `None` for an embedded ledger. The
+    /// number is cached and can be too low after a split.
     fn shard_count(&self) -> Option<usize>;
 
     /// Returns whether the ledger has several shards, or its number of shards is unknown. Unlike
@@ -80,7 +81,7 @@ pub trait Connection: Send + Sync {
     }
 
     /// Returns whether a cluster applies a credit model's sandbox limits to the sum of its shards. Otherwise each
-    /// shard applies them to its own approvals.
+    /// shard applies them to its own approvals, and this call updates [`Connection::shard_count`], so it may send a request.
     fn limits_sandboxes_across_shards(&self) -> bool {
         false
     }

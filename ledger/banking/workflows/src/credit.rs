@@ -49,7 +49,7 @@ impl<'b> DecisionService<'b> {
             return Some(("id", "is missing: it ensures that a case is decided only once"));
         }
         // Only the customer's shard has their opt-out, and the withdrawals from before behaviour version 6.
-        let is_sharded = || recorder.connection.shard_count().is_some_and(|shards| shards > 1);
+        let is_sharded = || recorder.connection.may_have_several_shards();
         if case.account.is_none() && !case.consented_records.is_empty() && is_sharded() {
             return Some((
                 "account",

@@ -264,10 +264,8 @@ impl DecisionRecorder<'_> {
                 .collect(),
             sandbox: policy.trial_limits.map(|sandbox| {
                 // Before behaviour version 6, each shard counts only its own approvals, so it gets an equal share.
-                let shards = self
-                    .connection
-                    .shard_count()
-                    .filter(|_| !self.connection.limits_sandboxes_across_shards());
+                let is_shared = self.connection.limits_sandboxes_across_shards();
+                let shards = if is_shared { None } else { self.connection.shard_count() };
                 let shards = u32::try_from(shards.unwrap_or(1).max(1)).unwrap_or(u32::MAX);
                 ModelTrialLimits {
                     approvals: sandbox.approval_count_max / shards,
@@ -334,7 +332,7 @@ mod tests {
     use fen_book::loan::command::LoanCommand;
     use fen_book::loan::product::Product;
     use fen_connection::{ConnectionError, PendingReply, Query, QueryResponse};
-    use fen_credit::{FeatureReader, Model, Policy};
+    use fen_credit::{ConsentedRecord, FeatureReader, Model, Policy, RecordHash};
     use fen_ledger::{Account, Ledger};
     use fen_terms::{Amortisation, Day, Period, PeriodUnit};
     use std::path::Path;
@@ -382,6 +380,27 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
         }
     }
 
+    /// A connection that was opened before its cluster's first split.
+    struct ConnectionFromBeforeSplit(Ledger);
+
+    impl Connection for ConnectionFromBeforeSplit {
+        fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
+            Connection::submit(&self.0, command)
+        }
+        fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
+            self.0.read(query)
+        }
+        fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
+            self.0.execute_line(line)
+        }
+        fn shard_count(&self) -> Option<usize> {
+            Some(1)
+        }
+        fn may_have_several_shards(&self) -> bool {
+            true
+        }
+    }
+
     fn test_connection() -> CountingConnection {
         let ledger = Ledger::in_memory(fen_book::Timestamp::new(1_577_836_800_000_000_000));
         let account = Account {
@@ -401,6 +420,25 @@ bands = [ { below = 5000, points = 50 }, { points = 150 } ]
         let through = BusinessDate::new(Day::from_ymd(2026, 2, 28).unwrap().number());
         ledger.loans(&LoanCommand::DayEnd { through, loans_max: 0 }).unwrap();
         CountingConnection(ledger, AtomicUsize::new(0))
+    }
+
+    #[test]
+    fn consented_records_need_an_account_after_a_split() {
+        let connection = ConnectionFromBeforeSplit(test_connection().0);
+        let decider =
+            Decider::new(Policy::read(SAMPLE_POLICY).unwrap(), |_| Model::read(SAMPLE_SCORECARD)).unwrap();
+        let recorder = DecisionRecorder { connection: &connection, product: None };
+        let service = DecisionService::new(decider, Path::new(""), Some(recorder));
+        let mut reader = FeatureReader::new(service.decider().schema());
+        let context = ParseContext { policy: service.decider().policy(), decided_at: &|_| 0 };
+        let line = br#"{"id": "A-1", "amount": "100000", "features": {"income": 8000}}"#;
+        let mut case = parse_application(line, 1, &mut reader, &context).unwrap();
+        assert_eq!(service.missing_field(&case), None);
+        case.consented_records
+            .push(ConsentedRecord { consent_id: 1, record_hash: RecordHash::of(b"record") });
+        assert_eq!(service.missing_field(&case).map(|(field, _)| field), Some("account"));
+        case.account = Some(5);
+        assert_eq!(service.missing_field(&case), None);
     }
 
     #[test]
