@@ -15,6 +15,7 @@ mod error_causes;
 mod failure_isolation;
 mod id_homes;
 mod layers;
+mod reconciler;
 mod request_merging;
 mod shard_split;
 mod sharding;

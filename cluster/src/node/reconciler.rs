@@ -17,15 +17,16 @@ use crate::node::plan::{BalancerView, ReconcilerPlan};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
+use crate::shard::books::products::{
+    CONDITIONAL_PRODUCT_BEHAVIOUR_MIN, ConditionalProduct, loan_or_agreement_kind,
+};
 use crate::shard::cross_shard_transfer::steps;
-use crate::shard::kind;
 use crate::shard::membership::{self, MembershipStep, next_membership_step};
 use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_api::wire;
 use fen_book::BusinessDate;
-use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -359,8 +360,7 @@ impl ReconcilerRound<'_> {
         group: GroupId,
         command: Vec<u8>,
     ) -> Result<wire::LoanCommandReply, ServeError> {
-        let kind =
-            if AgreementCommand::is_agreement_command(&command) { kind::AGREEMENTS } else { kind::LOANS };
+        let kind = loan_or_agreement_kind(&command);
         let request = PeerRequest::SubmitCommand(PackedCommand { kind, body: Bytes::from(command) });
         peer_request::decode_message(self.request_from_leader(group, &request).await?)
     }
@@ -417,7 +417,7 @@ impl ReconcilerRound<'_> {
                 self.pending_steps.push(format!("product {}: malformed definition", product.id));
                 return;
             };
-            match self.submit_loan_command(GroupId(shard.group), command).await {
+            match self.submit_product(shard, index, command).await {
                 Ok(reply) => {
                     let outcome = reply.results.first().map_or("nothing", |result| &result.name);
                     // A product that collides with a shard's accounts is skipped. Its loans on that shard are
@@ -440,6 +440,43 @@ impl ReconcilerRound<'_> {
                 }
             }
         }
+    }
+
+    /// Sends the product at `index` in the directory's list, provided that it is the shard's next one.
+    ///
+    /// The order of the two reads makes a stall at any point harmless. A later product is sent only after the directory
+    /// has counted this one. If it has not by the second read, any later version follows the first read, and the shard
+    /// rejects the command because the version number differs.
+    async fn submit_product(
+        &self,
+        shard: &ShardEntry,
+        index: usize,
+        command: Vec<u8>,
+    ) -> Result<wire::LoanCommandReply, ServeError> {
+        let group = GroupId(shard.group);
+        if self.cluster_directory.behaviour_version < CONDITIONAL_PRODUCT_BEHAVIOUR_MIN {
+            self.confirm_next_product(group, index).await?;
+            return self.submit_loan_command(group, command).await;
+        }
+        if shard.behaviour_version < CONDITIONAL_PRODUCT_BEHAVIOUR_MIN {
+            return Err(ServeError::not_ready("the shard's behaviour version is being activated"));
+        }
+        let query = PeerRequest::Read(ShardQuery::ProductVersion(Bytes::copy_from_slice(&command)));
+        let expected_version: u32 =
+            peer_request::decode_message(self.request_from_leader(group, &query).await?)?;
+        self.confirm_next_product(group, index).await?;
+        let request =
+            PeerRequest::SubmitCommand(ConditionalProduct { expected_version, command: &command }.encode());
+        peer_request::decode_message(self.request_from_leader(group, &request).await?)
+    }
+
+    /// Checks with a linearizable read that the directory counts exactly `index` products as registered on a shard.
+    async fn confirm_next_product(&self, group: GroupId, index: usize) -> Result<(), ServeError> {
+        let latest = self.router.read_latest_directory(Instant::now() + STEP_TIMEOUT).await?;
+        if latest.shard_entry(group).is_some_and(|shard| shard.registered_product_count == index) {
+            return Ok(());
+        }
+        Err(ServeError::conflict("it is not the shard's next product"))
     }
 
     /// Closes days on a shard that lags behind the others because it is new or its day-end was interrupted.

@@ -187,6 +187,12 @@ queries! {
     /// Returns the entry of its parent's log at which this shard was copied, as a little-endian `u64`. Since behaviour
     /// version 6.
     Quick CopiedAt;
+    /// Whether the ledger contains the release of slots to the given new shard. Returns a protobuf `bool`. Since behaviour
+    /// version 6.
+    Quick HasSlotRelease(new_shard: u32);
+    /// The current version number of the product that the given command registers. Returns a protobuf `u32`; see
+    /// `shard/books/products.rs`. Since behaviour version 6.
+    Quick ProductVersion(command: Bytes);
     /// One page of this shard's part of a statement, with a shard-local cursor. Returns [`wire::Statement`].
     Slow Statement(request: wire::StatementRequest) = 77;
     /// Returns [`wire::LoanStatement`].

@@ -13,6 +13,7 @@ mod customers;
 pub(crate) mod cut;
 pub(crate) mod grants;
 mod id_homes;
+pub(crate) mod products;
 mod quotas;
 mod settlement;
 mod source;
@@ -318,6 +319,9 @@ impl ShardLedger {
         }
         if number == customer_records::RECORDS_COMMAND_KIND {
             return self.apply_customer_command(body);
+        }
+        if number == products::CONDITIONAL_PRODUCT_KIND {
+            return self.apply_conditional_product(proposed_time_ns, body);
         }
         if number == steps::kind::SET_CALLER {
             self.apply_set_caller_command(body)?;

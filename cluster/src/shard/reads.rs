@@ -165,6 +165,10 @@ impl ShardReader<'_> {
             }
             ShardQuery::BusinessDate => self.read_business_date().boxed(),
             ShardQuery::CopiedAt => self.read_split_copy_index().boxed(),
+            ShardQuery::HasSlotRelease(new_shard) => self.read_has_slot_release(new_shard).boxed(),
+            ShardQuery::ProductVersion(command) => {
+                self.read_encoded(move |shard| shard.books().product_version_number(&command)).boxed()
+            }
             ShardQuery::Statement(request) => self.read_statement_page(request).boxed(),
             ShardQuery::LoanStatement(request) => self.read_loan_statement(request).boxed(),
             ShardQuery::AskedBy(ids) => self.read_transfer_submitters(ids).boxed(),
@@ -271,6 +275,13 @@ impl ShardReader<'_> {
     async fn read_split_copy_index(&self) -> Result<Bytes, ServeError> {
         let at = self.proposer.group().read(|machine| machine.copied_at()).await?;
         Ok(Bytes::copy_from_slice(&at.to_le_bytes()))
+    }
+
+    /// Bypasses [`ShardReader::read_state`], which may write a clock pulse to a copy that has not taken over.
+    async fn read_has_slot_release(&self, new_shard: u32) -> Result<Bytes, ServeError> {
+        let group = self.proposer.group();
+        let has_release = group.read(move |machine| machine.books().has_slot_release(new_shard)).await?;
+        Ok(encode_protobuf(&has_release))
     }
 
     async fn read_business_date(&self) -> Result<Bytes, ServeError> {

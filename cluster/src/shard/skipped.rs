@@ -14,6 +14,7 @@
 //! `node/failed_commands.rs` reports failures to the cluster directory, and the shard supervisor reopens the replicas.
 
 use crate::entry_batch::PackedCommand;
+use crate::shard::books::products::{CONDITIONAL_PRODUCT_KIND, ConditionalProduct, loan_or_agreement_kind};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use data_encoding::HEXLOWER;
@@ -124,6 +125,10 @@ fn op_name(packed: &PackedCommand) -> &'static str {
         kind::END_CHAINS => "post_pending_chains",
         kind::LOANS => op(&Command::Loans(&packed.body)),
         kind::AGREEMENTS => op(&Command::Agreements(&packed.body)),
+        CONDITIONAL_PRODUCT_KIND => ConditionalProduct::decode(&packed.body).map_or("cluster", |product| {
+            let body = packed.body.slice_ref(product.command);
+            op_name(&PackedCommand { kind: loan_or_agreement_kind(&body), body })
+        }),
         kind::PULSE => "pulse",
         step if steps::kind::is_cross_shard_step_kind(step) => "payment_between_shards",
         _cluster => "cluster",

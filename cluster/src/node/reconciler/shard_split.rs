@@ -10,13 +10,14 @@
 //! ```
 //! Customers who move are blocked from the second line on, for as long as it takes to copy the changes since
 //! the first. If a node of the child is lost before the third line is complete, the parent resumes with its
-//! customers and the split starts again (`directory/split_abort.rs`).
+//! customers and the split starts again (`directory/split_abort.rs`). It also starts again if the authoritative copy
+//! lacks the release.
 
 use super::ReconcilerRound;
 use crate::directory::{DirectoryChange, ShardSplit, SplitChange, SplitOutcome};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::{PeerRequest, ShardQuery};
+use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::split_command::{SplitCommand, kind};
 use bytes::Bytes;
 use fen_net::NodeId;
@@ -87,6 +88,13 @@ impl ReconcilerRound<'_> {
         if !self.reconcile_group_membership(child_id, &shard_split.new_shard.desired_voters, &[]).await {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
+        // Checked first because a split that is recorded as fully replicated cannot be aborted.
+        if self.cluster_directory.has_balancer()
+            && shard_split.copied_parent_log_index.is_none()
+            && !self.has_slot_release(child_id, group).await?
+        {
+            return self.discard_outdated_copy(shard_split).await;
+        }
         if !shard_split.is_fully_replicated {
             self.try_change_directory(&DirectoryChange::NewShardReplicasReady { group }).await;
             return Ok("its replicas are complete".to_owned());
@@ -98,6 +106,25 @@ impl ReconcilerRound<'_> {
         self.submit_split_command(parent_id, kind::SPLIT_STOP_SERVING_KIND, group, shard_split).await?;
         self.try_change_directory(&DirectoryChange::OpenNewShard { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
+    }
+
+    async fn has_slot_release(&self, shard: GroupId, new_shard: u32) -> Result<bool, ServeError> {
+        let query = PeerRequest::Read(ShardQuery::HasSlotRelease(new_shard));
+        peer_request::decode_message(self.request_from_leader(shard, &query).await?)
+    }
+
+    /// Restarts a split whose copy lacks the release. Cancels it if the parent lacks the release too, because every
+    /// further attempt could fail in the same way and use up a shard number.
+    async fn discard_outdated_copy(&mut self, shard_split: &ShardSplit) -> Result<String, ServeError> {
+        let (group, parent) = (shard_split.new_shard.group, shard_split.parent_shard);
+        let (change, action) = if self.has_slot_release(GroupId(parent), group).await? {
+            (SplitChange::Restart { nodes: shard_split.new_shard.desired_voters.clone() }, "restarting")
+        } else {
+            (SplitChange::Cancel, "cancelling")
+        };
+        tracing::warn!(shard = group, parent, action, "the new shard's copy lacks the release of its slots");
+        self.try_change_directory(&DirectoryChange::Split { group, change }).await;
+        Ok(format!("its copy of shard {parent} lacks the release of its slots: {action} the split"))
     }
 
     /// Records the origin of the new shard, from which a standby or a restore reproduces it.

@@ -77,6 +77,16 @@ impl ShardLedger {
         self
     }
 
+    /// Returns whether this ledger, of the parent or of the child, contains the release of slots to `new_shard`. A copy
+    /// without it cannot take over: it ignores the command or fails on it.
+    pub(crate) fn has_slot_release(&self, new_shard: u32) -> bool {
+        self.slot_ownership.as_ref().is_some_and(|slot_ownership| {
+            let has_taken_over = slot_ownership.shard == new_shard;
+            let departing = slot_ownership.departing_customers.as_ref();
+            has_taken_over || departing.is_some_and(|departing| departing.destination_shard == new_shard)
+        })
+    }
+
     pub(super) fn apply_split_command(&mut self, proposal: u64, number: u16, body: &[u8]) -> io::Result<()> {
         let command = SplitCommand::read_from_bytes(body)
             .map_err(|_| invalid_entry_error("invalid size of a shard split command"))?;

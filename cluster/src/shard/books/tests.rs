@@ -8,6 +8,7 @@ mod clearing;
 mod deposits;
 mod discounts;
 mod operations;
+mod products;
 
 use super::split_command::{SplitCommand, kind as split_order};
 use super::*;

@@ -3,6 +3,7 @@
 
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
+use crate::shard::books::products::{CONDITIONAL_PRODUCT_KIND, ConditionalProduct, loan_or_agreement_kind};
 use crate::shard::books::split_command::{self, SplitCommand};
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
@@ -52,6 +53,13 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
     if command.kind == lending_quotas::QUOTA_COMMAND_KIND {
         let is_valid = serde_json::from_slice::<QuotaCommand>(&command.body).is_ok();
         return if is_valid { Ok(()) } else { reject("malformed quota command") };
+    }
+    if command.kind == CONDITIONAL_PRODUCT_KIND {
+        let Some(product) = ConditionalProduct::decode(&command.body) else {
+            return reject("malformed conditional product command");
+        };
+        let body = command.body.slice_ref(product.command);
+        return check_command_decodes(&PackedCommand { kind: loan_or_agreement_kind(&body), body });
     }
     if command.kind == steps::kind::ACTIVATE_BEHAVIOUR {
         return if command.body.len() == 2 {
