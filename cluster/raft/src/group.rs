@@ -47,7 +47,13 @@ impl<M: StateMachine> ReplicationGroup<M> {
 
     /// Appends an entry batch to the log. Resolves once it is durable on a quorum and applied on this node.
     pub fn propose(&self, entry_batch: EntryBatch) -> ReplicaFuture<'_, MachineResponse> {
-        self.replica.propose(entry_batch)
+        self.replica.propose(entry_batch, None)
+    }
+
+    /// Like [`Self::propose`], but returns [`GroupError::NotLeader`] unless this node is the leader in `term`. The
+    /// check and the append are atomic. The error names this node if it is the leader in a later term.
+    pub fn propose_in_term(&self, entry_batch: EntryBatch, term: u64) -> ReplicaFuture<'_, MachineResponse> {
+        self.replica.propose(entry_batch, Some(term))
     }
 
     /// Runs a linearizable read on the state machine, after every write acknowledged before this call is

@@ -21,8 +21,8 @@ use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus};
 use crate::task;
 use crate::types::{
-    CommittedEntry, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition, MachineResponse, Peer,
-    RaftTypes, Vote,
+    CommittedEntry, CommittedLeader, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition,
+    MachineResponse, Peer, RaftTypes, Vote,
 };
 use fen_net::NodeId;
 use futures_util::future::BoxFuture;
@@ -30,6 +30,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{
     ClientWriteError, ForwardToLeader, InitializeError, LinearizableReadError, RaftError,
 };
+use openraft::impls::OneshotResponder;
 use openraft::metrics::RaftServerMetrics;
 use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use std::collections::BTreeMap;
@@ -168,14 +169,25 @@ impl Replica {
         let _timed_out = tokio::time::timeout(lease, ready).await;
     }
 
-    pub(crate) fn propose(&self, entry_batch: EntryBatch) -> ReplicaFuture<'_, MachineResponse> {
+    pub(crate) fn propose(
+        &self,
+        entry_batch: EntryBatch,
+        required_term: Option<u64>,
+    ) -> ReplicaFuture<'_, MachineResponse> {
         Box::pin(async move {
             if entry_batch.body.len() > ENTRY_BATCH_BYTES_MAX {
                 let reason = format!("entry batch of {} bytes is too large", entry_batch.body.len());
                 return Err(GroupError::Rejected(reason));
             }
             self.wake_and_await_quorum().await;
-            Ok(self.raft.client_write(entry_batch).await.map_err(write_error)?.data)
+            let Some(term) = required_term else {
+                return Ok(self.raft.client_write(entry_batch).await.map_err(write_error)?.data);
+            };
+            let (responder, response) = OneshotResponder::<RaftTypes, _>::new_pair();
+            let write = self.raft.write(entry_batch).with_leader(CommittedLeader::new(term));
+            write.responder(responder).await.map_err(group_stopped_error)?;
+            let result = response.await.map_err(group_stopped_error)?;
+            Ok(result.map_err(|error| write_error(RaftError::APIError(error)))?.data)
         })
     }
 

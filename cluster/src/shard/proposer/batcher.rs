@@ -125,7 +125,11 @@ pub(super) async fn run_batcher(
         let group = group.clone();
         task::spawn(async move {
             let proposed_at = Instant::now();
-            let result = propose(&group, entry_batch, required_term).await;
+            let proposal = match required_term {
+                Some(term) => group.propose_in_term(entry_batch, term),
+                None => group.propose(entry_batch),
+            };
+            let result = proposal.await.map_err(ServeError::from);
             if let Some(last_commit) = &mut small_permit {
                 **last_commit = proposed_at.elapsed();
             }
@@ -134,18 +138,6 @@ pub(super) async fn run_batcher(
             send_responses(result, waiters);
         });
     }
-}
-
-/// Proposes an entry batch, unless it requires a term in which this node is not the leader.
-async fn propose(
-    group: &ReplicationGroup<ShardMachine>,
-    entry_batch: EntryBatch,
-    required_term: Option<u64>,
-) -> Result<MachineResponse, ServeError> {
-    if required_term.is_some() && required_term != group.leader_term() {
-        return Err(ServeError::NotLeader(group.status().leader));
-    }
-    Ok(group.propose(entry_batch).await?)
 }
 
 /// An entry batch under construction.
