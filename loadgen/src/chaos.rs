@@ -14,13 +14,18 @@
 //! If namespaces are permitted, each node has its own network and uses TLS, links between nodes are cut, and
 //! one node has a small disk that gets filled ([`sandbox`]). Otherwise these faults are skipped.
 //!
-//! Limits: three nodes, and at most one replica of a shard with a lost or corrupt disk. Packet loss and
-//! reordering are deliberately left to the simulator (`cluster/testing/sim`).
+//! With [`ChaosConfig::is_resharding`], each fault hits while an operator changes the topology
+//! (`chaos/resharding.rs`).
+//!
+//! Limits: three nodes unless resharding, and at most one replica of a shard with a lost or corrupt disk.
+//! Packet loss and reordering are deliberately left to the simulator (`cluster/testing/sim`).
 
 mod faults;
+mod resharding;
 pub mod sandbox;
 
 pub use faults::ChaosFault;
+pub use resharding::OperatorAction;
 
 use crate::ProgressObserver;
 use crate::check::ExpectedLedger;
@@ -55,8 +60,10 @@ pub struct ChaosConfig {
     pub rounds_max: u64,
     /// The seed for faults and payments.
     pub seed: u64,
-    /// The number of shards.
+    /// The initial number of shards.
     pub shards: u32,
+    /// Whether each round also runs an [`OperatorAction`].
+    pub is_resharding: bool,
     /// The data directory, which is retained. Defaults to a temporary directory.
     pub data_dir: Option<PathBuf>,
     /// Whether this process runs [inside the sandbox](sandbox::reexec_in_namespaces).
@@ -72,6 +79,15 @@ pub struct FaultStats {
     pub longest_outage: Duration,
 }
 
+/// Statistics for one kind of operator action over all rounds.
+#[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
+pub struct ActionStats {
+    /// The number of rounds that ran this action.
+    pub count: u64,
+    /// The number of those rounds in which the action was still in progress just before the fault.
+    pub interrupted: u64,
+}
+
 /// The result of a chaos run.
 #[derive(Clone, Default, Debug)]
 pub struct ChaosOutcome {
@@ -81,8 +97,39 @@ pub struct ChaosOutcome {
     pub acknowledged_transfers: u64,
     /// Statistics by kind of fault.
     pub fault_stats: BTreeMap<ChaosFault, FaultStats>,
+    /// Statistics by kind of operator action. Empty unless resharding.
+    pub action_stats: BTreeMap<OperatorAction, ActionStats>,
+    /// The number of snapshot reads that were checked. Zero unless resharding.
+    pub snapshot_reads: u64,
     /// The problems found after the last round. Empty on success.
     pub verification_errors: Vec<String>,
+}
+
+impl ChaosOutcome {
+    fn needs_another_round(&self, config: &ChaosConfig, started: Instant) -> bool {
+        started.elapsed() < config.duration
+            && self.rounds < config.rounds_max
+            && self.verification_errors.is_empty()
+    }
+
+    /// Counts a round whose check has run, and returns its line of progress output.
+    fn record_round(&mut self, fault_kind: ChaosFault, outage: Duration, description: &str) -> String {
+        self.rounds += 1;
+        let stats = self.fault_stats.entry(fault_kind).or_default();
+        stats.count += 1;
+        stats.longest_outage = stats.longest_outage.max(outage);
+        format!(
+            "round {}: {description}; no response for {} ms; {} transfers acknowledged so far, {}",
+            self.rounds,
+            outage.as_millis(),
+            self.acknowledged_transfers,
+            if self.verification_errors.is_empty() {
+                "all present exactly once"
+            } else {
+                "AND THE LEDGER IS INCORRECT"
+            }
+        )
+    }
 }
 
 /// Counts responses and tracks the longest gap between them.
@@ -94,6 +141,23 @@ struct OutageMonitor {
 }
 
 impl OutageMonitor {
+    fn new() -> Self {
+        Self {
+            start: Instant::now(),
+            last_response_us: AtomicU64::new(0),
+            longest_gap_us: AtomicU64::new(0),
+            responses: AtomicU64::new(0),
+        }
+    }
+
+    fn reset_longest_gap(&self) {
+        self.longest_gap_us.store(0, Ordering::Relaxed);
+    }
+
+    fn longest_gap(&self) -> Duration {
+        Duration::from_micros(self.longest_gap_us.load(Ordering::Relaxed))
+    }
+
     fn elapsed_us(&self) -> u64 {
         u64::try_from(self.start.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
@@ -147,20 +211,17 @@ fn run_rounds(
     run_dir: &Path,
     report: &mut dyn FnMut(&str),
 ) -> LoadResult<ChaosOutcome> {
+    let node_count = if config.is_resharding { resharding::NODE_COUNT_MAX } else { NODE_COUNT };
     // The first node has the small disk.
     let small_disk_path = run_dir.join("node-1");
-    let sandbox = config.is_sandboxed.then(|| Sandbox::new(NODE_COUNT, &small_disk_path)).transpose()?;
-    let first_client_port = LocalClusterLayout::reserve_base_port(NODE_COUNT)
+    let sandbox = config.is_sandboxed.then(|| Sandbox::new(node_count, &small_disk_path)).transpose()?;
+    let first_client_port = LocalClusterLayout::reserve_base_port(node_count)
         .map_err(|error| LoadError::ChildProcess(format!("no free port: {error}")))?;
     let ip_assignment = sandbox.as_ref().map_or(NodeIpAssignment::Loopback, |_| {
         NodeIpAssignment::SequentialFrom(sandbox::FIRST_NODE_ADDRESS)
     });
-    let layout = LocalClusterLayout {
-        node_count: NODE_COUNT,
-        first_client_port,
-        is_plaintext: sandbox.is_none(),
-        ip_assignment,
-    };
+    let layout =
+        LocalClusterLayout { node_count, first_client_port, is_plaintext: sandbox.is_none(), ip_assignment };
     let launchers = sandbox.as_ref().map(Sandbox::command_prefixes).unwrap_or_default();
     let processes =
         LocalCluster::start_with_launchers(launchers, program, &layout.ensure_config_files(run_dir)?)?;
@@ -176,6 +237,9 @@ fn run_rounds(
         record_fields: RecordFields::Zero,
         rejected_percent: 0,
     };
+    if config.is_resharding {
+        return resharding::run_rounds(config, processes, sandbox.as_ref(), workload, report);
+    }
     let cluster = ClusterTarget::connect_local(&processes)?;
     cluster.block_on(processes.bootstrap(config.shards))?;
     open_accounts(&cluster, &workload, &crate::NoProgress)?;
@@ -185,34 +249,13 @@ fn run_rounds(
     let mut runner =
         ChaosRunner { shards: config.shards, processes, sandbox, expected, next_batch_number: 0, rng };
     let started = Instant::now();
-    // Inject every kind of fault once, in an order determined by the seed, then repeat.
     let mut remaining_faults: Vec<ChaosFault> = Vec::new();
-    while started.elapsed() < config.duration
-        && outcome.rounds < config.rounds_max
-        && outcome.verification_errors.is_empty()
-    {
-        if remaining_faults.is_empty() {
-            remaining_faults.extend(ChaosFault::all_supported(config.is_sandboxed));
-        }
-        let fault_kind = remaining_faults.swap_remove(runner.rng.random_index(remaining_faults.len()));
+    while outcome.needs_another_round(config, started) {
+        let fault_kind = ChaosFault::draw(&mut remaining_faults, config.is_sandboxed, &mut runner.rng);
         let outage = runner.run_round(fault_kind)?;
         outcome.verification_errors = runner.check_ledger(fault_kind)?;
-        outcome.rounds += 1;
         outcome.acknowledged_transfers = runner.expected.expected_transfer_count();
-        let stats = outcome.fault_stats.entry(fault_kind).or_default();
-        stats.count += 1;
-        stats.longest_outage = stats.longest_outage.max(outage);
-        let (rounds, description) = (outcome.rounds, fault_kind.description());
-        report(&format!(
-            "round {rounds}: {description}; no response for {} ms; {} transfers acknowledged so far, {}",
-            outage.as_millis(),
-            outcome.acknowledged_transfers,
-            if outcome.verification_errors.is_empty() {
-                "all present exactly once"
-            } else {
-                "AND THE LEDGER IS INCORRECT"
-            }
-        ));
+        report(&outcome.record_round(fault_kind, outage, fault_kind.description()));
     }
     Ok(outcome)
 }
@@ -247,18 +290,13 @@ impl ChaosRunner {
             stop_flag: Some(&stop),
             sends_read_requests: false,
         };
-        let monitor = OutageMonitor {
-            start: Instant::now(),
-            last_response_us: AtomicU64::new(0),
-            longest_gap_us: AtomicU64::new(0),
-            responses: AtomicU64::new(0),
-        };
+        let monitor = OutageMonitor::new();
         let load_result = std::thread::scope(|scope| {
             let load_thread = scope.spawn(|| drive_load(&cluster, &load, &monitor));
             let injected = monitor
                 .wait_for_responses(RESPONSES_AROUND_EACH_FAULT)
                 .and_then(|()| {
-                    monitor.longest_gap_us.store(0, Ordering::Relaxed);
+                    monitor.reset_longest_gap();
                     let shard = 1 + u32::try_from(self.rng.next_below(u64::from(self.shards))).unwrap_or(0);
                     let (node_processes, rng) = (&mut self.processes, &mut self.rng);
                     FaultInjector { node_processes, sandbox: self.sandbox.as_ref(), cluster: &cluster, rng }
@@ -277,7 +315,7 @@ impl ChaosRunner {
         }
         self.next_batch_number =
             load_result.sent_batches.iter().map(|sent| sent.end).max().unwrap_or(self.next_batch_number);
-        Ok(Duration::from_micros(monitor.longest_gap_us.load(Ordering::Relaxed)))
+        Ok(monitor.longest_gap())
     }
     /// Checks the ledger after a round and returns the problems found. Retries after bit rot, which is
     /// detected and repaired asynchronously.

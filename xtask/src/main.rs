@@ -48,9 +48,9 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
                              runs the golden scripts on three nodes, killing leaders between lines
        cargo xtask sim --mutations
                              injects each known bug and reports how many seeds it took to detect it
-       cargo xtask chaos [--minutes N] [--rounds N] [--seed S] [--shards N]
+       cargo xtask chaos [--minutes N] [--rounds N] [--seed S] [--shards N] [--resharding]
                              kills, pauses and replaces real node processes under load (default: one hour), and verifies
-                             all balances after each round
+                             all balances after each round; --resharding injects each fault during a split or a membership change
        cargo xtask fuzz [--seconds N] [--seed S] [DECODER ...]
                              feeds mutated input to every decoder of external bytes; --coverage guides the search by
                              code coverage (cargo install cargo-fuzz; needs a C++ compiler)

@@ -9,7 +9,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Kills, pauses, partitions and replaces the nodes of a cluster under load, and checks all balances after each round.
 #[derive(Parser, Debug)]
-#[command(after_help = "Examples:\n  fen-chaos --minutes 5\n  fen-chaos --rounds 7 --seed 3 --shards 1")]
+#[command(after_help = "Examples:\n  fen-chaos --minutes 5\n  fen-chaos --rounds 7 --seed 3 --shards 1\n  \
+                        fen-chaos --resharding --rounds 20")]
 struct Options {
     /// No new round starts after this time.
     #[arg(long, default_value_t = 60)]
@@ -20,9 +21,13 @@ struct Options {
     /// The seed of the faults and the payments. Derived from the current time by default.
     #[arg(long)]
     seed: Option<u64>,
-    /// How many shards.
+    /// How many shards the cluster starts with.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=16))]
     shards: u32,
+    /// Inject each fault while an operator splits a shard, cancels a split, moves a replica or a leadership, or adds
+    /// or removes a node.
+    #[arg(long)]
+    resharding: bool,
     /// The `fen` binary. Defaults to the one next to this program.
     #[arg(long, value_name = "FILE")]
     program: Option<PathBuf>,
@@ -49,12 +54,14 @@ fn main() -> ExitCode {
             false
         }
     };
-    println!("seed {seed}, {} shards on 3 nodes, {} minutes", options.shards, options.minutes);
+    let nodes = if options.resharding { "3 to 5" } else { "3" };
+    println!("seed {seed}, {} shards on {nodes} nodes, {} minutes", options.shards, options.minutes);
     let plan = ChaosConfig {
         duration: Duration::from_secs(options.minutes.saturating_mul(60)),
         rounds_max: options.rounds,
         seed,
         shards: options.shards,
+        is_resharding: options.resharding,
         data_dir: options.data,
         is_sandboxed,
     };
@@ -87,5 +94,16 @@ fn print_summary(outcome: &ChaosOutcome, wall_time: Duration, seed: u64) {
     for (fault_kind, stats) in &outcome.fault_stats {
         let outage_ms = stats.longest_outage.as_millis();
         println!("{:>6}  {}; longest outage {outage_ms} ms", stats.count, fault_kind.description());
+    }
+    for (action, stats) in &outcome.action_stats {
+        println!(
+            "{:>6}  {}; {} in progress at the fault",
+            stats.count,
+            action.description(),
+            stats.interrupted
+        );
+    }
+    if outcome.snapshot_reads > 0 {
+        println!("{:>6}  snapshot reads checked", outcome.snapshot_reads);
     }
 }

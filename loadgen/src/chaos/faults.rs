@@ -75,12 +75,22 @@ impl ChaosFault {
         [Self::PartitionLeader, Self::DropLeaderInbound, Self::DropFollowerOutbound, Self::FullDisk];
 
     /// Returns all faults that this environment supports.
-    pub(super) fn all_supported(is_sandboxed: bool) -> impl Iterator<Item = Self> {
+    fn all_supported(is_sandboxed: bool) -> impl Iterator<Item = Self> {
         let clock = Some(Self::ClockAhead).filter(|_| has_faketime());
         Self::FAULTS_WITHOUT_SANDBOX
             .into_iter()
             .chain(clock)
             .chain(Self::FAULTS_NEEDING_SANDBOX.into_iter().filter(move |_| is_sandboxed))
+    }
+
+    /// Removes a random fault from `remaining`, which is refilled when it is empty. Every kind of fault is thus
+    /// injected once before any repeats.
+    pub(super) fn draw(remaining: &mut Vec<Self>, is_sandboxed: bool, rng: &mut ChaosRng) -> Self {
+        if remaining.is_empty() {
+            remaining.extend(Self::all_supported(is_sandboxed));
+        }
+        let position = rng.random_index(remaining.len());
+        remaining.swap_remove(position)
     }
 
     /// Returns a short description of the fault, for the progress output and the summary.
@@ -122,12 +132,38 @@ impl ChaosRng {
         usize::try_from(value).expect("a number below a usize length fits in usize")
     }
 
+    /// Returns a random one of `candidates`, which must not be empty.
+    pub(super) fn choose<T>(&mut self, candidates: impl IntoIterator<Item = T>) -> T {
+        let mut candidates: Vec<T> = candidates.into_iter().collect();
+        let position = self.random_index(candidates.len());
+        candidates.swap_remove(position)
+    }
+
     fn random_duration(&mut self, from_ms: u64, to_ms: u64) -> Duration {
         Duration::from_millis(from_ms + self.next_below(to_ms - from_ms + 1))
     }
 
     pub(super) fn sleep_random_ms(&mut self, from_ms: u64, to_ms: u64) {
         std::thread::sleep(self.random_duration(from_ms, to_ms));
+    }
+}
+
+/// The nodes at which a fault is aimed, by process index.
+pub(super) struct FaultTargets {
+    /// All nodes of the cluster.
+    pub members: Vec<usize>,
+    pub leader_index: usize,
+    pub follower_index: usize,
+    /// The node that is being removed. It cannot be replaced, and need not rejoin after a restart.
+    pub departing_index: Option<usize>,
+    /// Whether every node has a replica of every shard.
+    pub is_placement_fixed: bool,
+}
+
+impl FaultTargets {
+    /// Returns the nodes that may lose their disk.
+    fn replaceable(&self) -> impl Iterator<Item = usize> {
+        self.members.iter().copied().filter(move |index| *index != 0 && Some(*index) != self.departing_index)
     }
 }
 
@@ -152,29 +188,52 @@ impl FaultInjector<'_> {
             LoadError::ChildProcess(format!("leader node {leader} is not part of the local cluster"))
         })?;
         let follower_index = (leader_index + 1 + self.rng.random_index(size - 1)) % size;
-        let others = |index: usize| (0..size).filter(move |other| *other != index);
+        let targets = FaultTargets {
+            members: (0..size).collect(),
+            leader_index,
+            follower_index,
+            departing_index: None,
+            is_placement_fixed: true,
+        };
+        self.inject_on_targets_and_heal(fault_kind, &targets)
+    }
+
+    /// Injects a fault on the given nodes, then heals it.
+    ///
+    /// # Errors
+    /// Same as [`Self::inject_and_heal`].
+    pub(super) fn inject_on_targets_and_heal(
+        &mut self,
+        fault_kind: ChaosFault,
+        targets: &FaultTargets,
+    ) -> LoadResult<()> {
+        let (members, leader_index, follower_index) =
+            (&targets.members, targets.leader_index, targets.follower_index);
+        let others = |index: usize| members.iter().copied().filter(move |other| *other != index);
         let outbound = |index: usize| others(index).map(move |other| (index, other));
         let inbound = |index: usize| others(index).map(move |other| (other, index));
         match fault_kind {
             ChaosFault::KillLeader => self.kill_and_restart(vec![leader_index]),
             ChaosFault::KillFollower => self.kill_and_restart(vec![follower_index]),
-            ChaosFault::KillAll => self.kill_and_restart((0..size).collect()),
+            ChaosFault::KillAll => self.kill_and_restart(members.clone()),
             ChaosFault::PauseLeader => self.pause_nodes(&[leader_index]),
             ChaosFault::PauseFollower => self.pause_nodes(&[follower_index]),
-            ChaosFault::PauseAll => self.pause_nodes(&(0..size).collect::<Vec<_>>()),
-            ChaosFault::RollingRestart => (0..size).try_for_each(|index| self.restart_node(index, &[])),
+            ChaosFault::PauseAll => self.pause_nodes(members),
+            ChaosFault::RollingRestart => {
+                members.iter().try_for_each(|index| self.restart_node(*index, &[], targets))
+            }
             ChaosFault::BusyDisk => self.keep_disk_busy(),
             ChaosFault::ClockAhead => {
-                self.restart_node(follower_index, &CLOCK_HOUR_AHEAD_PREFIX)?;
+                self.restart_node(follower_index, &CLOCK_HOUR_AHEAD_PREFIX, targets)?;
                 self.rng.sleep_random_ms(200, 1_000);
-                self.restart_node(follower_index, &[])
+                self.restart_node(follower_index, &[], targets)
             }
             ChaosFault::ReplaceNode => {
-                let index = 1 + self.rng.random_index(size - 1);
+                let index = self.rng.choose(targets.replaceable());
                 self.discard_and_replace_node(index)
             }
             ChaosFault::BitRot => {
-                let index = 1 + self.rng.random_index(size - 1);
+                let index = self.rng.choose(targets.replaceable());
                 self.inject_bit_rot(index)
             }
             ChaosFault::PartitionLeader => self.cut_links_temporarily(
@@ -216,19 +275,26 @@ impl FaultInjector<'_> {
     }
 
     /// Stops a node gracefully, restarts it with the command prefix `command_prefix`, and waits until it
-    /// knows the leader of each group.
-    fn restart_node(&mut self, index: usize, command_prefix: &[&str]) -> LoadResult<()> {
-        let (shards, _replicas) = self.cluster.shard_and_replica_counts()?;
+    /// knows the leader of each of its groups.
+    fn restart_node(
+        &mut self,
+        index: usize,
+        command_prefix: &[&str],
+        targets: &FaultTargets,
+    ) -> LoadResult<()> {
+        let counts =
+            targets.is_placement_fixed.then(|| self.cluster.shard_and_replica_counts()).transpose()?;
         self.node_processes.stop_node(index);
         self.node_processes.start_node_with_wrapper(index, command_prefix)?;
+        if targets.departing_index == Some(index) {
+            return Ok(());
+        }
         // A client is bound to the runtime on which it is created.
         let client = self.cluster.block_on(async { self.node_processes.client_for_node(index) })?;
         let deadline = Instant::now() + RECOVERY_TIMEOUT;
         loop {
             let status = self.cluster.block_on(client.status());
-            let groups = status.map_or_else(|_| Vec::new(), |status| status.groups);
-            let with_leader = groups.iter().filter(|group| group.group > 0 && group.leader != 0);
-            if with_leader.count() >= usize::try_from(shards).unwrap_or(usize::MAX) {
+            if status.is_ok_and(|status| has_rejoined(&status, counts.map(|(shards, _replicas)| shards))) {
                 return Ok(());
             }
             if Instant::now() > deadline {
@@ -318,6 +384,18 @@ impl FaultInjector<'_> {
         self.rng.sleep_random_ms(1_000, 5_000);
         sandbox.restore_disk()
     }
+}
+
+/// Returns whether a restarted node knows the leaders of `shard_count` shards. Without a count, it must know those
+/// of the directory and of the serving shards that are placed on it.
+fn has_rejoined(status: &wire::StatusReply, shard_count: Option<u32>) -> bool {
+    let groups = &status.groups;
+    if let Some(shard_count) = shard_count {
+        let with_leader = groups.iter().filter(|group| group.group > 0 && group.leader != 0);
+        return with_leader.count() >= usize::try_from(shard_count).unwrap_or(usize::MAX);
+    }
+    let mut hosted = groups.iter().filter(|group| group.slots > 0 && group.wanted.contains(&status.node));
+    groups.iter().any(|group| group.group == 0 && group.leader != 0) && hosted.all(|group| group.leader != 0)
 }
 
 /// The command prefix that runs a program with its clock one hour ahead. Requires the `faketime` package.
