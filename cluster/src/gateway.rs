@@ -105,13 +105,21 @@ pub(crate) struct CallContext {
     allows_replica_reads: bool,
     /// Whether an account lookup must show one point in time across shards.
     wants_consistent_snapshot: bool,
-    /// Whether a transfer lookup is only for transfers between two control accounts.
-    internal_transfers_only: bool,
+    lookup_restriction: Option<LookupRestriction>,
     priority: Priority,
     /// The staleness of the oldest data that a replica returned for this call.
     replica_staleness_ms: AtomicU64,
     /// The leader of the shard that most recently received a write, or 0 if there was none.
     last_write_leader_id: AtomicU64,
+}
+
+/// A restriction on the records that a lookup finds.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum LookupRestriction {
+    /// A transfer lookup is only for transfers between two control accounts.
+    InternalTransfers,
+    /// An account lookup finds one of the bank's own accounts only if every shard has its part.
+    CompleteAccounts,
 }
 
 impl CallContext {
@@ -124,7 +132,7 @@ impl CallContext {
             deadline,
             allows_replica_reads,
             wants_consistent_snapshot: false,
-            internal_transfers_only: false,
+            lookup_restriction: None,
             priority: Priority::Normal,
             replica_staleness_ms,
             last_write_leader_id,
@@ -143,7 +151,11 @@ impl CallContext {
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
         Self {
             wants_consistent_snapshot: read == Some("snapshot"),
-            internal_transfers_only: read == Some("internal"),
+            lookup_restriction: match read {
+                Some("internal") => Some(LookupRestriction::InternalTransfers),
+                Some("complete") => Some(LookupRestriction::CompleteAccounts),
+                _ => None,
+            },
             priority,
             ..call
         }
@@ -165,7 +177,7 @@ impl CallContext {
             deadline: self.deadline,
             allows_replica_reads: false,
             wants_consistent_snapshot: false,
-            internal_transfers_only: false,
+            lookup_restriction: None,
             replica_staleness_ms: AtomicU64::new(0),
             last_write_leader_id: AtomicU64::new(0),
         }

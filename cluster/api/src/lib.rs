@@ -141,6 +141,7 @@ pub const RETRIED_METADATA_KEY: &str = "fen-retried";
 /// - `snapshot`: an account lookup shows one point in time across shards.
 /// - `internal`: a transfer lookup assumes that the ids belong to transfers between two of the bank's control
 ///   accounts, and needs only the shards that store those.
+/// - `complete`: an account lookup finds one of the bank's own accounts only if every shard has its part.
 pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
 
 /// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a second

@@ -1,6 +1,6 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
-use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
+use super::{CallContext, Gateway, LookupRestriction, malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::join::join_all;
@@ -180,17 +180,25 @@ impl Gateway {
             Some(parts) => parts,
             None => self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?,
         };
+        let requires_every_part = call.lookup_restriction == Some(LookupRestriction::CompleteAccounts);
+        let mut incomplete = Vec::new();
         for (indexes, part) in parts {
             if part.found.len() != indexes.len() {
                 return Err(malformed_response());
             }
             for (index, shard_result) in indexes.into_iter().zip(part.found) {
+                if requires_every_part && shard_result.account.is_none() {
+                    incomplete.push(index);
+                }
                 let merged = &mut found[index].account;
                 *merged = match (merged.take(), shard_result.account) {
                     (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
                     (one, other) => one.or(other),
                 };
             }
+        }
+        for index in incomplete {
+            found[index].account = None;
         }
         if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
             let is_in_scope = |account: &wire::Account| scope.allows_ledger_and_product(account.ledger, 0);
@@ -345,10 +353,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         let directory = self.node_context.shard_router.directory();
-        if !call.allows_replica_reads
-            && !call.internal_transfers_only
-            && directory.may_use_clearing_accounts()
-        {
+        let is_internal = call.lookup_restriction == Some(LookupRestriction::InternalTransfers);
+        if !call.allows_replica_reads && !is_internal && directory.may_use_clearing_accounts() {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();
             let found =
@@ -368,7 +374,7 @@ impl Gateway {
             home::owning_slot(&transfer).and_then(|slot| directory.shard_of_slot(slot))
         };
         let shards: Option<BTreeSet<GroupId>> =
-            if call.internal_transfers_only { ids.ids.iter().map(internal_shard).collect() } else { None };
+            if is_internal { ids.ids.iter().map(internal_shard).collect() } else { None };
         let query = ShardQuery::Transfers(ids);
         let responses = match shards {
             Some(shards) => self.query_shards(shards.into_iter().collect(), &query, call).await?,

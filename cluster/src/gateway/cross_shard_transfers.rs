@@ -91,13 +91,17 @@ async fn to_client_views(
     };
     let is_cross_shard = |record: &&Transfer| has_leg(record);
     let leg_ids: Vec<TransferId> = found.iter().flatten().filter(is_cross_shard).map(leg_of).collect();
-    let legs = lookup_records(router, &leg_ids, deadline).await?;
-    let legs: BTreeMap<TransferId, Transfer> = legs.into_iter().flatten().map(|leg| (leg.id, leg)).collect();
+    let legs =
+        search_transfers(router, &leg_ids, is_payer_record, DUPLICATE_ID_LOOKUP_WAIT, deadline).await?;
+    let legs: BTreeMap<TransferId, TransferMatchesByShard> = leg_ids.into_iter().zip(legs).collect();
     let to_client_view = |record: Transfer| {
         if !has_leg(&record) {
             return Some(to_submitted_transfer(&record));
         }
-        legs.get(&leg_of(&record)).map(|leg| merge_with_payee_leg(&record, leg))
+        // Reservations with one id on several shards have legs with one id, but different clearing accounts.
+        let candidates = legs.get(&leg_of(&record))?.values().filter(|leg| is_payer_record(leg));
+        let leg = candidates.min_by_key(|leg| leg.debit_account_id != record.credit_account_id)?;
+        Some(merge_with_payee_leg(&record, leg))
     };
     Ok(found.into_iter().map(|record| record.and_then(to_client_view)).collect())
 }

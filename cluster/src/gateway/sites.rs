@@ -13,7 +13,7 @@ use fen_access::EnforcementMode;
 use fen_api::wire::change::ChangePayload;
 use fen_api::{ErrorCause, RESPONSE_AGE_METADATA_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
-use fen_book::{Transfer, TransferId};
+use fen_book::{AccountId, Transfer, TransferId};
 use std::collections::BTreeMap;
 use tonic::Status;
 
@@ -160,7 +160,8 @@ impl Gateway {
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
         let mut pages = self.start_change_feed(&request)?;
         let mut reply = wire::FailoverLossPage::default();
-        let mut records: BTreeMap<TransferId, Transfer> = BTreeMap::new();
+        // The key includes the accounts, because an id is unique only on its payer's shard.
+        let mut records: BTreeMap<(TransferId, AccountId, AccountId), Transfer> = BTreeMap::new();
         while !reply.is_end
             && records.len() + reply.accounts.len() + reply.expired.len() < LOST_CHANGES_PER_PAGE_MAX
         {
@@ -172,7 +173,8 @@ impl Gateway {
                     Some(ChangePayload::Transfer(record)) => {
                         let record = records::decode_transfer(&record).map_err(ServeError::malformed)?;
                         if let Some(id) = payment_id_of_record(&record) {
-                            records.entry(id).or_insert(record);
+                            let key = (id, record.debit_account_id, record.credit_account_id);
+                            records.entry(key).or_insert(record);
                         }
                     }
                     Some(ChangePayload::Applied(_)) => reply.others += 1,
@@ -182,19 +184,27 @@ impl Gateway {
                 }
             }
         }
-        let ids: Vec<TransferId> = records.keys().copied().collect();
+        let requested: Vec<Transfer> =
+            records.iter().map(|((id, _, _), record)| Transfer { id: *id, ..*record }).collect();
+        let router = &self.node_context.shard_router;
         let resolved =
-            cross_shard_transfers::lookup_transfers(&self.node_context.shard_router, &ids, call.deadline)
-                .await?;
-        let payments = records.into_values().zip(resolved).map(|(record, resolved)| match resolved {
-            // Unlike a lookup, the feed names the client's reservation if a split has carried it over.
-            Some(found) if found.id == record.id => Transfer { pending_id: record.pending_id, ..found },
-            // An undecided payment is returned as stored.
-            other => other.unwrap_or(record),
-        });
-        reply.transfers = payments.map(|payment| records::encode_transfer(&payment)).collect();
+            cross_shard_transfers::lookup_requested_transfers(router, &requested, call.deadline).await?;
+        for (record, resolved) in records.into_values().zip(resolved) {
+            reply.transfers.push(records::encode_transfer(&to_lost_payment(&record, resolved.as_ref())?));
+        }
         Ok(reply)
     }
+}
+
+/// Returns the client's view of a record from the feed, given the result of a lookup of its payment.
+fn to_lost_payment(record: &Transfer, found: Option<&Transfer>) -> Result<Transfer, ServeError> {
+    // Only a record against a clearing account lacks its payee. An undecided payment is returned as stored.
+    let Some(found) = found.filter(|_| is_clearing(record.credit_account_id)) else { return Ok(*record) };
+    if found.debit_account_id != record.debit_account_id {
+        return Err(ServeError::incomplete("the payer's shard did not respond to a lookup in time"));
+    }
+    // Unlike a lookup, the feed names the client's reservation if a split has carried it over.
+    Ok(if found.id == record.id { Transfer { pending_id: record.pending_id, ..*found } } else { *found })
 }
 
 /// Returns the id of the payment that a record belongs to, or `None` for the payee shard's record of a

@@ -6,12 +6,14 @@ use crate::nodes::{Nodes, wait_until};
 use fen_api::{Client, ClientOptions};
 use fen_cluster::local::LocalClusterLayout;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 use std::process::Output;
 
 const PRIMARY_NODE: u64 = 1;
 const STANDBY_NODE: u64 = 9;
+const BANK_ACCOUNT: u128 = (u128::MAX << 64) | 0x7;
 const CLUSTER_ID: &str = "00000000000000000000000000c0ffee";
 
 fn edit_config(nodes: &Nodes, node: u64, edit: impl FnOnce(String) -> String) {
@@ -143,6 +145,27 @@ impl PrimaryAndStandbySites {
         self.nodes.run_ok(&["cluster", "follow", "north.toml"]);
         self.nodes.start(STANDBY_NODE);
     }
+
+    /// Returns two sites that both serve and share no further writes. Accounts 1 and 2 are on different shards.
+    async fn diverged_with_two_shards() -> Self {
+        let mut sites = Self::new().await;
+        sites.succeed(PRIMARY_NODE, &["cluster", "add-shard", "--nodes", "1"]);
+        sites.succeed(PRIMARY_NODE, &["cluster", "backup", "backup"]);
+        sites.await_archived().await;
+        sites.copy("archive", "copy");
+        sites.follow("copy");
+        sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND);
+        sites
+    }
+
+    /// Fences the primary, and returns the exit code and the report of `--lost`.
+    fn list_lost(&self) -> (Option<i32>, Value) {
+        let successor = self.address(STANDBY_NODE);
+        let output =
+            self.run(PRIMARY_NODE, &[&FENCE_COMMAND[..], &["--lost", "--successor", &successor]].concat());
+        let lost = serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("{}", stderr(&output)));
+        (output.status.code(), lost)
+    }
 }
 
 const FENCE_COMMAND: [&str; 4] = ["cluster", "fence", "--confirm", CLUSTER_ID];
@@ -249,26 +272,69 @@ async fn fence_unseen_by_primary_is_unconfirmed_and_lost_records_are_classified(
 }
 
 #[tokio::test]
-async fn bank_account_is_listed_as_lost_even_if_the_successor_finds_it() {
-    let mut sites = PrimaryAndStandbySites::new().await;
-    sites.copy("archive", "copy");
-    sites.follow("copy");
-    sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND);
-    // A lookup has the same result whether one shard of the successor has its part of the bank's account, or all do.
-    let bank_account = ((u128::MAX << 64) | 0x7).to_string();
-    let accounts = [bank_account.as_str(), "3"].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
+async fn bank_account_is_listed_as_lost_until_every_shard_has_its_part() {
+    let sites = PrimaryAndStandbySites::diverged_with_two_shards().await;
+    let id = BANK_ACCOUNT.to_string();
+    let account = json!({"id": id, "ledger": 156, "code": 1});
+    let open = json!({"op": "create_accounts", "events": [account]});
+    sites.exec(PRIMARY_NODE, &open);
+    // The shard of account 4 rejects its part, because its batch starts with an imported event.
+    let imported = json!({"id": 4, "ledger": 156, "code": 1, "flags": ["imported"], "timestamp": 1});
+    sites.exec(STANDBY_NODE, &json!({"op": "create_accounts", "events": [imported, account]}));
+    let found = sites.exec(STANDBY_NODE, &json!({"op": "lookup_accounts", "ids": [id]}));
+    assert!(found.contains(&id), "{found}");
+
+    let (code, lost) = sites.list_lost();
+    assert_eq!((code, &lost["accounts"]), (Some(1), &json!([id])), "{lost}");
+    sites.exec(STANDBY_NODE, &open);
+    let (code, lost) = sites.list_lost();
+    assert_eq!((code, &lost["accounts"]), (Some(0), &json!([])), "{lost}");
+}
+
+#[tokio::test]
+async fn transfers_with_one_id_on_two_shards_are_each_listed_until_resubmitted() {
+    let sites = PrimaryAndStandbySites::diverged_with_two_shards().await;
+    let bank = BANK_ACCOUNT.to_string();
     for node in [PRIMARY_NODE, STANDBY_NODE] {
-        let response = sites.exec(node, &json!({"op": "create_accounts", "events": accounts}));
-        assert_eq!(response.matches("\"created\"").count(), 2, "{response}");
+        let account = json!({"id": bank, "ledger": 156, "code": 1});
+        sites.exec(node, &json!({"op": "create_accounts", "events": [account]}));
+    }
+    // Each transfer is an id, a payer and a payee. Those with id 30 are cross-shard reservations.
+    let bank = bank.as_str();
+    let transfers = [
+        ["10", "1", bank],
+        ["10", "2", bank],
+        ["20", bank, "2"],
+        ["20", bank, "1"],
+        ["30", "1", "2"],
+        ["30", "2", "1"],
+    ];
+    let submit = |node: u64, [id, payer, payee]: [&str; 3]| {
+        let flags = if id == "30" { json!(["pending"]) } else { json!([]) };
+        let event = json!({
+            "id": id, "debit_account_id": payer, "credit_account_id": payee, "amount": 1, "ledger": 156, "code": 1,
+            "flags": flags,
+        });
+        let response = sites.exec(node, &json!({"op": "create_transfers", "events": [event]}));
+        assert!(response.contains("\"created\""), "{response}");
+    };
+    for transfer in transfers {
+        submit(PRIMARY_NODE, transfer);
     }
 
-    let output = sites.run(
-        PRIMARY_NODE,
-        &[&FENCE_COMMAND[..], &["--lost", "--successor", &sites.address(STANDBY_NODE)]].concat(),
-    );
-    assert_eq!(output.status.code(), Some(1), "{}", stderr(&output));
-    let lost: Value = serde_json::from_slice(&output.stdout).unwrap();
-    assert_eq!(lost["accounts"], json!([bank_account]));
+    for (resubmitted, transfer) in transfers.into_iter().enumerate() {
+        let (code, lost) = sites.list_lost();
+        let records =
+            ["payments", "reservations"].into_iter().flat_map(|list| lost[list].as_array().unwrap());
+        let fields = ["id", "debit_account_id", "credit_account_id"];
+        let listed: BTreeSet<[&str; 3]> =
+            records.map(|record| fields.map(|field| record[field].as_str().unwrap())).collect();
+        let expected: BTreeSet<[&str; 3]> = transfers[resubmitted..].iter().copied().collect();
+        assert_eq!((code, listed), (Some(1), expected));
+        submit(STANDBY_NODE, transfer);
+    }
+    let (code, lost) = sites.list_lost();
+    assert_eq!(code, Some(0), "{lost}");
 }
 
 #[tokio::test]

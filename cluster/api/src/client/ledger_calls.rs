@@ -126,12 +126,24 @@ impl Client {
     /// Returns the current state of the accounts.
     pub async fn lookup_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
-        let found = call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?.found;
-        found
-            .iter()
-            .map(|found| found.account.as_ref().map(records::decode_account).transpose())
-            .collect::<Result<_, _>>()
-            .map_err(|_| ClientError::Garbled("invalid account record"))
+        decode_found_accounts(&call!(self.call_with_retry, new_ledger_client.lookup_accounts(message)).await?)
+    }
+
+    /// Like [`Self::lookup_accounts`], but finds one of the bank's own accounts only if every shard has its part. Nodes
+    /// of release 0.3.0 and earlier find it if any shard does, and so does a client that uses snapshot reads.
+    pub async fn lookup_complete_accounts(
+        &self,
+        ids: &[AccountId],
+    ) -> Result<Vec<Option<Account>>, ClientError> {
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        let send = |connection| {
+            let mut request = Request::new(message.clone());
+            request
+                .metadata_mut()
+                .insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static("complete"));
+            async move { new_ledger_client(connection).lookup_accounts(request).await }
+        };
+        decode_found_accounts(&self.call_with_retry(send).await?)
     }
 
     /// Returns the transfers with these ids.
@@ -239,6 +251,12 @@ impl BatchSender for Client {
 
 pub(crate) fn id_to_wire(id: u128) -> wire::Uint128 {
     records::u128_to_wire(id).unwrap_or_default()
+}
+
+fn decode_found_accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, ClientError> {
+    let decode = |found: &wire::FoundAccount| found.account.as_ref().map(records::decode_account).transpose();
+    let accounts: Result<Vec<_>, _> = message.found.iter().map(decode).collect();
+    accounts.map_err(|_| ClientError::Garbled("invalid account record"))
 }
 
 pub(crate) fn decode_found_transfers(

@@ -9,9 +9,12 @@ use crate::print::{count, currency, plural, unsigned_money};
 use fen_api::{Client, records};
 use fen_book::clearing::{Step, is_clearing, step_id};
 use fen_book::home::{Home, home};
-use fen_book::{Account, AccountId, Transfer, TransferFlags, TransferId};
+use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_cluster::backup::RestorePoint;
+use fen_ledger::search::Bounds;
+use fen_ledger::{Period, TransferSearch};
 use serde_json::{Value, json};
+use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
@@ -64,6 +67,28 @@ impl LostRecordKind {
     }
 }
 
+/// Identifies a transfer in a cluster. Its id alone is unique only on its payer's shard.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+struct TransferKey {
+    id: TransferId,
+    payer: AccountId,
+    /// The payee if the bank pays, because the transfer is then on the payee's shard.
+    payee_of_bank: Option<AccountId>,
+}
+
+impl TransferKey {
+    fn of(record: &Transfer) -> Self {
+        let payer = record.debit_account_id;
+        let payee_of_bank = (home(payer) == Home::Everywhere).then_some(record.credit_account_id);
+        Self { id: record.id, payer, payee_of_bank }
+    }
+
+    /// Returns the key of the reservation that a post or void ends. Their records have the reservation's accounts.
+    fn of_reservation(record: &Transfer) -> Self {
+        Self { id: record.pending_id, ..Self::of(record) }
+    }
+}
+
 /// Everything that the successor lacks.
 #[derive(Default)]
 struct LostRecords {
@@ -93,8 +118,7 @@ pub(super) async fn list_lost_records(
 impl LostRecords {
     async fn fetch(client: &Client, successor: &Client, feed: &str) -> Result<Self, Failure> {
         let (mut position, mut lost) = (feed.to_owned(), Self::default());
-        let (mut missing, mut expired, mut seen_accounts) =
-            (BTreeMap::new(), BTreeSet::new(), BTreeSet::new());
+        let (mut missing, mut expired, mut seen_accounts) = (BTreeMap::new(), Vec::new(), BTreeSet::new());
         loop {
             let page = client.list_lost_records(&position).await.map_err(client_failure)?;
             let transfers =
@@ -104,22 +128,25 @@ impl LostRecords {
             if !transfers.is_empty() {
                 let ids: Vec<_> = transfers.iter().map(|transfer| transfer.id).collect();
                 let found = successor.lookup_transfers(&ids).await.map_err(client_failure)?;
-                let absent = transfers.into_iter().zip(found).filter(|(_, found)| found.is_none());
-                missing.extend(absent.map(|(transfer, _)| (transfer.id, transfer)));
+                for (transfer, found) in transfers.into_iter().zip(found) {
+                    let key = TransferKey::of(&transfer);
+                    if !has_transfer(successor, key, found.as_ref().map(TransferKey::of)).await? {
+                        missing.insert(key, transfer);
+                    }
+                }
             }
             let opened = page.accounts.iter().map(|id| AccountId::new(records::u128_from_wire(Some(*id))));
             let opened = accounts_to_reopen(opened, &mut seen_accounts);
             if !opened.is_empty() {
-                let found = successor.lookup_accounts(&opened).await.map_err(client_failure)?;
-                let looked_up = opened.into_iter().zip(found);
+                let found = successor.lookup_complete_accounts(&opened).await.map_err(client_failure)?;
                 lost.accounts.extend(
-                    looked_up.filter(|(id, found)| may_be_missing(*id, found.as_ref())).map(|(id, _)| id),
+                    opened.into_iter().zip(found).filter(|(_, found)| found.is_none()).map(|(id, _)| id),
                 );
             }
             expired.extend(page.expired.iter().map(|id| TransferId::new(records::u128_from_wire(Some(*id)))));
             lost.other_command_count += page.others;
             if page.is_end {
-                lost.classify_missing_transfers(missing, expired);
+                lost.classify_missing_transfers(missing, &expired);
                 return Ok(lost);
             }
             position = page.position;
@@ -128,23 +155,27 @@ impl LostRecords {
 
     fn classify_missing_transfers(
         &mut self,
-        mut missing: BTreeMap<TransferId, Transfer>,
-        expired: BTreeSet<TransferId>,
+        mut missing: BTreeMap<TransferKey, Transfer>,
+        expired: &[TransferId],
     ) {
         let expired = omit_shard_split_transfers(&mut missing, expired);
         let is_void = |record: &&Transfer| record.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
-        let voided = missing.values().filter(is_void).map(|void| void.pending_id);
-        let cancelled: BTreeSet<TransferId> =
-            voided.chain(expired).filter(|id| missing.contains_key(id)).collect();
-        let remains =
-            |record: &Transfer| !cancelled.contains(&record.id) && !cancelled.contains(&record.pending_id);
+        let voided = missing.values().filter(is_void).map(TransferKey::of_reservation);
+        let cancelled: BTreeSet<TransferKey> = voided
+            .filter(|key| missing.contains_key(key))
+            .chain(expired_reservations(&missing, &expired))
+            .collect();
+        let remains = |record: &Transfer| {
+            !cancelled.contains(&TransferKey::of(record))
+                && !cancelled.contains(&TransferKey::of_reservation(record))
+        };
         self.transfers = missing
             .into_values()
             .filter(remains)
             .map(|record| (LostRecordKind::from_transfer(&record), record))
             .collect();
         self.transfers.sort_by_key(|(_, record)| record.timestamp);
-        self.cancelled_reservations = cancelled.into_iter().collect();
+        self.cancelled_reservations = cancelled.into_iter().map(|key| key.id).collect();
     }
 
     fn transfers_of_kinds<'a>(
@@ -221,28 +252,62 @@ fn accounts_to_reopen(
     opened.into_iter().filter(|id| !is_clearing(*id) && seen.insert(*id)).collect()
 }
 
-/// Returns whether the successor may lack an account whose opening it did not replicate. A lookup finds one of the bank's
-/// own accounts if any shard has its part, so it cannot show that every shard does. Opening it again adds the missing parts.
-fn may_be_missing(id: AccountId, on_successor: Option<&Account>) -> bool {
-    on_successor.is_none() || home(id) == Home::Everywhere
+/// Returns whether the successor has a transfer, given the one that a lookup of its id found there.
+async fn has_transfer(
+    successor: &Client,
+    key: TransferKey,
+    found: Option<TransferKey>,
+) -> Result<bool, Failure> {
+    if found.is_none_or(|found| found == key) {
+        return Ok(found.is_some());
+    }
+    // A lookup returns one transfer with an id, and a search returns all.
+    let search = TransferSearch { id: Bounds::only(key.id), ..TransferSearch::default() };
+    let (matches, _next) =
+        successor.search_transfers(&search, &Period::All, "").await.map_err(client_failure)?;
+    let is_present = matches.transfers.iter().any(|transfer| TransferKey::of(transfer) == key);
+    match matches.faults.first() {
+        Some(error) if !is_present => {
+            Err(Failure::unreachable(format!("cannot search the successor for transfer {}: {error}", key.id)))
+        }
+        Some(_) | None => Ok(is_present),
+    }
+}
+
+/// Returns the lost reservations that expired. An expiry is reported by id alone, so each one is attributed to the
+/// reservation with that id that was neither posted nor voided and had the earliest deadline.
+fn expired_reservations(
+    missing: &BTreeMap<TransferKey, Transfer>,
+    expired: &[TransferId],
+) -> Vec<TransferKey> {
+    let ended: BTreeSet<TransferKey> = missing.values().map(TransferKey::of_reservation).collect();
+    let mut candidates: Vec<(&TransferKey, &Transfer)> =
+        missing.iter().filter(|(key, record)| !record.timeout.is_zero() && !ended.contains(*key)).collect();
+    candidates.sort_by_key(|(_, record)| Reverse(record.timestamp.checked_after(record.timeout)));
+    let mut latest_first: BTreeMap<TransferId, Vec<TransferKey>> = BTreeMap::new();
+    for (key, _) in candidates {
+        latest_first.entry(key.id).or_default().push(*key);
+    }
+    expired.iter().filter_map(|id| latest_first.get_mut(id)?.pop()).collect()
 }
 
 /// A shard split voids a reservation between customers that it separates, and holds the amount again under a derived id. Removes both
 /// steps, and makes what ended such a hold refer to the client's reservation. Returns `expired` with the same correction.
 fn omit_shard_split_transfers(
-    missing: &mut BTreeMap<TransferId, Transfer>,
-    expired: BTreeSet<TransferId>,
+    missing: &mut BTreeMap<TransferKey, Transfer>,
+    expired: &[TransferId],
 ) -> Vec<TransferId> {
     let is_release = |record: &Transfer| record.id == step_id(record.pending_id, Step::Release);
     let releases = missing.values().filter(|record| is_release(record));
+    // A hold's id is a hash of its original's id, so the payer is not needed to find the original.
     let originals: BTreeMap<TransferId, TransferId> =
         releases.map(|release| (step_id(release.pending_id, Step::Hold), release.pending_id)).collect();
-    missing.retain(|id, record| !is_release(record) && !originals.contains_key(id));
+    missing.retain(|key, record| !is_release(record) && !originals.contains_key(&key.id));
     let original = |id: TransferId| originals.get(&id).copied().unwrap_or(id);
     for record in missing.values_mut() {
         record.pending_id = original(record.pending_id);
     }
-    expired.into_iter().map(original).collect()
+    expired.iter().copied().map(original).collect()
 }
 
 fn flag_names(record: &Transfer) -> Vec<&'static str> {
@@ -300,7 +365,7 @@ fn record_text(kind: LostRecordKind, record: &Transfer) -> String {
 mod tests {
     use super::*;
     use fen_book::clearing::clearing_account;
-    use fen_book::{Code, LedgerCode, Timestamp};
+    use fen_book::{Code, LedgerCode, TimeoutSeconds, Timestamp};
 
     const PENDING: TransferFlags = TransferFlags::PENDING;
     const POST: TransferFlags = TransferFlags::POST_PENDING_TRANSFER;
@@ -320,14 +385,12 @@ mod tests {
         records: &[Transfer],
         expired: &[u128],
     ) -> (Vec<(LostRecordKind, u128)>, LostRecords) {
-        let stamped = (1..)
-            .zip(records)
-            .map(|(time, record)| (record.id, Transfer { timestamp: Timestamp::new(time), ..*record }));
+        let stamped = (1..).zip(records).map(|(time, record)| {
+            (TransferKey::of(record), Transfer { timestamp: Timestamp::new(time), ..*record })
+        });
         let mut lost = LostRecords::default();
-        lost.classify_missing_transfers(
-            stamped.collect(),
-            expired.iter().copied().map(TransferId::new).collect(),
-        );
+        let expired: Vec<TransferId> = expired.iter().copied().map(TransferId::new).collect();
+        lost.classify_missing_transfers(stamped.collect(), &expired);
         (lost.transfers.iter().map(|(kind, record)| (*kind, record.id.get())).collect(), lost)
     }
 
@@ -337,7 +400,7 @@ mod tests {
         let records = [
             sample_transfer(1, PENDING, 0),
             sample_transfer(2, VOID, 1),
-            sample_transfer(3, PENDING, 0),
+            Transfer { timeout: TimeoutSeconds::new(1), ..sample_transfer(3, PENDING, 0) },
             sample_transfer(9, PENDING, 0),
             sample_transfer(4, POST, 9),
             sample_transfer(5, VOID, 77),
@@ -360,6 +423,49 @@ mod tests {
         assert_eq!(json["payments"].as_array().unwrap().len(), 2);
         assert_eq!(json["payments"][0]["flags"], json!(["post_pending_transfer"]));
         assert!(lost.to_text().contains("2 payments were lost"));
+    }
+
+    #[test]
+    fn a_void_an_expiry_or_a_split_affects_only_its_own_payers_reservation() {
+        let step = |step| step_id(TransferId::new(1), step).get();
+        let paid_by = |payer, id, flags, pending_id| Transfer {
+            debit_account_id: AccountId::new(payer),
+            ..sample_transfer(id, flags, pending_id)
+        };
+        let timed = |payer, seconds| Transfer {
+            timeout: TimeoutSeconds::new(seconds),
+            ..paid_by(payer, 1, PENDING, 0)
+        };
+        let records = [
+            // Carried over by a split, and then posted.
+            timed(11, 1),
+            paid_by(11, step(Step::Release), VOID, 1),
+            paid_by(11, step(Step::Hold), PENDING, 0),
+            paid_by(11, 2, POST, step(Step::Hold)),
+            // Voided.
+            timed(12, 1),
+            paid_by(12, 2, VOID, 1),
+            // Open, expired, open without a timeout, and a payment.
+            timed(13, 60),
+            timed(14, 2),
+            timed(15, 0),
+            paid_by(16, 1, TransferFlags::NONE, 0),
+            // The void of a reservation that the successor has.
+            paid_by(17, 2, VOID, 1),
+        ];
+        let (_, lost) = classify_in_commit_order(&records, &[1]);
+        let listed: Vec<_> =
+            lost.transfers.iter().map(|(kind, record)| (*kind, record.debit_account_id.get())).collect();
+        let expected = [
+            (LostRecordKind::Reservation, 11),
+            (LostRecordKind::ReservationPost, 11),
+            (LostRecordKind::Reservation, 13),
+            (LostRecordKind::Reservation, 15),
+            (LostRecordKind::Payment, 16),
+            (LostRecordKind::ReservationVoid, 17),
+        ];
+        assert_eq!(listed, expected);
+        assert_eq!(lost.cancelled_reservations, [TransferId::new(1); 2]);
     }
 
     #[test]
