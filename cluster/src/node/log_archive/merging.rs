@@ -7,16 +7,18 @@
 //! **Invariants.** A merged file is complete and durable before the files that it replaces are removed, and a
 //! reader of one of those finds its entries in the merged file ([`read`]). Several nodes may perform the same
 //! merge, because a file's name determines its contents. A corrupt file and its neighbours are left
-//! unchanged.
+//! unchanged. Merges run concurrently with each other and with the archiver, so each has its own temporary files.
+//! The merge of a full bucket removes those that crashes have left.
 
 use super::boundaries::{ARCHIVE_FILE_BYTES_MAX, ENTRIES_PER_ARCHIVE_BLOCK};
 use super::chain::{HashLinkedEntries, VerifiedLogChain, entry_digest};
-use super::file_ops::{read_file, remove};
+use super::file_ops::{list_directory, read_file, remove};
 use super::{LogArchiveCatalogue, from_archive_entry, group_dir, range_file_path};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{
     self as files, ArchiveError, ArchivedLogEntry, LogOwner, LogRange, range_directory,
 };
+use std::path::Path;
 
 pub(super) fn completes_block(file: &LogRange) -> bool {
     (file.last_index + 1).is_multiple_of(ENTRIES_PER_ARCHIVE_BLOCK)
@@ -31,13 +33,18 @@ pub(super) fn merge_completed_block_or_bucket(
     disk: &dyn Disk,
     owner: LogOwner,
     last: &LogRange,
-    writer: u64,
+    node: u64,
 ) -> Result<(), ArchiveError> {
     if !completes_block(last) {
         return Ok(());
     }
     let (next, bucket) = (last.last_index + 1, range_directory(last.first_index));
     let first = if completes_bucket(last) { 0 } else { next - ENTRIES_PER_ARCHIVE_BLOCK };
+    if completes_bucket(last) {
+        remove_temporary_files(disk, &group_dir(owner).join(&bucket))?;
+    }
+    // The merges of a block and of its bucket can write the same file at the same time.
+    let writer = node.wrapping_add(next << 32);
     let catalogue = LogArchiveCatalogue::open(disk, owner)?;
     let is_candidate = |range: &&LogRange| {
         range_directory(range.first_index) == bucket && range.first_index >= first && range.last_index < next
@@ -60,6 +67,17 @@ pub(super) fn merge_completed_block_or_bucket(
         };
         for range in catalogue.ranges().iter().filter(is_replaced) {
             remove(disk, &range_file_path(owner, range))?;
+        }
+    }
+    Ok(())
+}
+
+/// Removes the temporary files of a full bucket. A write that is still in progress fails, which is harmless because
+/// its entries are already in the bucket.
+fn remove_temporary_files(disk: &dyn Disk, bucket: &Path) -> Result<(), ArchiveError> {
+    for name in list_directory(disk, bucket)? {
+        if name.starts_with("draft-") {
+            remove(disk, &bucket.join(name))?;
         }
     }
     Ok(())
@@ -159,7 +177,9 @@ pub(crate) fn read(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_store::disk::MemoryDisk;
+    use fen_store::disk::{DiskCallKind, File, InjectedFault, InjectedFaultEffect, MemoryDisk};
+    use std::io;
+    use std::sync::Arc;
 
     const SAMPLE_LOG_OWNER: LogOwner = LogOwner { cluster: 7, group: 2 };
 
@@ -238,5 +258,88 @@ mod tests {
         assert!(disk.flip_bit(&path, 200, 1));
         merge_completed_block_or_bucket(&disk, SAMPLE_LOG_OWNER, blocks.last().unwrap(), 1).unwrap();
         assert_eq!(index_ranges(&disk), [(1 << 16, (2 << 16) - 1)]);
+    }
+
+    /// A disk on which another task runs just before each rename.
+    struct InterleavingDisk<'a> {
+        disk: &'a MemoryDisk,
+        before_rename: &'a (dyn Fn() + Sync),
+    }
+
+    impl Disk for InterleavingDisk<'_> {
+        fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+            self.disk.open(path)
+        }
+
+        fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+            self.disk.create(path)
+        }
+
+        fn create_dir(&self, path: &Path) -> io::Result<()> {
+            self.disk.create_dir(path)
+        }
+
+        fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
+            self.disk.list(directory)
+        }
+
+        fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+            (self.before_rename)();
+            self.disk.rename(from, to)
+        }
+
+        fn remove(&self, path: &Path) -> io::Result<()> {
+            self.disk.remove(path)
+        }
+
+        fn sync_dir(&self, directory: &Path) -> io::Result<()> {
+            self.disk.sync_dir(directory)
+        }
+    }
+
+    /// Runs a write and stops it before it renames its temporary file.
+    fn interrupt_write(disk: &MemoryDisk, write: impl FnOnce() -> Result<(), ArchiveError>) {
+        disk.inject_fault(InjectedFault {
+            call_kind: Some(DiskCallKind::Sync),
+            calls_before_fault: 0,
+            effect: InjectedFaultEffect::Halt,
+        });
+        write().unwrap_err();
+        disk.simulate_process_kill();
+    }
+
+    #[test]
+    fn merge_does_not_rename_the_temporary_file_of_another_write() {
+        let end = ENTRIES_PER_ARCHIVE_BLOCK;
+        // The same node writes the next file, or the merged one.
+        for (first_index, last_index) in [(end, end), (1, end - 1)] {
+            let disk = MemoryDisk::new();
+            let small = write_sample_files(&disk, (1, end), 2_000);
+            let other = LogRange { first_index, last_index, latest_log_time: 0, file_bytes: 0 };
+            let path = range_file_path(SAMPLE_LOG_OWNER, &other);
+            let start_write =
+                || interrupt_write(&disk, || files::write_file_atomically(&disk, &path, b"partial", 1));
+            let shared = InterleavingDisk { disk: &disk, before_rename: &start_write };
+            merge_completed_block_or_bucket(&shared, SAMPLE_LOG_OWNER, small.last().unwrap(), 1).unwrap();
+            assert_eq!(index_ranges(&disk), [(1, end - 1)]);
+            assert_eq!(read(&disk, SAMPLE_LOG_OWNER, &small[0]).unwrap().entries.len(), 2_000);
+        }
+    }
+
+    #[test]
+    fn bucket_merge_removes_the_temporary_files_of_crashed_and_running_merges() {
+        let disk = MemoryDisk::new();
+        let halves = write_sample_files(&disk, (1 << 16, 2 << 16), 2_048);
+        let merge_at = |disk: &dyn Disk, file: usize| {
+            merge_completed_block_or_bucket(disk, SAMPLE_LOG_OWNER, &halves[file], 1)
+        };
+        let names = || disk.list(&group_dir(SAMPLE_LOG_OWNER).join(range_directory(1 << 16))).unwrap();
+        interrupt_write(&disk, || merge_at(&disk, 1));
+        assert_eq!(names().len(), halves.len() + 1);
+
+        let merge_bucket = || merge_at(&disk, halves.len() - 1).unwrap();
+        merge_at(&InterleavingDisk { disk: &disk, before_rename: &merge_bucket }, 3).unwrap_err();
+        assert_eq!(index_ranges(&disk), [(1 << 16, (2 << 16) - 1)]);
+        assert_eq!(names().len(), 1);
     }
 }

@@ -297,13 +297,15 @@ fn io_error_at(path: &Path) -> impl Fn(io::Error) -> ArchiveError {
     move |source| ArchiveError::Io { file: file.clone(), source }
 }
 
-/// Writes a file atomically and durably. `writer` keeps the temporary files of different nodes distinct.
+/// Writes a file atomically and durably, through a temporary file `draft-<number>` in the same directory. The number
+/// depends on the file's name and on `writer`, so only concurrent writers of the same file need different `writer`
+/// numbers. Repeating an interrupted write removes its temporary file.
 ///
 /// Mounted object storage cannot rename. There the file is written under its final name, which such storage
 /// exposes only once the file is complete.
 ///
 /// # Errors
-/// Returns an error if an I/O operation fails.
+/// Returns an error if an I/O operation fails, or if the temporary file is removed during the write.
 pub fn write_file_atomically(
     disk: &dyn Disk,
     path: &Path,
@@ -312,6 +314,8 @@ pub fn write_file_atomically(
 ) -> Result<(), ArchiveError> {
     let to_error = io_error_at(path);
     let directory = path.parent().unwrap_or(Path::new(""));
+    let name_hash = crc32c::crc32c(path.file_name().unwrap_or_default().as_encoded_bytes());
+    let writer = writer.wrapping_add(u64::from(name_hash) << 32);
     let temp_path = directory.join(format!("draft-{writer}"));
     match disk.remove(&temp_path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(to_error(error)),
@@ -324,6 +328,8 @@ pub fn write_file_atomically(
         drop(file);
         match disk.rename(&temp_path, path) {
             Ok(()) => disk.sync_dir(directory),
+            // A cleanup has removed the temporary file. This storage can rename, so a write in place is not atomic.
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Err(error),
             Err(rename_error) => {
                 // If writing in place fails too, the cause is something else, and the rename hit it first.
                 write_in_place(disk, path, bytes).map_err(|_| rename_error)?;
@@ -332,7 +338,7 @@ pub fn write_file_atomically(
             }
         }
     };
-    write().map_err(to_error)
+    write().inspect_err(|_| drop(disk.remove(&temp_path))).map_err(to_error)
 }
 
 /// Writes a file under its final name, replacing a truncated one.
@@ -551,5 +557,31 @@ mod tests {
                 assert_eq!(decode(SAMPLE_OWNER, &read(&disk, path).unwrap(), "file").unwrap().0, range);
             }
         }
+    }
+
+    #[test]
+    fn writes_of_different_files_do_not_share_a_temporary_file() {
+        let disk = MemoryDisk::new();
+        let names = || disk.list(Path::new("")).unwrap();
+        let fail_sync = |effect| {
+            disk.inject_fault(InjectedFault {
+                call_kind: Some(DiskCallKind::Sync),
+                calls_before_fault: 0,
+                effect,
+            });
+        };
+        fail_sync(InjectedFaultEffect::Halt);
+        write_file_atomically(&disk, Path::new("fence"), b"first", 1).unwrap_err();
+        disk.simulate_process_kill();
+        let draft = names().pop().unwrap();
+        draft.strip_prefix("draft-").unwrap().parse::<u64>().unwrap();
+
+        write_file_atomically(&disk, Path::new("stopped"), b"second", 1).unwrap();
+        assert_eq!(read(&disk, Path::new(&draft)).unwrap(), b"first");
+        write_file_atomically(&disk, Path::new("fence"), b"first", 1).unwrap();
+        assert_eq!(names(), ["fence", "stopped"], "a repeated write removes the temporary file");
+        fail_sync(InjectedFaultEffect::Fail);
+        write_file_atomically(&disk, Path::new("other"), b"third", 1).unwrap_err();
+        assert_eq!(names(), ["fence", "stopped"], "a failed write removes its temporary file");
     }
 }
