@@ -28,6 +28,8 @@ pub(crate) struct ArchivePosition {
 #[derive(Clone, Default, Debug)]
 pub(crate) struct LogArchiveCatalogue {
     archived_ranges: Vec<LogRange>,
+    /// The last bucket that existed before the scan. Only the earlier ones were full when they were scanned.
+    open_bucket: u64,
     /// Error messages for the files that cannot be read.
     pub(crate) corrupt_file_errors: Vec<String>,
 }
@@ -80,11 +82,13 @@ impl LogArchiveCatalogue {
             latest_log_time,
             file_bytes,
         };
+        let buckets = list_bucket_names(disk, &directory)?;
         let mut catalogue = Self {
             archived_ranges: full.into_iter().map(to_range).collect(),
+            open_bucket: buckets.iter().filter_map(|bucket| bucket.parse::<u64>().ok()).max().unwrap_or(0),
             corrupt_file_errors: Vec::new(),
         };
-        for bucket in list_bucket_names(disk, &directory)? {
+        for bucket in buckets {
             if bucket.parse().is_ok_and(|number: u64| number >= open_bucket) {
                 catalogue.scan_bucket(disk, &directory.join(bucket), owner)?;
             }
@@ -112,16 +116,13 @@ impl LogArchiveCatalogue {
         Ok(())
     }
 
-    /// Writes the catalogue of the full buckets.
+    /// Writes the catalogue of the buckets that were full when it was opened.
     pub(crate) fn write(&self, disk: &dyn Disk, owner: LogOwner, writer: u64) -> Result<(), ArchiveError> {
         let directory = group_dir(owner);
-        let open_bucket =
-            list_bucket_names(disk, &directory)?.iter().filter_map(|bucket| bucket.parse().ok()).max();
-        let open_bucket: u64 = open_bucket.unwrap_or(0);
-        let is_full = |range: &&LogRange| bucket_number(range.first_index) < open_bucket;
+        let is_full = |range: &&LogRange| bucket_number(range.first_index) < self.open_bucket;
         let full = self.archived_ranges.iter().filter(is_full);
         let full: FullArchiveBuckets = (
-            open_bucket,
+            self.open_bucket,
             full.map(|range| (range.first_index, range.last_index, range.latest_log_time, range.file_bytes))
                 .collect(),
         );
@@ -297,6 +298,22 @@ mod tests {
         assert!(
             catalogue.ranges().is_empty()
                 && catalogue.corrupt_file_errors[0].contains("header checksum does not match")
+        );
+    }
+
+    #[test]
+    fn stale_catalogue_does_not_hide_files_written_after_its_scan() {
+        let disk = MemoryDisk::new();
+        write_range(&disk, 65_510, 65_519);
+        write_range(&disk, 65_520, 65_529);
+        let mut stale = LogArchiveCatalogue::open(&disk, TEST_CLUSTER_AND_GROUP).unwrap();
+        // The archiver fills the bucket and starts the next one.
+        write_range(&disk, 65_530, 65_535);
+        write_range(&disk, 65_536, 65_540);
+        stale.remove_files_before(&disk, TEST_CLUSTER_AND_GROUP, 65_520, 2).unwrap();
+        assert_eq!(
+            chained_ranges_from(&disk, 65_520),
+            [(65_520, 65_529), (65_530, 65_535), (65_536, 65_540)]
         );
     }
 }
