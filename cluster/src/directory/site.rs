@@ -11,6 +11,11 @@
 //! ([`SiteChange::EndReplication`]). The cut is rejected while a round is incomplete, and every round is rejected
 //! after the cut. Entries that are still in flight at that point are duplicates, which the shards skip.
 //!
+//! **Abandoning a round.** If the archive has lost the entries of an incomplete round and data loss is approved, the
+//! cut may abandon that round. Its entries can still be in flight, so the shards' positions are compared again after
+//! the cut. If a shard has advanced, [`SiteChange::ResumeReplication`] withdraws the cut, and the round must complete.
+//! Entries that arrive between that comparison and a shard's end entry are not detected.
+//!
 //! **Maker-checker approval.** If grants are enforced, a standby is promoted when a second user requests it
 //! within [`PROMOTION_REQUEST_TTL_MS`]. This is separate from proposals, because proposals are part of the
 //! grants, which are replicated from the primary.
@@ -100,6 +105,11 @@ impl Standby {
     /// Returns whether progress up to this log time belongs to a started round that no other round has overtaken.
     pub(super) fn expects_progress_to(&self, log_time: u64) -> bool {
         (self.replicated_log_time..=self.shard_log_time_max()).contains(&log_time)
+    }
+
+    /// Returns the log time at which the incomplete round ends, if there is one.
+    pub(crate) fn incomplete_round_log_time(&self) -> Option<u64> {
+        self.started_round_log_time.filter(|started| *started > self.replicated_log_time)
     }
 
     /// Returns the latest log time that any shard may have reached.
@@ -216,6 +226,14 @@ pub enum SiteChange {
     EndReplication {
         /// The cut, which must be the standby's current position. See [`Standby`].
         primary_log_indexes: BTreeMap<u32, u64>,
+        /// The log time of an incomplete round that cannot be completed. Requires approved data loss.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        abandoned_round_log_time: Option<u64>,
+    },
+    /// Withdraws a cut because a shard has received the round that it abandoned. Requires behaviour version 6.
+    ResumeReplication {
+        /// The cut.
+        primary_log_indexes: BTreeMap<u32, u64>,
     },
     /// The failover is complete, and all shards are serving.
     TakenOver {
@@ -268,7 +286,12 @@ impl Directory {
         match change {
             SiteChange::PrimaryEntriesReplicated { .. } => Err(ChangeError::ReplicationOnPrimary),
             SiteChange::StartRound { until_log_time } => self.start_replication_round(until_log_time),
-            SiteChange::EndReplication { primary_log_indexes } => self.end_replication(&primary_log_indexes),
+            SiteChange::EndReplication { primary_log_indexes, abandoned_round_log_time } => {
+                self.end_replication(&primary_log_indexes, abandoned_round_log_time)
+            }
+            SiteChange::ResumeReplication { primary_log_indexes } => {
+                self.resume_replication(&primary_log_indexes)
+            }
             SiteChange::CopyShard { copy, local_parent_log_index } => {
                 if self.standby.as_ref().is_some_and(|standby| standby.has_replication_ended) {
                     return Err(ChangeError::ReplicationEnded);
@@ -331,15 +354,29 @@ impl Directory {
         Ok(())
     }
 
-    fn end_replication(&mut self, cut: &BTreeMap<u32, u64>) -> Result<(), ChangeError> {
+    fn end_replication(
+        &mut self,
+        cut: &BTreeMap<u32, u64>,
+        abandoned_round_log_time: Option<u64>,
+    ) -> Result<(), ChangeError> {
         let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
         if standby.primary_log_indexes != *cut {
             return Err(ChangeError::StaleReplicationState);
         }
-        if standby.shard_log_time_max() > standby.replicated_log_time {
+        let abandoned = abandoned_round_log_time.filter(|_| standby.is_data_loss_approved);
+        if standby.incomplete_round_log_time().is_some_and(|round| Some(round) != abandoned) {
             return Err(ChangeError::ReplicationRoundIncomplete);
         }
         standby.has_replication_ended = true;
+        Ok(())
+    }
+
+    fn resume_replication(&mut self, cut: &BTreeMap<u32, u64>) -> Result<(), ChangeError> {
+        let standby = self.standby.as_mut().ok_or(ChangeError::ReplicationOnPrimary)?;
+        if standby.primary_log_indexes != *cut || standby.incomplete_round_log_time().is_none() {
+            return Err(ChangeError::StaleReplicationState);
+        }
+        standby.has_replication_ended = false;
         Ok(())
     }
 

@@ -119,7 +119,23 @@ mod tests {
     }
 
     fn end_replication(log_time: u64) -> SiteChange {
-        SiteChange::EndReplication { primary_log_indexes: cut_at(log_time) }
+        SiteChange::EndReplication { primary_log_indexes: cut_at(log_time), abandoned_round_log_time: None }
+    }
+
+    /// Ends replication at log time 10.
+    fn abandon_round(until_log_time: u64) -> SiteChange {
+        SiteChange::EndReplication {
+            primary_log_indexes: cut_at(10),
+            abandoned_round_log_time: Some(until_log_time),
+        }
+    }
+
+    fn resume_replication(log_time: u64) -> SiteChange {
+        SiteChange::ResumeReplication { primary_log_indexes: cut_at(log_time) }
+    }
+
+    fn approve_data_loss() -> SiteChange {
+        SiteChange::Promote { by: None, at: 6, accept_data_loss: true }
     }
 
     fn taken_over() -> SiteChange {
@@ -181,5 +197,37 @@ mod tests {
             assert_eq!(submit(&mut machine, complete_round(20)), is_accepted);
             assert_eq!(submit(&mut machine, taken_over()), is_accepted);
         }
+    }
+
+    #[test]
+    fn incomplete_round_is_abandoned_only_explicitly_and_with_approved_data_loss() {
+        let mut machine = promoted_standby(6);
+        assert!(submit(&mut machine, start_round(20)));
+        assert!(!submit(&mut machine, abandon_round(20)), "data loss is not approved");
+        assert!(submit(&mut machine, approve_data_loss()));
+        assert!(!submit(&mut machine, end_replication(10)), "the sender has not seen the round");
+        assert!(submit(&mut machine, start_round(30)));
+        assert!(!submit(&mut machine, abandon_round(20)), "the sender has not seen the later round");
+        assert!(submit(&mut machine, abandon_round(30)));
+        assert!(!submit(&mut machine, start_round(30)));
+        assert!(submit(&mut machine, abandon_round(30)), "the next leader resumes the takeover");
+        assert!(submit(&mut machine, taken_over()));
+        assert_eq!(takeover_log_time(&machine), Some(10));
+    }
+
+    #[test]
+    fn abandoned_round_that_reaches_a_shard_can_still_be_completed() {
+        let mut machine = promoted_standby(6);
+        for change in [start_round(20), approve_data_loss(), abandon_round(20), resume_replication(10)] {
+            assert!(submit(&mut machine, change));
+        }
+        assert!(!submit(&mut machine, taken_over()), "the cut is withdrawn");
+        for change in [start_round(30), complete_round(30), end_replication(30)] {
+            assert!(submit(&mut machine, change));
+        }
+        assert!(!submit(&mut machine, resume_replication(10)), "a delayed request");
+        assert!(!submit(&mut machine, resume_replication(30)), "this cut has abandoned no round");
+        assert!(submit(&mut machine, taken_over()));
+        assert_eq!(takeover_log_time(&machine), Some(30));
     }
 }

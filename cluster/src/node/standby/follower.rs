@@ -261,6 +261,7 @@ impl StandbyReplicator {
             newest_archived_log_time: self.newest_archived_log_time.0,
             primary_stopped_log_time: stopped_at,
             replication_blocked_reason: self.replication_blocked_reason.as_deref(),
+            is_started_round_lost: !entered && standby.incomplete_round_log_time().is_some(),
             archive_interval: interval,
             time_since_fence: self.fence_attempted_at.map_or(Duration::ZERO, |at| at.elapsed()),
             time_since_primary_activity: self.newest_archived_log_time.1.elapsed(),
@@ -560,22 +561,49 @@ impl StandbyReplicator {
         changed.map_err(StandbyError::ClusterDirectory)
     }
 
+    /// Like [`Self::fetch_shard_positions`], but fails if a shard that still follows is past the standby's position.
+    /// A cut that has abandoned a round is then withdrawn, so that the round can complete if the archive returns.
+    async fn fetch_shard_positions_at_cut(
+        &self,
+        standby: &Standby,
+        directory: &Directory,
+    ) -> Result<BTreeMap<u32, (u64, String)>, StandbyError> {
+        let shard_positions = self.fetch_shard_positions(directory).await?;
+        let are_all_following = shard_positions.values().all(|(position, _)| *position != 0);
+        for (group, (position, _)) in &shard_positions {
+            if *position != 0 && standby.primary_log_indexes.get(group) != Some(position) {
+                if are_all_following
+                    && standby.has_replication_ended
+                    && standby.incomplete_round_log_time().is_some()
+                {
+                    let primary_log_indexes = standby.primary_log_indexes.clone();
+                    self.submit_site_change(SiteChange::ResumeReplication { primary_log_indexes }).await?;
+                }
+                return Err(StandbyError::ShardAheadOfOthers { group: *group });
+            }
+        }
+        Ok(shard_positions)
+    }
+
     /// Fixes the final cut, makes all shards start serving, then records the failover in the cluster directory.
+    ///
+    /// The cut abandons an incomplete round if data loss is approved. So the caller must have found that no round can
+    /// be applied: the archive has no further entries, or an earlier attempt has already ended replication.
     async fn take_over(
         &self,
         standby: &Standby,
         directory: &Directory,
         stopped_at: Option<u64>,
     ) -> Result<(), StandbyError> {
-        let shard_positions = self.fetch_shard_positions(directory).await?;
-        for (group, (position, _)) in &shard_positions {
-            if *position != 0 && standby.primary_log_indexes.get(group) != Some(position) {
-                return Err(StandbyError::ShardAheadOfOthers { group: *group });
-            }
-        }
+        let mut shard_positions = self.fetch_shard_positions_at_cut(standby, directory).await?;
         if directory.records_replication_cut() {
-            let primary_log_indexes = standby.primary_log_indexes.clone();
-            self.submit_site_change(SiteChange::EndReplication { primary_log_indexes }).await?;
+            self.submit_site_change(SiteChange::EndReplication {
+                primary_log_indexes: standby.primary_log_indexes.clone(),
+                abandoned_round_log_time: standby.incomplete_round_log_time(),
+            })
+            .await?;
+            // Entries of an abandoned round may have arrived since the first comparison.
+            shard_positions = self.fetch_shard_positions_at_cut(standby, directory).await?;
         }
         let end = || PrimarySiteEntries { entries: Vec::new(), is_end_of_log: true };
         try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;

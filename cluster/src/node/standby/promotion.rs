@@ -6,6 +6,7 @@
 //! | is silent | has applied the archive to its end | takes over; the unarchived tail is lost, and the fence is unconfirmed |
 //! | keeps writing and does not confirm | | blocked |
 //! | | cannot read the archive, or apply it to its end | blocked |
+//! | | has started a round whose entries are missing from the archive | blocked |
 //!
 //! A blocked promotion completes when the cause goes away or the operators accept data loss.
 
@@ -29,6 +30,8 @@ pub(super) struct PrimaryStateEvidence<'a> {
     pub(super) primary_stopped_log_time: Option<u64>,
     /// Why the archive cannot be applied to its end.
     pub(super) replication_blocked_reason: Option<&'a str>,
+    /// Whether a started round is incomplete and the archive cannot supply its entries.
+    pub(super) is_started_round_lost: bool,
     /// The primary's `every_seconds`.
     pub(super) archive_interval: Option<Duration>,
     /// The time since the fence was written; zero if it was not.
@@ -50,7 +53,12 @@ pub(super) enum PromotionDecision {
 
 impl PrimaryStateEvidence<'_> {
     pub(super) fn decide_promotion(&self, accepts_data_loss: bool) -> PromotionDecision {
-        match self.decide_lossless_promotion() {
+        let mut decision = self.decide_lossless_promotion();
+        if decision == PromotionDecision::TakeOver && self.is_started_round_lost {
+            let reason = "entries that the standby has started to apply are missing from the archive";
+            decision = PromotionDecision::BlockedByDataLoss(reason.to_owned());
+        }
+        match decision {
             // Files that are in transit get time to arrive, and the primary gets time to confirm.
             PromotionDecision::BlockedByDataLoss(_)
                 if accepts_data_loss && self.time_since_fence > self.primary_down_timeout() =>
@@ -168,6 +176,7 @@ mod tests {
             PrimaryStateEvidence { time_since_primary_activity: Duration::ZERO, ..long },
             PrimaryStateEvidence { time_since_primary_activity: Duration::from_mins(10), ..long },
             PrimaryStateEvidence { newest_archived_log_time: 200 * SECOND_NS, ..long },
+            PrimaryStateEvidence { is_started_round_lost: true, ..long },
         ] {
             assert!(matches!(evidence.decide_promotion(false), PromotionDecision::BlockedByDataLoss(_)));
             assert_eq!(evidence.decide_promotion(true), PromotionDecision::TakeOver);
