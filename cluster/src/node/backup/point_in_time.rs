@@ -136,7 +136,7 @@ pub(super) fn open_archive_disk(path: &Path) -> Result<Arc<dyn Disk>, BackupErro
 }
 
 /// Returns the latest complete backup taken before the target time. If all of those omit history, returns the latest
-/// one: it can still recover a shard whose own history is complete, and a restore reports what it lacks.
+/// one, so that a restore reports what it lacks.
 pub(super) fn latest_backup_before(
     backup_dir: &BackupDirectory,
     target: &RestorePoint,
