@@ -52,6 +52,10 @@ rules! {
     requires_approval_to_reverse_held_funds since V6;
     /// A shard checks a read against its own grants if they are newer than the gateway's.
     authorises_reads_on_shards since V6;
+    /// A shard does not apply a grants update that is older than its grants.
+    skips_outdated_grants since V6;
+    /// A product is registered on a shard only if the shard still has the version that the sender read.
+    registers_products_conditionally since V6;
     /// A receivable's payment to another shard carries its value date and is made before the next day is closed.
     pays_remote_holders_on_the_due_date since V6;
     /// A spending rule's remainder that is paid to another shard carries its value date.
