@@ -157,7 +157,8 @@ fn effective_permissions(entitled: &PrincipalRoles) -> EffectivePermissions {
 }
 
 impl ShardGrants {
-    /// Applies an update from this shard's log. Returns whether anything changed.
+    /// Applies an update from this shard's log. Returns whether anything changed. An update with a version below
+    /// [`ShardGrants::version`] reverts later changes, so the caller must check the version first.
     pub fn apply(&mut self, shard: u32, update: GrantsUpdate) -> bool {
         let mut has_changed = update.are_grants_enforced && !self.persisted_state.are_grants_enforced;
         self.persisted_state.are_grants_enforced |= update.are_grants_enforced;

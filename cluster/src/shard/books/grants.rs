@@ -128,8 +128,19 @@ impl ShardLedger {
     }
 
     /// Applies a grants update from the log and records it in history.
+    ///
+    /// An outdated update changes nothing. The last one of a series is rejected, so that its sender does not report the
+    /// shard as up to date. The others succeed: after a split or a restore, the series starts again from version 0, and
+    /// the shard needs its last update.
     pub(super) fn apply_grants(&mut self, proposed_time: u64, body: &[u8]) -> io::Result<Bytes> {
         let update: GrantsUpdate = serde_json::from_slice(body).map_err(invalid_entry_error)?;
+        if update.version < self.access_grants.version()
+            && self.storage.book().behaviour().skips_outdated_grants()
+        {
+            let response: &'static [u8] =
+                if update.includes_all_changes { WRONG_SHARD_RESPONSE } else { &[] };
+            return Ok(Bytes::from_static(response));
+        }
         if self.access_grants.apply(self.shard_number, update) {
             self.storage.record_grants(std::str::from_utf8(body).map_err(invalid_entry_error)?);
             // Counts this as a command, so that ledgers at the same command count are identical.

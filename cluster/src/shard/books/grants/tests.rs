@@ -236,6 +236,49 @@ fn shard_authorizes_by_grants_at_its_log_position() {
     );
 }
 
+#[test]
+fn delayed_grants_update_restores_a_revoked_role_only_before_behaviour_version_6() {
+    for (behaviour, is_restored) in [(5, true), (6, false)] {
+        let mut bank = GrantsFixture::with_behaviour(behaviour);
+        bank.grant_role("clerk", Role::Teller, Scope::default());
+        let delayed = serde_json::to_vec(&bank.access_control.next_grants_update(0).unwrap()).unwrap();
+        bank.sync_grants();
+        bank.change_access(AccessCommand::Revoke { principal: parse_principal("clerk"), role: None });
+        bank.access_control
+            .apply_change(AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 })
+            .unwrap();
+        bank.sync_grants();
+        assert!(bank.payment_rejection_message("person/clerk", 5).contains("lacks the role"));
+
+        let before = bank.ledger.state_digest();
+        let response = bank.apply(kind::REPLACE_GRANTS, &delayed);
+        assert_eq!(&response[..] == WRONG_SHARD_RESPONSE, !is_restored);
+        assert_eq!(bank.ledger.state_digest() == before, !is_restored);
+        assert_eq!(parse_rejection(&bank.submit_payment("person/clerk", 5, 0)).is_none(), is_restored);
+    }
+}
+
+#[test]
+fn copied_ledger_accepts_a_series_of_grants_updates_from_version_0() {
+    let mut bank = GrantsFixture::with_behaviour(6);
+    for number in 0..1_000 {
+        bank.grant_role(&format!("clerk-{number}"), Role::Teller, Scope::default());
+    }
+    bank.sync_grants();
+    let copied_grants = bank.ledger.grants().clone();
+    bank.ledger.shard_number = 2;
+    let (mut since, mut update_count) = (0, 0);
+    while let Some(update) = bank.access_control.next_grants_update(since) {
+        assert!(!bank.ledger.grants().has_complete_grants_for_shard(2));
+        assert!(bank.apply(kind::REPLACE_GRANTS, &serde_json::to_vec(&update).unwrap()).is_empty());
+        assert_eq!(bank.ledger.grants().version(), copied_grants.version());
+        (since, update_count) = (update.version, update_count + 1);
+    }
+    assert!(update_count > 1, "the series must include an outdated update");
+    assert!(bank.ledger.grants().has_complete_grants_for_shard(2));
+    assert_eq!(bank.ledger.grants().permission_table(), copied_grants.permission_table());
+}
+
 /// Sets up a teller with two names who may move 500 alone and 1,000 per day, and a supervisor without limits.
 fn with_limited_teller(behaviour: u16) -> GrantsFixture {
     let mut bank = GrantsFixture::with_behaviour(behaviour);
