@@ -17,17 +17,15 @@ use crate::node::plan::{BalancerView, ReconcilerPlan};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
-use crate::shard::books::products::{
-    CONDITIONAL_PRODUCT_BEHAVIOUR_MIN, ConditionalProduct, loan_or_agreement_kind,
-};
+use crate::shard::books::products::{ConditionalProduct, loan_or_agreement_kind};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::membership::{self, MembershipStep, next_membership_step};
 use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_api::wire;
-use fen_book::BusinessDate;
 use fen_book::loan::command::LoanCommand;
+use fen_book::{Behaviour, BusinessDate};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
@@ -454,11 +452,11 @@ impl ReconcilerRound<'_> {
         command: Vec<u8>,
     ) -> Result<wire::LoanCommandReply, ServeError> {
         let group = GroupId(shard.group);
-        if self.cluster_directory.behaviour_version < CONDITIONAL_PRODUCT_BEHAVIOUR_MIN {
+        if !Behaviour::new(self.cluster_directory.behaviour_version).registers_products_conditionally() {
             self.confirm_next_product(group, index).await?;
             return self.submit_loan_command(group, command).await;
         }
-        if shard.behaviour_version < CONDITIONAL_PRODUCT_BEHAVIOUR_MIN {
+        if !Behaviour::new(shard.behaviour_version).registers_products_conditionally() {
             return Err(ServeError::not_ready("the shard's behaviour version is being activated"));
         }
         let query = PeerRequest::Read(ShardQuery::ProductVersion(Bytes::copy_from_slice(&command)));

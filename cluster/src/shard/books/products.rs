@@ -19,8 +19,6 @@ use std::io;
 
 /// The kind number of a conditional product command.
 pub(crate) const CONDITIONAL_PRODUCT_KIND: u16 = 324;
-/// The first behaviour version in which a shard's log may contain one.
-pub(crate) const CONDITIONAL_PRODUCT_BEHAVIOUR_MIN: u16 = 6;
 
 /// Keeps the book's command aligned.
 const HEADER_BYTES: usize = 16;
