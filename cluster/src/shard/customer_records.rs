@@ -4,7 +4,7 @@
 //!
 //! **Invariants.** A write names the version that it replaces, and a command is applied completely or not at
 //! all. A record's version only grows. An erased record stays as a tombstone, so that no older copy can
-//! replace it. Erasing a customer erases their payment texts.
+//! replace it. Erasing a customer erases their payment texts, and no text with an earlier version is stored afterwards.
 //!
 //! **Limits.** Records are held in memory. A clone shares the slots with
 //! the original, so it costs nothing and shows which slots have changed since.
@@ -163,6 +163,12 @@ impl CustomerRecords {
         self.get(id).map_or(0, |record| record.version)
     }
 
+    /// Returns the version of a customer's latest erasure, or 0 if there was none.
+    pub(crate) fn last_erasure_version(&self, customer_id: u64) -> u64 {
+        self.get(CustomerRecordId::for_customer_details(customer_id))
+            .map_or(0, |record| record.last_erasure_version)
+    }
+
     /// Returns the slots that have records.
     pub(crate) fn occupied_slots(&self) -> impl Iterator<Item = Slot> {
         self.0.records_by_slot.keys().copied()
@@ -245,6 +251,8 @@ impl CustomerRecords {
         let is_current = |write: &RecordWrite| {
             self.record_version(write.id) == write.expected_version
                 && write.record.version > write.expected_version
+                // An erasure leaves no tombstone for a payment text that the shard does not have yet.
+                && write.record.version > self.last_erasure_version(write.id.customer_id)
         };
         if !command.writes.iter().all(is_current) {
             return false;

@@ -116,9 +116,7 @@ impl NodeContext {
             return Ok(Some(CustomerReply::Done { missing: Vec::new() }));
         };
         let records = self.read_local_replica_records(group).await?.records;
-        let version = records
-            .get(CustomerRecordId::for_customer_details(*customer))
-            .map_or(0, |record| record.last_erasure_version);
+        let version = records.last_erasure_version(*customer);
         Ok(Some(CustomerReply::Done {
             missing: self.destroy_keys_on_replicas(group, *customer, version).await,
         }))

@@ -61,12 +61,14 @@ impl StoredKey {
         KeyRef { record: self.record, key_id: self.id() }
     }
 
-    /// Returns whether the key's record has reached the key's version and is erased or uses another key. Versions
-    /// only increase, so stale `records` never make a key that a later log entry uses appear obsolete.
+    /// Returns whether the key's record has reached the key's version and is erased or uses another key, or cannot
+    /// reach it because the customer was erased. Versions only increase, so stale `records` never make a key that a
+    /// later log entry uses appear obsolete.
     pub(super) fn is_obsolete(&self, records: &CustomerRecords) -> bool {
-        records.get(self.record).is_some_and(|record| {
-            record.version >= self.first_record_version && (record.is_erased() || record.key_id != self.id())
-        })
+        match records.get(self.record).filter(|record| record.version >= self.first_record_version) {
+            Some(record) => record.is_erased() || record.key_id != self.id(),
+            None => self.first_record_version <= records.last_erasure_version(self.record.customer_id),
+        }
     }
 
     /// Combines the key with its record.
@@ -184,6 +186,11 @@ impl KeyRing {
         slots: BTreeSet<Slot>,
     ) -> io::Result<BTreeSet<Slot>> {
         let (mut with_unused_keys, mut incomplete) = (BTreeSet::new(), BTreeSet::new());
+        // A rejected payment text has no record, but its ciphertext is in the log.
+        let has_erased_payer = |key: &KeyRef| {
+            key.record.payment_id_low_bits.is_some()
+                && records.last_erasure_version(key.record.customer_id) > 0
+        };
         for slot in slots {
             let mut keys = self.keys_by_slot.get(&slot).into_iter().flat_map(BTreeMap::keys).peekable();
             for (id, record) in records.records_in_slot(slot) {
@@ -191,12 +198,13 @@ impl KeyRing {
                 while let Some(key) = keys.next_if(|key| key.record <= id) {
                     if !record.is_erased() && *key == KeyRef::for_record(id, record) {
                         lacks_key = false;
-                    } else if key.record == id {
+                    } else if key.record == id || has_erased_payer(key) {
                         with_unused_keys.insert(slot);
                     }
                 }
                 incomplete.extend(lacks_key.then_some(slot));
             }
+            with_unused_keys.extend(keys.any(has_erased_payer).then_some(slot));
         }
         self.destroy_matching_keys(with_unused_keys, |key| key.is_obsolete(records))?;
         Ok(incomplete)
@@ -259,5 +267,34 @@ impl KeyRing {
         }
         self.free_file_offsets.extend(offsets);
         file.sync_data()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+    use super::*;
+    use crate::shard::customer_records::{CustomerRecordsCommand, RecordWrite};
+
+    #[test]
+    fn erasure_destroys_the_key_of_a_payment_text_that_was_never_stored() {
+        let (mut records, payer) = (CustomerRecords::default(), CustomerRecordId::for_customer_details(1));
+        let erasure =
+            RecordWrite { id: payer, expected_version: 0, record: EncryptedCustomerRecord::tombstone(7) };
+        let command =
+            CustomerRecordsCommand { idempotency_key: 1, completes_migration: true, writes: vec![erasure] };
+        assert!(records.apply(command));
+        let [earlier, later] = [7, 8].map(|version| StoredKey {
+            record: CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(version) },
+            first_record_version: version,
+            key: [1; 32],
+        });
+        let dir = tempfile::tempdir().unwrap();
+        let mut ring = KeyRing::load(dir.path()).unwrap();
+        ring.insert(vec![earlier, later]).unwrap();
+        ring.destroy_obsolete_keys(&records, [payer.slot()].into()).unwrap();
+        assert!(ring.get(earlier.key_ref()).is_none());
+        assert!(ring.get(later.key_ref()).is_some(), "a text that follows the erasure may be in flight");
     }
 }

@@ -62,10 +62,7 @@ fn plan_import(
     id: CustomerRecordId,
     entry: &SealedEntry,
 ) {
-    let erased_version = records
-        .get(CustomerRecordId::for_customer_details(id.customer_id))
-        .map_or(0, |record| record.last_erasure_version);
-    if entry.version <= erased_version {
+    if entry.version <= records.last_erasure_version(id.customer_id) {
         return;
     }
     if entry.is_erased() {

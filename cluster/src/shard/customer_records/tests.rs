@@ -38,6 +38,21 @@ fn conflicting_command_changes_nothing_and_a_retry_is_not_applied_again() {
 }
 
 #[test]
+fn payment_text_that_was_planned_before_its_payers_erasure_is_rejected() {
+    let (mut records, payer) = (CustomerRecords::default(), CustomerRecordId::for_customer_details(1));
+    let text = CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(9) };
+    let erasure =
+        RecordWrite { id: payer, expected_version: 0, record: EncryptedCustomerRecord::tombstone(7) };
+    assert!(records.apply(sample_records_command(1, vec![erasure])));
+    for version in [6, 7] {
+        assert!(!records.apply(sample_records_command(2, vec![write(text, (0, version), b"rent")])));
+    }
+    assert_eq!(records.payment_text_record_id(9), None);
+    assert!(records.apply(sample_records_command(2, vec![write(text, (0, 8), b"rent")])));
+    assert_eq!(records.payment_text_record_id(9), Some(text));
+}
+
+#[test]
 fn state_and_commands_survive_their_encoding() {
     let text = CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(9) };
     let writes = vec![
