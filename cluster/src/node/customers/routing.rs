@@ -76,6 +76,16 @@ fn check_fields(details: &CustomerDetails) -> Result<(), ServeError> {
     details.validation_error().map_or(Ok(()), |error| Err(ServeError::invalid_input(error)))
 }
 
+/// Returns the time from which a change to the local file takes its version, or `None` if the shards store the records.
+/// The clock is read before the check, so a change that stalls is older than every erasure that follows the upgrade.
+async fn local_file_time_us(
+    clock_ns: impl FnOnce() -> u64,
+    are_stored_in_shards: impl Future<Output = Result<bool, ServeError>>,
+) -> Result<Option<u64>, ServeError> {
+    let now_us = clock_ns() / 1_000;
+    Ok(if are_stored_in_shards.await? { None } else { Some(now_us) })
+}
+
 impl NodeContext {
     pub(super) async fn request_customer_shard<T: DeserializeOwned>(
         &self,
@@ -112,11 +122,11 @@ impl NodeContext {
         if is_change {
             self.check_site_is_writable()?;
         }
-        if !self.are_customers_stored_in_shards(deadline).await? {
+        let clock = || self.shard_router.clocks().now();
+        if let Some(now) = local_file_time_us(clock, self.are_customers_stored_in_shards(deadline)).await? {
             if !is_change {
                 return self.with_local_file(move |store| store.query(&request)).await;
             }
-            let now = self.shard_router.clocks().now() / 1_000;
             let entries = self.with_local_file(move |store| store.prepare_entries(&request, now)).await?;
             return Ok(CustomerReply::Done { missing: self.broadcast_entries(entries).await? });
         }
@@ -491,6 +501,17 @@ fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPa
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::cell::Cell;
+
+    #[tokio::test]
+    async fn local_change_is_dated_before_the_check_for_the_upgrade() {
+        let clock_ns = Cell::new(1_000_u64);
+        let delayed_response = async {
+            clock_ns.set(9_000);
+            Ok(false)
+        };
+        assert!(matches!(local_file_time_us(|| clock_ns.get(), delayed_response).await, Ok(Some(1))));
+    }
 
     #[tokio::test(start_paused = true)]
     async fn customer_requests_back_off_until_their_deadline() {
