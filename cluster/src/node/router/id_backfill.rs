@@ -14,7 +14,7 @@ use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::peer_request::ShardQuery;
 use crate::shard::id_entries::{
-    ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, SingleByteEncoding,
+    ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdQueryResponse, SingleByteEncoding,
 };
 use bytes::Bytes;
 use fen_book::Behaviour;
@@ -35,6 +35,25 @@ pub(super) struct IdBackfillProgress {
     /// which restarts the listing from the first page.
     current_and_new_shard_ids: (u32, u32),
     next_page: u64,
+}
+
+/// Returns the stage at which a shard stays in this round, or `None` if the listed ids are to be registered.
+fn stage_without_registering(
+    directory: &Directory,
+    group: GroupId,
+    listing: &IdQueryResponse,
+) -> Option<BackfillStage> {
+    match listing.backfill_stage {
+        BackfillStage::AllShardsComplete => Some(BackfillStage::AllShardsComplete),
+        // The shard's stage does not cover the slots that have moved to a shard which this directory lacks.
+        BackfillStage::Pending | BackfillStage::ThisShardComplete
+            if !directory.response_matches_shard_slots(group, listing) =>
+        {
+            Some(BackfillStage::Pending)
+        }
+        BackfillStage::ThisShardComplete => Some(BackfillStage::ThisShardComplete),
+        BackfillStage::Pending => directory.split_in_progress.is_some().then_some(BackfillStage::Pending),
+    }
 }
 
 impl ShardRouter {
@@ -99,13 +118,8 @@ impl ShardRouter {
             let page = if progress.current_and_new_shard_ids == listed { progress.next_page } else { 0 };
             let query = ShardQuery::UnrecordedIds(page);
             let listing = self.query_ids(group, query, Instant::now() + STEP_TIMEOUT).await?;
-            if listing.backfill_stage != BackfillStage::Pending {
-                return Ok(listing.backfill_stage);
-            }
-            if directory.split_in_progress.is_some()
-                || !directory.response_matches_shard_slots(group, &listing)
-            {
-                return Ok(BackfillStage::Pending);
+            if let Some(stage) = stage_without_registering(directory, group, &listing) {
+                return Ok(stage);
             }
             let foreign = listing
                 .entries
@@ -131,5 +145,30 @@ impl ShardRouter {
         self.submit_as_internal_caller(group, ADVANCE_BACKFILL_STAGE, body, Instant::now() + STEP_TIMEOUT)
             .await
             .map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{DirectoryChange, NodeEntry};
+
+    #[test]
+    fn shard_that_was_split_after_the_directory_was_read_is_not_complete() {
+        let (mut directory, group) = (Directory::default(), GroupId(1));
+        let node = NodeEntry { peer_address: "h:1".into(), client_address: "h:2".into() };
+        let bootstrap = DirectoryChange::Found { nodes: [(1, node)].into(), shards: 1, replicas: 0 };
+        assert!(directory.apply_change(bootstrap).is_ok());
+        let stage = |backfill_stage, routing_slot_count| {
+            let listing =
+                IdQueryResponse { backfill_stage, has_more: false, routing_slot_count, entries: Vec::new() };
+            stage_without_registering(&directory, group, &listing)
+        };
+        let (all, half) = (directory.slot_count(group), directory.slot_count(group) / 2);
+        assert_eq!(stage(BackfillStage::ThisShardComplete, half), Some(BackfillStage::Pending));
+        assert_eq!(stage(BackfillStage::ThisShardComplete, all), Some(BackfillStage::ThisShardComplete));
+        assert_eq!(stage(BackfillStage::AllShardsComplete, half), Some(BackfillStage::AllShardsComplete));
+        assert_eq!(stage(BackfillStage::Pending, half), Some(BackfillStage::Pending));
+        assert_eq!(stage(BackfillStage::Pending, all), None);
     }
 }
