@@ -5,9 +5,11 @@
 
 use crate::test_cluster::{CLIENT_OPTIONS, TestCluster};
 
+use bytes::Bytes;
 use data_encoding::BASE64;
 use fen_api::{Client, ClusterConnection, wire};
 use fen_cluster::backup::{self, RestorePoint};
+use fen_cluster::peer_request::PeerRequest;
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use fen_customers::backup::{BackupDirs, back_up, restore};
 use fen_customers::{
@@ -15,6 +17,7 @@ use fen_customers::{
     EntryEncryptionKey, SealedEntry,
 };
 use fen_net::ReleaseVersions;
+use fen_raft::GroupId;
 use futures_util::future::join_all;
 use std::fs;
 use std::path::Path;
@@ -262,22 +265,55 @@ async fn start_cluster_on_prepared_data(prepare: impl FnOnce(&[Config])) -> Test
     .await
 }
 
+async fn start_cluster_with_archive(log_archive_path: &Path) -> TestCluster {
+    let cluster =
+        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
+            for config in configs {
+                config.archive = Some(ArchiveConfig {
+                    interval_seconds: 1,
+                    ..ArchiveConfig::for_directory(log_archive_path)
+                });
+            }
+        })
+        .await;
+    init(&cluster, 1).await;
+    cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn leader_repairs_a_key_file_that_a_deposed_leader_has_overwritten() {
+    let archive = tempfile::tempdir().unwrap();
+    let cluster = start_cluster_with_archive(archive.path()).await;
+    let key = with_customer_file(&cluster, 0, |file| {
+        file.upsert_customers(customers_with_names([2])).map(|_| customer_entry_key(file, 2)).unwrap()
+    })
+    .await;
+    let find_key_file = || {
+        let dirs = fs::read_dir(archive.path()).unwrap().flatten().map(|entry| entry.path());
+        dirs.flat_map(|dir| (0..64).map(move |file| dir.join(format!("customer-keys/1/{file}"))))
+            .find(|path| any_file_contains(path, &key))
+    };
+    wait_until("the key is archived", async || find_key_file().is_some()).await;
+    let path = find_key_file().unwrap();
+    let outdated = fs::read(&path).unwrap();
+    with_customer_file(&cluster, 0, |file| file.erase(2).unwrap()).await;
+    wait_until("the key leaves the archive", async || find_key_file().is_none()).await;
+
+    // A deposed leader completes its write and reports it.
+    fs::write(&path, outdated).unwrap();
+    let request = PeerRequest::CustomerRecords(Bytes::from_static(b"\x05\"CheckKeyArchive\""));
+    let context = cluster.nodes[0].as_ref().unwrap().context();
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
+    context.shard_router.request_from_leader(GroupId(1), &request, deadline).await.unwrap();
+    wait_until("the leader rewrites the file", async || find_key_file().is_none()).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     let dir = tempfile::tempdir().unwrap();
     let (backups, log_archive_path) = (dir.path().join("backups"), dir.path().join("archive"));
     fs::create_dir(&log_archive_path).unwrap();
-    let primary =
-        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
-            for config in configs {
-                config.archive = Some(ArchiveConfig {
-                    interval_seconds: 1,
-                    ..ArchiveConfig::for_directory(&log_archive_path)
-                });
-            }
-        })
-        .await;
-    init(&primary, 1).await;
+    let primary = start_cluster_with_archive(&log_archive_path).await;
     let key = with_customer_file(&primary, 0, |file| {
         file.upsert_customers(customers_with_names(1..=3)).map(|_| customer_entry_key(file, 2)).unwrap()
     })

@@ -54,6 +54,7 @@ use name_search::CustomerNameIndex;
 use std::collections::HashMap;
 use std::io;
 use std::path::PathBuf;
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::Notify;
 
@@ -79,6 +80,8 @@ struct CustomerLeaderState {
     /// Held from reading a record until its change is applied. It only avoids conflicts; the log detects them.
     record_change_lock: tokio::sync::Mutex<()>,
     name_index: tokio::sync::Mutex<CustomerNameIndex>,
+    /// Whether a deposed leader has reported a write to the key archive.
+    is_archive_check_requested: AtomicBool,
 }
 
 impl NodeCustomerRecordState {

@@ -7,6 +7,7 @@
 
 use super::key_archive::{ArchiveSource, ArchivedKeys, KEY_FILES_PER_SHARD, key_file_number};
 use super::key_ring::{KeyRef, StoredKey};
+use super::protocol::CustomerLeaderRequest;
 use super::{replicates_customer_records, run_blocking};
 use crate::error::ServeError;
 use crate::join::join_all;
@@ -16,6 +17,7 @@ use fen_book::home::Slot;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout};
 
@@ -24,8 +26,11 @@ const KEY_SYNC_INTERVAL_MAX: Duration = Duration::from_secs(1);
 const KEY_SYNC_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The longest delay between attempts to fetch keys that were not found.
 const FETCH_DELAY_MAX: Duration = Duration::from_mins(1);
-/// The interval at which a leader checks all archived keys, in case a deposed leader has rewritten a file.
+/// The interval at which a leader checks all archived keys, in case a deposed leader has rewritten a file and could
+/// not report it.
 const ARCHIVE_CHECK_INTERVAL: Duration = Duration::from_mins(10);
+/// Timeout for a deposed leader to report such a write to its successor.
+const ARCHIVE_CHECK_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between checks for keys of shards that are not held here.
 const KEY_HANDOVER_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for one shard's part of a round. Unfinished work is resumed in the next round.
@@ -118,6 +123,10 @@ impl KeySyncBacklog {
         else {
             return Ok(());
         };
+        let state = context.customer_record_state.leader_state(group);
+        if state.is_archive_check_requested.swap(false, Ordering::AcqRel) {
+            self.outdated_archive_files.extend(0..KEY_FILES_PER_SHARD);
+        }
         let directory = context.shard_router.directory();
         let epoch = (status.term, directory.slot_count(group));
         let checks_all = self
@@ -153,7 +162,16 @@ impl KeySyncBacklog {
             };
             keys.into_iter().try_for_each(|(file, keys)| archive.update(file, keys, is_needed))
         });
-        writing.await?;
+        let written = writing.await;
+        // A successor may have updated a file before this write. If the successor is this node, its next round checks
+        // all files, because the term has changed.
+        if context.read_records_as_leader(group).await.is_err() {
+            let deadline = Instant::now() + ARCHIVE_CHECK_REQUEST_TIMEOUT;
+            context
+                .request_customer_shard::<()>(group, &CustomerLeaderRequest::CheckKeyArchive, deadline)
+                .await?;
+        }
+        written?;
         self.outdated_archive_files.clear();
         if checks_all {
             self.last_archive_check = Some((Instant::now(), epoch));

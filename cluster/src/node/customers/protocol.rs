@@ -28,6 +28,8 @@ pub(super) enum CustomerLeaderRequest {
     Export { from: usize, to: usize },
     /// Imports entries of a local file, in base64. Returns nothing.
     Import(String),
+    /// Schedules a check of the shard's archived keys, which a deposed leader may have overwritten. Returns nothing.
+    CheckKeyArchive,
 }
 
 /// A request about one node's keys.

@@ -11,6 +11,7 @@ use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 /// Returns whether a shard serves what a query's sender expects. If not, a split is ending and the sender retries.
 fn serves_expected_slots(view: &CustomerRecordsView, request: &CustomerRequest, expected_slots: u32) -> bool {
@@ -47,6 +48,12 @@ impl NodeContext {
                 let state = self.customer_record_state.leader_state(group);
                 let _changing = state.record_change_lock.lock().await;
                 protocol::encode(&self.import_entries(group, &protocol::decode_entries(&entries)?).await?)
+            }
+            CustomerLeaderRequest::CheckKeyArchive => {
+                self.read_records_as_leader(group).await?;
+                let state = self.customer_record_state.leader_state(group);
+                state.is_archive_check_requested.store(true, Ordering::Release);
+                protocol::encode(&())
             }
         })
     }
