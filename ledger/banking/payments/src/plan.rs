@@ -69,10 +69,15 @@ impl ItemCommandBuilder<'_> {
         }
     }
 
-    /// Voids the pending transfer.
-    pub(crate) fn build_void_transfer(id: u128) -> Transfer {
+    /// Voids the pending transfer. Each attempt, counted from zero, has its own id.
+    pub(crate) fn build_void_transfer(id: u128, attempt: u32) -> Transfer {
+        let void_id = if attempt == 0 {
+            FileIds::derive_id(id, "void")
+        } else {
+            FileIds::derive_id(id, &format!("void {attempt}"))
+        };
         Transfer {
-            id: TransferId::new(FileIds::derive_id(id, "void")),
+            id: TransferId::new(void_id),
             pending_id: TransferId::new(FileIds::derive_id(id, HOLD_ID_LABEL)),
             flags: TransferFlags::VOID_PENDING_TRANSFER,
             ..Transfer::default()

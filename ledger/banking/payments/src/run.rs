@@ -7,7 +7,8 @@
 //!
 //! **All or nothing.** An atomic file is sent as one linked command if it fits. A larger one takes two
 //! passes: the first reserves every item, the registry then decides once whether to post or void them all,
-//! and the second pass applies that decision. See `ItemAction`.
+//! and the second pass applies that decision. See `ItemAction`. The registry cancels a waiting file without a
+//! void pass, so a run records that the file is running before it reserves anything.
 //!
 //! **Order.** Items take effect in file order. On several shards, an item that depends on an earlier one is
 //! sent after that one has its result (`run/order.rs`).
@@ -31,7 +32,7 @@ use crate::ids::FileIds;
 use crate::item::{FileElement, ItemSource, PaymentItem};
 use crate::item_hash::hash_id;
 use crate::item_outcomes::OutcomeFile;
-use crate::ledger::{BatchLimits, PaymentLedger, PendingOutcomes};
+use crate::ledger::{BatchLimits, ItemOutcomes, PaymentLedger, PendingOutcomes};
 use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::plan::ItemCommandBuilder;
 use crate::reason::Reason;
@@ -131,7 +132,7 @@ enum ChunkItem {
 struct CommandBuilder {
     entries: Vec<ChunkItem>,
     accounts_to_create: Vec<Account>,
-    /// Transfers sent ahead of the command, without waiting for their results.
+    /// Reservations that must have their results before the command voids them.
     reservations_before_void: Vec<Transfer>,
     transfers: Vec<Transfer>,
     loan_operations: Vec<fen_book::loan::order::LoanOperation>,
@@ -155,7 +156,8 @@ impl CommandBuilder {
 /// A command that is awaiting its reply.
 struct InFlightCommand<'a> {
     entries: Vec<ChunkItem>,
-    reservation_outcomes: Option<PendingOutcomes<'a>>,
+    /// The results of the reservations that preceded the command's voids.
+    reservation_outcomes: ItemOutcomes,
     pending_outcomes: PendingOutcomes<'a>,
     parties: CommandParties,
 }
@@ -172,6 +174,8 @@ pub(crate) struct RunContext<'a, B: PaymentLedger + ?Sized> {
     next_command: CommandBuilder,
     /// Whether a command was sent while the current item was processed.
     has_sent_command: bool,
+    /// Whether this run has reported to the registry that it starts to reserve funds.
+    has_reported_start: bool,
     in_flight: VecDeque<InFlightCommand<'a>>,
     throttle: Throttle,
     progress: BatchProgress,
@@ -222,6 +226,7 @@ pub fn run<B: PaymentLedger + ?Sized>(
             && ledger.is_sharded(),
         next_command: CommandBuilder::default(),
         has_sent_command: false,
+        has_reported_start: false,
         in_flight: VecDeque::new(),
         throttle: Throttle::new(ledger.command_count()),
         progress: BatchProgress::default(),
@@ -234,6 +239,10 @@ pub fn run<B: PaymentLedger + ?Sized>(
     if let Some(day) = next_on.filter(|_| !run.state.is_decided() && !run.has_ended()) {
         run.progress = file_run.registry_entry.progress;
         run.next_due_on = Some(day);
+        // A repeated report could arrive after another run has started to reserve, and mark the file as waiting.
+        if run.item_action == ItemAction::Reserve && run.state == BatchState::Waits {
+            return Ok(RunResult { state: run.state, progress: run.progress, next_due_on: run.next_due_on });
+        }
         return run.finish(on_progress);
     }
     run.outcome_file.rewind()?;
@@ -270,8 +279,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Returns whether to skip the rest of the file, because it was cancelled during the run or an item of an
     /// atomic file cannot be reserved.
     fn must_stop(&self) -> bool {
-        let is_rejected =
-            self.item_action == ItemAction::Reserve && (self.progress.refused > 0 || self.state.is_decided());
+        let is_rejected = self.item_action == ItemAction::Reserve
+            && (self.progress.refused > 0 || self.state.is_decided() || self.state.has_ended());
         is_rejected || (self.state == BatchState::Cancelled && !self.was_cancelled())
     }
 

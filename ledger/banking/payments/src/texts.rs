@@ -391,7 +391,7 @@ mod tests {
         let part = FileIds::derive_id(file_ids.item_id(&repayment, 0), "2026-03-04 1");
         let day = |text| fen_terms::Day::parse(text).unwrap();
         let collected = |store: &mut FileRemittanceStore, loan, on| {
-            store.find_texts_for_collection(part, loan, day(on)).unwrap()
+            store.find_texts_for_collection(part, loan, &[day(on)]).unwrap()
         };
         let found = collected(&mut store, 77, "2026-03-04").unwrap();
         assert_eq!(found.payer_texts.remittance[0], format!("rent {count}."));

@@ -9,3 +9,4 @@ mod files;
 mod forms;
 mod golden;
 mod order;
+mod overlap;

@@ -28,7 +28,7 @@ struct RecordingLedger {
     loses_next_command: AtomicBool,
 }
 
-struct LostReply;
+pub(crate) struct LostReply;
 
 impl RemoteReplyHandle for LostReply {
     fn wait_until(&self, _deadline: Option<Instant>) -> Result<Option<Reply>, ConnectionError> {

@@ -1,8 +1,11 @@
 //! Collection of repayments that an account cannot pay in full. The available funds are collected if the
 //! rules require it and the loan's product allows it. The remainder is retried on later business days.
 //!
-//! **Invariants.** Each attempt's id is derived from the item id, the date and the attempt number, so a
-//! restarted run can query the loan for the amounts that earlier attempts collected.
+//! **Invariants.** Each attempt's id is derived from the item id, a date and the attempt number, so a
+//! restarted run can query the loan for the amounts that earlier attempts collected. Each day adds ids, but a
+//! fixed amount is always collected under the earliest unused one. Overlapping runs, even of different days,
+//! therefore compete for the same id, and only one of them collects. A repayment of the amount due needs no such
+//! order, because the loan determines its amount.
 
 use super::{InFlightItem, RunContext, RunError};
 use crate::ids::FileIds;
@@ -13,7 +16,7 @@ use fen_book::Timestamp;
 use fen_book::loan::status::LoanStatus;
 use fen_terms::Day;
 
-/// The maximum number of attempts to collect the available funds when the account is being debited
+/// The number of attempt ids that each day adds. Several are needed if the account is being debited
 /// concurrently.
 const COLLECTION_ATTEMPTS_MAX: u32 = 3;
 
@@ -21,7 +24,7 @@ fn collection_attempt_id(item: u128, on: Day, attempt: u32) -> u128 {
     FileIds::derive_id(item, &format!("{on} {attempt}"))
 }
 
-/// Returns whether a loan event is a collection attempt for an item on a given date.
+/// Returns whether a loan event is a collection attempt for an item under an id of the given date.
 pub(crate) fn is_collection_attempt(event: u128, item: u128, on: Day) -> bool {
     (0..COLLECTION_ATTEMPTS_MAX).any(|attempt| collection_attempt_id(item, on, attempt) == event)
 }
@@ -35,14 +38,14 @@ pub(crate) fn is_insufficient_funds(status: ItemStatus) -> bool {
 }
 
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
-    /// Collects the available funds for an underfunded repayment, using ids specific to today. Amounts
-    /// collected earlier under such ids are read from the loan.
+    /// Collects the available funds for an underfunded repayment. Amounts collected by earlier attempts are
+    /// read from the loan.
     pub(crate) fn collect_available_funds(
         &mut self,
         sent_item: &InFlightItem,
     ) -> Result<ItemOutcome, RunError> {
         let rule = self.file_run.rules.collect;
-        let (item, today) = (&sent_item.item, self.planner.today);
+        let item = &sent_item.item;
         let (ids, last) = self.collection_attempt_ids(sent_item);
         if item.amount == AMOUNT_DUE_SENTINEL {
             return self.collect_full_amount_due(sent_item, &ids, last);
@@ -54,8 +57,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         let collected_amounts = collected.collected_amounts;
         let mut moved: u128 = collected_amounts.iter().flatten().sum();
         let mut timestamp = sent_item.previous_outcome.timestamp;
-        for ((on, id), collected_amounts) in ids.into_iter().zip(collected_amounts) {
-            if on < today || collected_amounts.is_some() || moved >= item.amount || is_finished {
+        for (id, collected_amounts) in events.into_iter().zip(collected_amounts) {
+            if collected_amounts.is_some() || moved >= item.amount || is_finished {
                 continue;
             }
             match self.attempt_collection(sent_item, id, item.amount - moved, allows_partial)? {
@@ -205,7 +208,11 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         } else if is_insufficient_funds(status) {
             CollectionAttemptResult::Retry
         } else {
-            CollectionAttemptResult::Rejected(status)
+            // Another run may have used the id for a different amount or date.
+            match self.ledger.collected(sent_item.item.loan_id, &[id])?.collected_amounts.pop().flatten() {
+                Some(collected) => CollectionAttemptResult::Collected(collected, outcome.timestamp),
+                None => CollectionAttemptResult::Rejected(status),
+            }
         })
     }
 }

@@ -1,6 +1,7 @@
 //! The errors that abort a run.
 
 use crate::ledger::LedgerError;
+use crate::outcome::ItemStatus;
 use crate::reason::FileError;
 use crate::rules::RulesError;
 use std::{fmt, io};
@@ -16,6 +17,14 @@ pub enum RunError {
     Ledger(LedgerError),
     /// The outcomes could not be stored. The run can be restarted.
     OutcomeStorage(io::Error),
+    /// The ledger rejected the void of an item's reservation, so the funds are still reserved. The run can be
+    /// restarted.
+    VoidRejected {
+        /// The item's position in the file, counted from zero.
+        position: u64,
+        /// The status of the void.
+        status: ItemStatus,
+    },
 }
 
 impl fmt::Display for RunError {
@@ -25,6 +34,9 @@ impl fmt::Display for RunError {
             Self::Rules(error) => error.fmt(f),
             Self::Ledger(error) => error.fmt(f),
             Self::OutcomeStorage(error) => write!(f, "cannot store the outcomes: {error}"),
+            Self::VoidRejected { position, status } => {
+                write!(f, "cannot release the funds reserved for item {}: {}", position + 1, status.name())
+            }
         }
     }
 }

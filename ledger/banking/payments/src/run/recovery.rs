@@ -1,44 +1,77 @@
 //! Adjusts a command that an earlier run may have sent, so that its items get their original outcomes and nothing is
 //! executed twice.
 
-use super::{ChunkItem, CommandBuilder, RunContext, RunError};
+use super::{ChunkItem, CommandBuilder, InFlightItem, RunContext, RunError};
 use crate::item::ItemOperation;
-use crate::ledger::PaymentLedger;
+use crate::ledger::{ItemEventBatch, PaymentLedger};
 use crate::outcome::{ItemOutcome, ItemStatus};
+use crate::plan::ItemCommandBuilder;
 use crate::reason::Reason;
 use fen_book::CreateTransferStatus;
 
+/// The maximum number of ids under which a reservation is voided.
+const VOID_ATTEMPTS_MAX: u32 = 16;
+
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
-    /// Returns whether a file sent as one linked command was already applied by a run that died before
-    /// storing the outcomes. Resending a chain whose transfers exist would be rejected.
-    pub(super) fn recover_applied_chain(&self, chunk: &mut CommandBuilder) -> Result<bool, RunError> {
-        let ids: Vec<u128> = chunk.transfers.iter().map(|transfer| transfer.id.get()).collect();
+    /// Returns whether a file sent as one linked command was already applied, by another run or by a request whose
+    /// response was lost. If so, gives the items their original outcomes, because the ledger rejects a chain whose
+    /// transfers exist.
+    pub(super) fn recover_applied_chain(&self, entries: &mut [ChunkItem]) -> Result<bool, RunError> {
+        let ids = item_ids_in_command(entries);
         let done: Option<Vec<_>> = self.ledger.execution_timestamps(&ids)?.into_iter().collect();
-        // If only some of the transfers exist, another client used their ids. The chain is then sent and
-        // rejected.
+        // If only some of the transfers exist, another client used their ids. The chain is then rejected.
         let Some(timestamps) = done.filter(|timestamps| !timestamps.is_empty()) else { return Ok(false) };
         let mut timestamps = timestamps.into_iter();
-        for chunk_item in &mut chunk.entries {
+        for chunk_item in entries {
             let ChunkItem::InCommand(sent_item) = chunk_item else { continue };
             let status = ItemStatus::Transfer(CreateTransferStatus::Created);
             let timestamp = timestamps.next().expect("every requested transfer has a timestamp");
             let outcome = ItemOutcome { status, timestamp, transferred_amount: sent_item.item.amount };
             *chunk_item = ChunkItem::DecidedLocally(sent_item.position, sent_item.item.ledger, outcome);
         }
-        chunk.transfers.clear();
         Ok(true)
+    }
+
+    /// Ensures that an existing reservation has ended, given the status of its first void. If that void's id is
+    /// used up, voids it under another. Returns the status of the last void.
+    pub(super) fn ensure_reservation_ended(
+        &self,
+        sent_item: &InFlightItem,
+        mut status: ItemStatus,
+    ) -> Result<ItemStatus, RunError> {
+        use CreateTransferStatus as Status;
+        for attempt in 1..VOID_ATTEMPTS_MAX {
+            if status != ItemStatus::Transfer(Status::IdAlreadyFailed) {
+                break;
+            }
+            let void = ItemCommandBuilder::build_void_transfer(sent_item.id, attempt);
+            let outcomes = self.ledger.send(Vec::new(), ItemEventBatch::Transfers(vec![void]))?()?;
+            status = outcomes.first().expect("a reply has one result per event").status;
+        }
+        let has_ended = matches!(
+            status,
+            ItemStatus::Transfer(
+                Status::Created
+                    | Status::Exists
+                    | Status::PendingTransferAlreadyVoided
+                    | Status::PendingTransferAlreadyPosted
+                    | Status::PendingTransferExpired
+            )
+        );
+        if has_ended {
+            Ok(status)
+        } else {
+            Err(RunError::VoidRejected { position: sent_item.position, status })
+        }
     }
 
     /// For a finished file, resends only the events that the ledger already has, which return their original
     /// result. The others were rejected, or the file was cancelled before reaching them. They must not be
     /// re-evaluated today: unlike a transfer id, a loan event id is reusable after most rejections.
     pub(super) fn retain_already_applied_events(&self, chunk: &mut CommandBuilder) -> Result<(), RunError> {
-        let requested_ids = chunk.entries.iter().filter_map(|chunk_item| match chunk_item {
-            ChunkItem::InCommand(requested_ids) => Some(requested_ids.id),
-            ChunkItem::ShortfallRetry(_) | ChunkItem::DecidedLocally(..) => None,
-        });
-        let done = self.ledger.execution_timestamps(&requested_ids.collect::<Vec<u128>>())?;
+        let done = self.ledger.execution_timestamps(&item_ids_in_command(&chunk.entries))?;
         chunk.accounts_to_create.clear();
+        chunk.reservations_before_void.clear();
         let [mut operation_results, mut transfer_results] = [done.iter(), done.iter()];
         chunk.loan_operations.retain(|_| operation_results.next().is_some_and(Option::is_some));
         chunk.transfers.retain(|_| transfer_results.next().is_some_and(Option::is_some));
@@ -69,4 +102,12 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         chunk.entries = retained.collect();
         Ok(())
     }
+}
+
+fn item_ids_in_command(entries: &[ChunkItem]) -> Vec<u128> {
+    let ids = entries.iter().filter_map(|chunk_item| match chunk_item {
+        ChunkItem::InCommand(sent_item) => Some(sent_item.id),
+        ChunkItem::ShortfallRetry(_) | ChunkItem::DecidedLocally(..) => None,
+    });
+    ids.collect()
 }

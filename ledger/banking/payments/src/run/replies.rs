@@ -7,22 +7,27 @@ use crate::ledger::PaymentLedger;
 use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use crate::reason::Reason;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Amount, Timestamp};
+use fen_book::payment_files::BatchAcceptanceMode;
+use fen_book::{Amount, CreateTransferStatus, Timestamp};
 
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Waits for the oldest in-flight command and stores the outcomes of its items.
     pub(super) fn await_oldest_command(&mut self) -> Result<(), RunError> {
-        let Some(InFlightCommand {
-            entries, reservation_outcomes: pre_holds, pending_outcomes: sent, ..
-        }) = self.in_flight.pop_front()
+        let Some(InFlightCommand { mut entries, reservation_outcomes, pending_outcomes: sent, .. }) =
+            self.in_flight.pop_front()
         else {
             return Ok(());
         };
-        let mut held = match pre_holds {
-            Some(pre_holds) => pre_holds()?.into_iter(),
-            None => Vec::new().into_iter(),
-        };
-        let mut results = sent()?.into_iter();
+        let mut held = reservation_outcomes.into_iter();
+        let results = sent()?;
+        // A chain that was already applied returns `exists` for its first transfer and fails the others.
+        let exists = ItemStatus::Transfer(CreateTransferStatus::Exists);
+        if self.file_run.registry_entry.file.acceptance == BatchAcceptanceMode::Whole
+            && results.first().is_some_and(|result| result.status == exists)
+        {
+            self.recover_applied_chain(&mut entries)?;
+        }
+        let mut results = results.into_iter();
         let mut outcomes = Vec::with_capacity(entries.len());
         for chunk_item in entries {
             let (position, ledger, outcome) = match chunk_item {
@@ -96,7 +101,13 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                 } else {
                     ItemStatus::Rejected(Reason::Cancelled)
                 };
-                let item_status = hold.filter(|hold| hold.iso_status() == IsoStatus::Rejected);
+                let item_status = match hold.filter(|hold| hold.iso_status() == IsoStatus::Rejected) {
+                    Some(rejection) => Some(rejection),
+                    // The report must show that another client posted the reservation.
+                    None => Some(self.ensure_reservation_ended(sent_item, status)?).filter(|void| {
+                        *void == ItemStatus::Transfer(CreateTransferStatus::PendingTransferAlreadyPosted)
+                    }),
+                };
                 return Ok(ItemOutcome {
                     status: item_status.unwrap_or(batch_status),
                     timestamp,

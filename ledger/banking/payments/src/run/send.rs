@@ -67,7 +67,7 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
                         .reservations_before_void
                         .push(planner.build_pending_transfer(source_item, sent_item.id));
                 }
-                self.next_command.transfers.push(ItemCommandBuilder::build_void_transfer(sent_item.id));
+                self.next_command.transfers.push(ItemCommandBuilder::build_void_transfer(sent_item.id, 0));
             }
         }
         self.next_command.entries.push(ChunkItem::InCommand(sent_item));
@@ -87,9 +87,20 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
     /// flight, waits for the oldest.
     pub(super) fn send(&mut self) -> Result<(), RunError> {
         let mut chunk = std::mem::take(&mut self.next_command);
-        if self.file_run.registry_entry.file.acceptance == BatchAcceptanceMode::Whole
-            && !self.recover_applied_chain(&mut chunk)?
+        if self.item_action == ItemAction::Reserve && !self.has_reported_start && !chunk.transfers.is_empty()
         {
+            // Once the registry has this report, a cancellation is followed by a void pass.
+            self.report_progress(BatchNextStep::GoesOn)?;
+            self.has_reported_start = true;
+            if self.must_stop() {
+                self.has_sent_command = true;
+                return Ok(());
+            }
+        }
+        if self.file_run.registry_entry.file.acceptance == BatchAcceptanceMode::Whole {
+            if self.recover_applied_chain(&mut chunk.entries)? {
+                chunk.transfers.clear();
+            }
             let count = chunk.transfers.len();
             for transfer in chunk.transfers.iter_mut().take(count.saturating_sub(1)) {
                 transfer.flags = TransferFlags::LINKED;
@@ -109,11 +120,12 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         while self.in_flight.iter().any(|earlier| self.must_wait_for(&earlier.parties, &chunk.parties)) {
             self.await_oldest_command()?;
         }
-        let mut reservation_outcomes = None;
+        let mut reservation_outcomes = Vec::new();
         if !chunk.reservations_before_void.is_empty() {
             let openings = std::mem::take(&mut chunk.accounts_to_create);
+            // A void that arrives before its reservation is rejected, and its id is used up.
             reservation_outcomes =
-                Some(books.send(openings, ItemEventBatch::Transfers(chunk.reservations_before_void))?);
+                books.send(openings, ItemEventBatch::Transfers(chunk.reservations_before_void))?()?;
         }
         let pending_outcomes: PendingOutcomes<'a> =
             if has_work { books.send(chunk.accounts_to_create, work)? } else { Box::new(|| Ok(Vec::new())) };

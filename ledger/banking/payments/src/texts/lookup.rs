@@ -13,9 +13,13 @@ use fen_terms::Day;
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::PathBuf;
 use std::sync::Arc;
+use uuid::{Uuid, Version};
 
 /// The maximum number of postings of one loan event. They have consecutive timestamps.
 const LOAN_EVENT_POSTINGS_MAX: u64 = 32;
+
+/// The number of days before its booking date for which the id of a collection attempt is recognised.
+const COLLECTION_LOOKBACK_DAYS: i64 = 366;
 
 /// The maximum number of open stores. The most recently used stay open.
 const OPEN_STORES_MAX: usize = 64;
@@ -88,13 +92,22 @@ impl RemittanceStore {
         }
         let day = Day::from_number(line.booked_on.get()).unwrap_or(Day::MIN);
         let mut with_loans = self.files_with_loans.take().unwrap_or_else(|| self.files_with_loans());
-        let found = with_loans.iter().enumerate().find_map(|(index, key)| {
-            let info = self.with_text_store(*key, |store| match store.find_texts(id)? {
-                Some(info) => Ok(Some(info)),
-                None => store.find_texts_for_collection(id, loan, day),
-            });
-            Some((index, info?))
-        });
+        let mut search = |days: &[Day]| {
+            with_loans.iter().enumerate().find_map(|(index, key)| {
+                let info = self.with_text_store(*key, |store| match store.find_texts(id)? {
+                    Some(info) => Ok(Some(info)),
+                    None => store.find_texts_for_collection(id, loan, days),
+                });
+                Some((index, info?))
+            })
+        };
+        let mut found = search(&[day]);
+        // A collection can use an earlier day's id. That search is slower, so it is limited to derived ids.
+        if found.is_none() && Uuid::from_u128(id).get_version() == Some(Version::Sha1) {
+            let earlier: Vec<Day> =
+                (1..=COLLECTION_LOOKBACK_DAYS).filter_map(|days| day.plus_days(-days)).collect();
+            found = search(&earlier);
+        }
         if let Some((index, _)) = found {
             with_loans.swap(0, index);
         }

@@ -96,18 +96,17 @@ impl FileRemittanceStore {
     }
 
     /// Looks up the texts of a loan repayment that was collected in parts or after its requested date. The
-    /// collecting event's id is derived from the item id and the date.
+    /// collecting event's id is derived from the item id and one of `days`.
     pub(super) fn find_texts_for_collection(
         &mut self,
         event: u128,
         loan: u128,
-        on: Day,
+        days: &[Day],
     ) -> io::Result<Option<RemittanceInfo>> {
         for offset in self.record_offsets(upper_half(loan_index_key(self.file_ids, loan)))? {
-            if let Some((RemittanceRecord::Item(item), _)) = self.read(offset)?
-                && item.loan == loan
-                && is_collection_attempt(event, item.id(self.file_ids), on)
-            {
+            let Some((RemittanceRecord::Item(item), _)) = self.read(offset)? else { continue };
+            let item_id = item.id(self.file_ids);
+            if item.loan == loan && days.iter().any(|on| is_collection_attempt(event, item_id, *on)) {
                 return self.merge_block_texts(item).map(Some);
             }
         }

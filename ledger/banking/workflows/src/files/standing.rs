@@ -34,7 +34,9 @@ impl PaymentFiles<'_> {
         let created = created.map_err(|error| match error {
             RunError::InvalidFile(error) => FileStoreError::Rejected(error).into(),
             RunError::Ledger(error) => PaymentFilesError::Ledger(error),
-            RunError::Rules(_) | RunError::OutcomeStorage(_) => PaymentFilesError::RunInterrupted(error),
+            RunError::Rules(_) | RunError::OutcomeStorage(_) | RunError::VoidRejected { .. } => {
+                PaymentFilesError::RunInterrupted(error)
+            }
         })?;
         if let Some(nodes) = &self.remittance_nodes {
             self.report_replication_failures(self.store.replicate_instruction_texts(&created, &**nodes));
