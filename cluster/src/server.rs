@@ -14,8 +14,8 @@ use crate::config::Config;
 use crate::directory::{self, Directory, DirectoryMachine};
 use crate::environment::{ClientListenerMode, NodeEnvironment};
 use crate::error::{FatalError, NodeError};
-use crate::gateway::Gateway;
 use crate::gateway::listener::GatewayListener;
+use crate::gateway::{CallContext, Gateway};
 use crate::node::access::NodeAccess;
 use crate::node::backup::is_partially_restored;
 use crate::node::health::{HealthProbeState, HostResources};
@@ -173,7 +173,7 @@ impl Node {
             stale_tx,
         );
         let (config, archiver) = (builder.config.clone(), context.log_archiver.clone());
-        let mut loops = periodic_tasks(router, config, archiver, sampled_context);
+        let mut loops = periodic_tasks(router, gateway.clone(), config, archiver, sampled_context);
         loops.extend([certificates.boxed(), disk_full.boxed(), stale_disks.boxed(), failures.boxed()]);
         loops.push(sites.boxed());
         let background_tasks = task::spawn(run_concurrently(loops));
@@ -345,12 +345,17 @@ async fn run_concurrently(loops: Vec<BoxFuture<'_, ()>>) {
 /// catch-up run only with a `sampled_context`.
 fn periodic_tasks(
     router: ShardRouter,
+    gateway: Gateway,
     config: Config,
     archiver: Option<LogArchiver>,
     sampled_context: Option<Arc<NodeContext>>,
 ) -> Vec<BoxFuture<'static, ()>> {
+    let pay_for_receivables: reconciler::PayForReceivables = Box::new(move |group, timeout| {
+        let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
+        async move { gateway.pay_for_receivables_of_shard(group, &call).await }.boxed()
+    });
     let mut loops = vec![
-        reconciler::run(router.clone(), router.plan(), config.balancer).boxed(),
+        reconciler::run(router.clone(), router.plan(), config.balancer, pay_for_receivables).boxed(),
         zone::report_node_zone(router.clone(), config.zone).boxed(),
         security_courier::run_outbox_delivery(router.clone()).boxed(),
         router.clone().run_quota_corrections().boxed(),

@@ -365,8 +365,9 @@ impl Gateway {
             let requests = directory.shards[steps.len()..].iter().map(|shard| {
                 let body = body.clone();
                 async move {
-                    let (response, _leader) =
-                        self.submit_to_shard(GroupId(shard.group), kind::LOANS, body, call).await?;
+                    let group = GroupId(shard.group);
+                    self.pay_for_receivables_of_shard(group, call).await?;
+                    let (response, _leader) = self.submit_to_shard(group, kind::LOANS, body, call).await?;
                     let reply: wire::LoanCommandReply = peer_request::decode_message(response)?;
                     reply.day_end.ok_or_else(malformed_response)
                 }

@@ -7,7 +7,7 @@
 //!
 //! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
 //! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale on
-//! the same shard or the next day-end.
+//! the same shard, or before the shard's next day-end chunk.
 
 use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects;
@@ -361,7 +361,17 @@ impl Gateway {
         self.pay_for_receivables_on_shards(None, call).await
     }
 
-    /// Does the same for the given shards, or for all of them.
+    /// Makes the payments that one shard is waiting for. This must precede each day-end chunk: the sender of the previous
+    /// chunk may have failed before making them, and a later day could take their funds.
+    pub(crate) async fn pay_for_receivables_of_shard(
+        &self,
+        group: GroupId,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        Box::pin(self.pay_for_receivables_on_shards(Some(vec![group]), call)).await.map(drop)
+    }
+
+    /// Makes the payments that the given shards, or all of them, are waiting for.
     async fn pay_for_receivables_on_shards(
         &self,
         only: Option<Vec<GroupId>>,

@@ -28,6 +28,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::{Behaviour, BusinessDate};
 use fen_net::NodeId;
 use fen_raft::GroupId;
+use futures_util::future::BoxFuture;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -47,8 +48,17 @@ const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
+/// Makes the cross-shard payments that a shard is waiting for, within a timeout. The gateway implements it.
+pub(crate) type PayForReceivables =
+    Box<dyn Fn(GroupId, Duration) -> BoxFuture<'static, Result<(), ServeError>> + Send + Sync>;
+
 /// Runs until the node stops.
-pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, config: BalancerConfig) {
+pub(crate) async fn run(
+    router: ShardRouter,
+    plan: Arc<Mutex<ReconcilerPlan>>,
+    config: BalancerConfig,
+    pay_for_receivables: PayForReceivables,
+) {
     let mut changes = router.subscribe_to_directory();
     let mut day_end_progress_by_shard = DayEndProgressByShard::new();
     let mut balancer_timers = BalancerTimers::new(config.clone());
@@ -61,6 +71,7 @@ pub(crate) async fn run(router: ShardRouter, plan: Arc<Mutex<ReconcilerPlan>>, c
                 (&mut day_end_progress_by_shard, &mut balancer_timers, BTreeMap::new());
             ReconcilerRound {
                 router: &router,
+                pay_for_receivables: &pay_for_receivables,
                 cluster_directory: &directory,
                 day_end_progress_by_shard,
                 balancer_timers,
@@ -145,6 +156,7 @@ type DayEndProgressByShard = BTreeMap<u32, (Option<i32>, Instant)>;
 
 struct ReconcilerRound<'a> {
     router: &'a ShardRouter,
+    pay_for_receivables: &'a PayForReceivables,
     cluster_directory: &'a Directory,
     day_end_progress_by_shard: &'a mut DayEndProgressByShard,
     balancer_timers: &'a mut BalancerTimers,
@@ -488,13 +500,21 @@ impl ReconcilerRound<'_> {
                 return;
             }
         };
+        let progress = self.day_end_progress_by_shard.get(&shard.group);
+        let is_stalled = progress.is_some_and(|(_, since)| since.elapsed() >= DAY_END_TIMEOUT);
+        // A chunk can order payments, which must precede the next chunk. The round after a resumed chunk still counts
+        // as stalled, so it makes that chunk's payments, even if the chunk was the last.
+        if is_stalled && let Err(error) = (self.pay_for_receivables)(group, STEP_TIMEOUT).await {
+            self.pending_steps.push(format!("shard {}: day-end: {error}", shard.group));
+            return;
+        }
         if date.is_some_and(|date| date > through) {
             self.day_end_progress_by_shard.remove(&shard.group);
             return;
         }
         let now = Instant::now();
-        let (last_date, since) = *self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
-        if last_date != date || since.elapsed() < DAY_END_TIMEOUT {
+        let (last_date, _since) = *self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
+        if last_date != date || !is_stalled {
             if last_date != date {
                 self.day_end_progress_by_shard.insert(shard.group, (date, now));
             }

@@ -2,7 +2,15 @@
 
 use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on_shard};
 use crate::test_cluster::{BANK, CNY, pay};
-use fen_book::{Account, AccountFlags, AccountId, Code};
+use fen_book::loan::command::LoanCommand;
+use fen_book::{Account, AccountFlags, AccountId, BusinessDate, Code};
+use fen_cluster::directory::DirectoryChange;
+use fen_cluster::entry_batch::PackedCommand;
+use fen_cluster::peer_request::PeerRequest;
+use fen_cluster::shard::kind;
+use fen_raft::GroupId;
+use std::time::Duration;
+use tokio::time::Instant;
 
 async fn run(clusters: &mut SingleAndShardedClusters, line: String) {
     clusters.expect(Request::Json(line), &["created"]).await;
@@ -55,6 +63,44 @@ async fn underfunded_debtor_pays_holders_as_on_a_single_shard() {
     clusters.expect(Request::Transfers(vec![pay(30, BANK, debtor, 2_400)]), &["created"]).await;
     run(&mut clusters, day_end("2026-05-06")).await;
     clusters.finish().await;
+}
+
+/// The receivable is due on 2 May and takes all of the debtor's funds, so the instalment of 4 May finds none. If 2 May
+/// is the last day to close, the reconciler sends the only chunk itself.
+#[tokio::test(flavor = "multi_thread")]
+async fn interrupted_day_end_pays_a_receivable_before_it_continues() {
+    const MAY_2: i32 = 20_575;
+    for (day, sends_first_chunk, client_retries) in [(6, true, true), (6, true, false), (2, false, false)] {
+        let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+        let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 1_000).await;
+        run(&mut clusters, day_end("2026-04-30")).await;
+        let product = r#"{"op":"put_product","id":"108","ledger":156,"annual_rate":"0","periods":1,"period":{"unit":"day","every":3},"auto_debit":true}"#;
+        run(&mut clusters, product.to_owned()).await;
+        let loan = format!(
+            r#"{{"op":"disburse","id":"101","loan_id":"2","product_id":"108","account_id":"{debtor}","amount":1000,"effective_on":"2026-05-01"}}"#
+        );
+        run(&mut clusters, loan).await;
+        run(&mut clusters, confirm_receivable_request(1, debtor, supplier, 2_000, "2026-05-02")).await;
+
+        // These are the steps of a gateway that fails before it makes the payment.
+        let (through, deadline) = (MAY_2 + day - 2, Instant::now() + Duration::from_mins(3));
+        let router = &clusters.sharded_cluster.node.context().shard_router;
+        router.submit_directory_change(&DirectoryChange::CloseDay { through }, deadline).await.unwrap();
+        if sends_first_chunk {
+            let body = LoanCommand::DayEnd { through: BusinessDate::new(through), loans_max: 0 }.encode();
+            let chunk = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LOANS, body: body.into() });
+            router.request_from_leader(GroupId(1), &chunk, deadline).await.unwrap();
+        }
+
+        let request = Request::Json(day_end(&format!("2026-05-0{day}")));
+        clusters.single_shard_cluster.send(&request).await.unwrap();
+        if client_retries {
+            clusters.sharded_cluster.send(&request).await.unwrap();
+        }
+        clusters.compare_balances(Duration::from_mins(1)).await.unwrap();
+        assert_balance(&clusters, supplier, 3_000).await;
+        clusters.stop().await;
+    }
 }
 
 /// Asserts that an account has this balance on both clusters.
