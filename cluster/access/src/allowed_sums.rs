@@ -9,6 +9,10 @@
 //! the latest day is stored. An amount that is never returned because a node was lost stays counted: it can
 //! reduce the headroom but never increase it.
 //!
+//! Several attempts of one command share a reservation, and an attempt cannot know what a later one executes. Each
+//! attempt therefore gives the reservation a new *generation*, and only a return that names the current generation is
+//! applied. Before behaviour version 6 there are no generations, and the first return is applied.
+//!
 //! These totals only increase, so that any change is detectable. [`DailyTotalKind::Reserved`] is everything that a
 //! person reserved on the day, and [`DailyTotalKind::PostedReservations`] is the part of that which was posted. The difference
 //! is what the person can still post without it counting again.
@@ -109,6 +113,9 @@ pub enum DailyLimitCommand {
         command: String,
         /// The amounts that were not moved.
         amounts: Vec<DailyTotal>,
+        /// The [`DailyLimitResponse::generation`] that this attempt received.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        generation: Option<u64>,
     },
 }
 
@@ -119,7 +126,7 @@ pub enum DailyLimitOutcome {
     /// The amounts were reserved or returned.
     #[serde(rename = "done")]
     Applied,
-    /// The same command was already applied.
+    /// The same command was already applied, or a later attempt has taken over the reservation.
     #[serde(rename = "before")]
     AlreadyApplied,
     /// The totals differ from those against which the command was authorised.
@@ -135,6 +142,9 @@ pub struct DailyLimitResponse {
     /// The person's daily totals, sorted by ledger.
     #[serde(rename = "sums")]
     pub daily_totals: Vec<DailyTotal>,
+    /// The generation of the reservation that the command made or took over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub generation: Option<u64>,
 }
 
 /// A command whose amounts were reserved against a person's daily limit.
@@ -145,6 +155,9 @@ struct DailyLimitReservation {
     /// Whether part of the reserved amounts was returned. If so, a retry counts as a new command.
     #[serde(rename = "is_returned")]
     has_returned_amounts: bool,
+    /// Identifies the latest attempt of the command.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    generation: Option<u64>,
 }
 
 /// One person's totals and recent commands for the day.
@@ -163,6 +176,9 @@ pub struct DailyLimitUsageByPerson {
     day: i32,
     #[serde(rename = "of")]
     usage_by_person: BTreeMap<Principal, DailyLimitUsage>,
+    /// Generations are consecutive across all people and days, so none is used twice.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    last_generation: Option<u64>,
 }
 
 impl DailyLimitUsageByPerson {
@@ -185,6 +201,7 @@ impl DailyLimitUsageByPerson {
         &mut self,
         day: i32,
         order: DailyLimitCommand,
+        assigns_generations: bool,
         local_totals: impl FnOnce(&Principal) -> Vec<DailyTotal>,
     ) -> DailyLimitResponse {
         if self.day != day {
@@ -196,30 +213,37 @@ impl DailyLimitUsageByPerson {
             daily_totals: local_totals(person),
             recent_reservations: Vec::new(),
         });
-        let outcome = match order {
+        let (outcome, generation) = match order {
             DailyLimitCommand::ReserveAmounts { command, expected_totals, amounts, .. } => {
-                person_day.reserve_amounts(command, &expected_totals, &amounts)
+                let next = assigns_generations.then_some(self.last_generation.unwrap_or(0) + 1);
+                let outcome = person_day.reserve_amounts(command, next, &expected_totals, &amounts);
+                (outcome, next.filter(|_| outcome != DailyLimitOutcome::TotalsChanged))
             }
-            DailyLimitCommand::ReturnUnusedAmounts { command, amounts, .. } => {
-                person_day.release_reserved_amounts(&command, &amounts)
+            DailyLimitCommand::ReturnUnusedAmounts { command, amounts, generation, .. } => {
+                (person_day.release_reserved_amounts(&command, generation, &amounts), None)
             }
         };
-        DailyLimitResponse { outcome, daily_totals: person_day.daily_totals.clone() }
+        self.last_generation = generation.or(self.last_generation);
+        DailyLimitResponse { outcome, daily_totals: person_day.daily_totals.clone(), generation }
     }
 }
 
 impl DailyLimitUsage {
+    fn open_reservation(&mut self, command_id: &str) -> Option<&mut DailyLimitReservation> {
+        self.recent_reservations
+            .iter_mut()
+            .find(|allowed| allowed.command_id == command_id && !allowed.has_returned_amounts)
+    }
+
     fn reserve_amounts(
         &mut self,
         command_id: String,
+        generation: Option<u64>,
         known: &[DailyTotal],
         amounts: &[DailyTotal],
     ) -> DailyLimitOutcome {
-        if self
-            .recent_reservations
-            .iter()
-            .any(|allowed| allowed.command_id == command_id && !allowed.has_returned_amounts)
-        {
+        if let Some(open) = self.open_reservation(&command_id) {
+            open.generation = generation;
             return DailyLimitOutcome::AlreadyApplied;
         }
         if self.daily_totals != known {
@@ -232,15 +256,22 @@ impl DailyLimitUsage {
         if self.recent_reservations.len() >= RECENT_COMMANDS_PER_PERSON_MAX {
             self.recent_reservations.remove(0);
         }
-        self.recent_reservations.push(DailyLimitReservation { command_id, has_returned_amounts: false });
+        self.recent_reservations.push(DailyLimitReservation {
+            command_id,
+            has_returned_amounts: false,
+            generation,
+        });
         DailyLimitOutcome::Applied
     }
 
-    fn release_reserved_amounts(&mut self, command: &str, amounts: &[DailyTotal]) -> DailyLimitOutcome {
-        let is_open = |allowed: &&mut DailyLimitReservation| {
-            allowed.command_id == command && !allowed.has_returned_amounts
-        };
-        let Some(allowed) = self.recent_reservations.iter_mut().find(is_open) else {
+    fn release_reserved_amounts(
+        &mut self,
+        command: &str,
+        generation: Option<u64>,
+        amounts: &[DailyTotal],
+    ) -> DailyLimitOutcome {
+        let Some(allowed) = self.open_reservation(command).filter(|open| open.generation == generation)
+        else {
             return DailyLimitOutcome::AlreadyApplied;
         };
         allowed.has_returned_amounts = true;
@@ -272,7 +303,7 @@ mod tests {
             expected_totals: sample_paid_totals(known),
             amounts: sample_paid_totals(amount),
         };
-        let reply = sums.apply(1, order, |_| Vec::new());
+        let reply = sums.apply(1, order, false, |_| Vec::new());
         (reply.outcome, reply.daily_totals)
     }
 
@@ -284,7 +315,13 @@ mod tests {
         let (person, command) = ("li".parse().unwrap(), command.to_owned());
         let reply = sums.apply(
             1,
-            DailyLimitCommand::ReturnUnusedAmounts { person, command, amounts: sample_paid_totals(amount) },
+            DailyLimitCommand::ReturnUnusedAmounts {
+                person,
+                command,
+                amounts: sample_paid_totals(amount),
+                generation: None,
+            },
+            false,
             |_| Vec::new(),
         );
         (reply.outcome, reply.daily_totals)
@@ -331,6 +368,64 @@ mod tests {
             (DailyLimitOutcome::AlreadyApplied, sample_paid_totals(60)),
             "that command was never reserved"
         );
+    }
+
+    /// Reserves 100 for an attempt of the only command, and returns the attempt's release.
+    fn begin_attempt(
+        sums: &mut DailyLimitUsageByPerson,
+        day: i32,
+        assigns_generations: bool,
+    ) -> DailyLimitCommand {
+        let (person, command): (Principal, _) = ("li".parse().unwrap(), "a".to_owned());
+        let reserve = DailyLimitCommand::ReserveAmounts {
+            person: person.clone(),
+            command: command.clone(),
+            expected_totals: Vec::new(),
+            amounts: sample_paid_totals(100),
+        };
+        let DailyLimitResponse { daily_totals, generation, .. } =
+            sums.apply(day, reserve, assigns_generations, |_| Vec::new());
+        assert_eq!(daily_totals, sample_paid_totals(100));
+        DailyLimitCommand::ReturnUnusedAmounts { person, command, amounts: daily_totals, generation }
+    }
+
+    fn totals_after(
+        sums: &mut DailyLimitUsageByPerson,
+        day: i32,
+        release: DailyLimitCommand,
+    ) -> Vec<DailyTotal> {
+        sums.apply(day, release, true, |_| Vec::new()).daily_totals
+    }
+
+    #[test]
+    fn only_the_latest_attempt_releases_a_reservation() {
+        // The first attempt may precede the upgrade, and the retry may follow a day-end.
+        for (first_has_generation, retry_day) in [(true, 1), (false, 1), (true, 2)] {
+            let mut sums = DailyLimitUsageByPerson::default();
+            let first = begin_attempt(&mut sums, 1, first_has_generation);
+            let retry = begin_attempt(&mut sums, retry_day, true);
+            let mut sums: DailyLimitUsageByPerson =
+                serde_json::from_str(&serde_json::to_string(&sums).unwrap()).unwrap();
+            assert_eq!(totals_after(&mut sums, retry_day, first), sample_paid_totals(100));
+            assert_eq!(totals_after(&mut sums, retry_day, retry), []);
+        }
+    }
+
+    #[test]
+    fn duplicate_release_leaves_the_reservation_of_a_retry() {
+        let mut sums = DailyLimitUsageByPerson::default();
+        let first = begin_attempt(&mut sums, 1, true);
+        assert_eq!(totals_after(&mut sums, 1, first.clone()), []);
+        begin_attempt(&mut sums, 1, true);
+        assert_eq!(totals_after(&mut sums, 1, first), sample_paid_totals(100));
+    }
+
+    #[test]
+    fn earlier_behaviour_versions_encode_no_generation() {
+        let mut sums = DailyLimitUsageByPerson::default();
+        let release = begin_attempt(&mut sums, 1, false);
+        let encoded = serde_json::to_string(&(sums, release)).unwrap();
+        assert!(!encoded.contains("generation"), "{encoded}");
     }
 
     #[test]
@@ -384,11 +479,14 @@ mod tests {
             amounts: sample_paid_totals(5),
         };
         assert_eq!(
-            sums.apply(1, order(0), |_| sample_paid_totals(30)).outcome,
+            sums.apply(1, order(0), false, |_| sample_paid_totals(30)).outcome,
             DailyLimitOutcome::TotalsChanged
         );
-        assert_eq!(sums.apply(1, order(30), |_| sample_paid_totals(99)).daily_totals, sample_paid_totals(35));
-        assert_eq!(sums.apply(2, order(0), |_| Vec::new()).daily_totals, sample_paid_totals(5));
+        assert_eq!(
+            sums.apply(1, order(30), false, |_| sample_paid_totals(99)).daily_totals,
+            sample_paid_totals(35)
+        );
+        assert_eq!(sums.apply(2, order(0), false, |_| Vec::new()).daily_totals, sample_paid_totals(5));
         assert_eq!(sums.totals_for(&"li".parse().unwrap(), 1), None);
     }
 }

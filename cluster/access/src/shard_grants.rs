@@ -248,11 +248,16 @@ impl ShardGrants {
     }
 
     /// Applies a command that reserves or returns amounts against a person's daily limit across all shards.
-    pub fn apply_daily_limit_command(&mut self, day: i32, command: DailyLimitCommand) -> DailyLimitResponse {
+    pub fn apply_daily_limit_command(
+        &mut self,
+        day: i32,
+        command: DailyLimitCommand,
+        assigns_generations: bool,
+    ) -> DailyLimitResponse {
         let moved = &self.persisted_state.unapproved_daily_totals;
         self.persisted_state
             .daily_limit_usage
-            .apply(day, command, |person| moved.totals_of(person, day).to_vec())
+            .apply(day, command, assigns_generations, |person| moved.totals_of(person, day).to_vec())
     }
 
     /// Returns whether a teller set the limits of a customer who previously had none, in which case a teller

@@ -48,17 +48,20 @@ fn reserve_command(allowed: &CommandDailyLimitShare, expected_totals: &[DailyTot
     }
 }
 
-/// Returns the amounts of an allowance that the applied events do not need and, for a retry, the amounts that it moved.
+/// Returns the amounts of an allowance that the applied events do not need, and the amounts that this attempt may have
+/// moved although an earlier one can release them. `was_resent` is whether this attempt reached a shard more than once.
 fn unused_and_created_amounts(
     allowed: &CommandDailyLimitShare,
     outcomes: &[EventOutcome],
-    counts_existing: bool,
+    was_resent: bool,
 ) -> (Vec<DailyTotal>, Vec<DailyTotal>) {
+    let is_shared_with_earlier_attempt = allowed.is_retry && allowed.generation.is_none();
     let [mut events, mut applied, mut created]: [Vec<Vec<MovedAmount>>; 3] = Default::default();
     for (index, moved) in allowed.moved_by_event.iter().enumerate() {
         let outcome = outcomes.get(index).copied().unwrap_or(EventOutcome::Rejected);
-        let is_applied =
-            outcome == EventOutcome::Created || (outcome == EventOutcome::Exists && counts_existing);
+        let may_be_own = outcome == EventOutcome::Created || (outcome == EventOutcome::Exists && was_resent);
+        // For a retry, an existing event may be the work of an earlier attempt.
+        let is_applied = may_be_own || (outcome == EventOutcome::Exists && allowed.is_retry);
         // A retry does not know how much of a post came from the user's own reservations. It neither releases a
         // rejected post nor charges an applied one again.
         let is_retried_post =
@@ -69,7 +72,7 @@ fn unused_and_created_amounts(
         if is_applied {
             applied.push(moved.clone());
         }
-        if allowed.is_retry && outcome == EventOutcome::Created && !is_retried_post {
+        if is_shared_with_earlier_attempt && may_be_own && !is_retried_post {
             created.push(moved.clone());
         }
     }
@@ -131,6 +134,7 @@ impl Gateway {
         let mut allowed = CommandDailyLimitShare {
             user: user.clone(),
             command_id: content.fingerprint(),
+            generation: None,
             moved_by_event: moved,
             totals_before: Vec::new(),
             precedes_first_business_date: directory.last_closed_day.is_none(),
@@ -159,11 +163,12 @@ impl Gateway {
                 continue;
             }
             let reserve = reserve_command(&allowed, &cached_totals);
-            let DailyLimitResponse { outcome, daily_totals } =
+            let DailyLimitResponse { outcome, daily_totals, generation } =
                 self.submit_daily_limit_command(totals_shard, &reserve, call).await?;
             allowed.totals_before = std::mem::replace(&mut *cached_totals, daily_totals);
             if outcome != DailyLimitOutcome::TotalsChanged {
                 allowed.is_retry = outcome == DailyLimitOutcome::AlreadyApplied;
+                allowed.generation = generation;
                 return Ok((Ok(()), Some(allowed)));
             }
             is_fresh = true;
@@ -202,9 +207,15 @@ impl Gateway {
             let reply = self.submit_daily_limit_command(totals_shard, &reserve, call).await?;
             match reply.outcome {
                 DailyLimitOutcome::TotalsChanged => totals = reply.daily_totals,
-                DailyLimitOutcome::AlreadyApplied => return Ok(()),
+                DailyLimitOutcome::AlreadyApplied => {
+                    // After a gap in the generations, another attempt may share the reservation.
+                    allowed.is_retry |= reply.generation != allowed.generation.map(|own| own + 1);
+                    allowed.generation = reply.generation;
+                    return Ok(());
+                }
                 DailyLimitOutcome::Applied => {
                     (allowed.totals_before, allowed.is_retry) = (totals, false);
+                    allowed.generation = reply.generation;
                     return Ok(());
                 }
             }
@@ -226,9 +237,7 @@ impl Gateway {
         let Some(allowed) = caller.take_allowance() else { return };
         match result {
             Ok(response) => {
-                // After a retry, an existing event may be the work of an earlier attempt.
-                let counts_existing = allowed.is_retry || caller.was_retried();
-                self.adjust_daily_allowance(allowed, &response.outcomes(), counts_existing, call).await;
+                self.adjust_daily_allowance(allowed, &response.outcomes(), caller.was_retried(), call).await;
             }
             Err(
                 ServeError::InvalidRequest(_)
@@ -257,34 +266,35 @@ impl Gateway {
         &self,
         allowed: CommandDailyLimitShare,
         outcomes: &[EventOutcome],
-        counts_existing: bool,
+        was_resent: bool,
         call: &CallContext,
     ) {
-        let (unused, created) = unused_and_created_amounts(&allowed, outcomes, counts_existing);
-        let CommandDailyLimitShare { user, command_id, .. } = allowed;
+        let (unused, created) = unused_and_created_amounts(&allowed, outcomes, was_resent);
         if unused.is_empty() && created.is_empty() {
             return;
         }
-        if let Err(error) = self.release_unused_amounts((user, command_id), unused, created, call).await {
+        if let Err(error) = self.release_unused_amounts(allowed, unused, created, call).await {
             tracing::warn!(fault = %error, "failed to adjust a daily allowance; the reserved amount counts until tomorrow");
         }
     }
 
-    /// Releases a command's unused amounts. Only the first attempt to finish can release them. `created` holds
-    /// the amounts that this retry has moved: if a concurrent attempt finished first, it released those too, so
-    /// they are charged again.
+    /// Releases a command's unused amounts. Only the latest attempt can release them or, without generations, the first
+    /// to finish. `created` then holds the amounts that this retry may have moved: if a concurrent attempt finished
+    /// first, it released those too, so they are charged again.
     async fn release_unused_amounts(
         &self,
-        (person, command): (Principal, String),
+        allowed: CommandDailyLimitShare,
         unused: Vec<DailyTotal>,
         created: Vec<DailyTotal>,
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let Some(totals_shard) = self.daily_totals_shard() else { return Ok(()) };
+        let CommandDailyLimitShare { user: person, command_id: command, generation, .. } = allowed;
         let release = DailyLimitCommand::ReturnUnusedAmounts {
             person: person.clone(),
             command: command.clone(),
             amounts: unused,
+            generation,
         };
         let mut reply = self.submit_daily_limit_command(totals_shard, &release, call).await?;
         let mut must_charge = reply.outcome == DailyLimitOutcome::AlreadyApplied && !created.is_empty();
@@ -551,6 +561,38 @@ impl Gateway {
             | CommandContent::LoanProduct(_)
             | CommandContent::DepositProduct(_)
             | CommandContent::DirectoryChange(_) => Ok(false),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn retry_charges_what_it_may_have_moved_if_an_earlier_attempt_can_release_it() {
+        let payment = vec![DailyTotal::new(156, DailyTotalKind::Paid, 100)];
+        for (generation, outcome, was_resent, is_charged) in [
+            (None, EventOutcome::Created, false, true),
+            (None, EventOutcome::Exists, true, true),
+            (None, EventOutcome::Exists, false, false),
+            (Some(2), EventOutcome::Created, false, false),
+            (Some(2), EventOutcome::Exists, true, false),
+        ] {
+            let retry = CommandDailyLimitShare {
+                user: "li".parse().unwrap(),
+                command_id: "a".to_owned(),
+                generation,
+                moved_by_event: vec![vec![(156, DailyTotalKind::Paid, 100)]],
+                totals_before: Vec::new(),
+                precedes_first_business_date: false,
+                is_retry: true,
+                may_have_executed: true,
+            };
+            let (unused, created) = unused_and_created_amounts(&retry, &[outcome], was_resent);
+            assert_eq!(unused, []);
+            let expected = if is_charged { payment.clone() } else { Vec::new() };
+            assert_eq!(created, expected, "{generation:?}, {outcome:?}, resent: {was_resent}");
         }
     }
 }

@@ -33,6 +33,8 @@ pub(crate) struct CommandDailyLimitShare {
     pub(crate) user: Principal,
     /// The command's identifier.
     pub(crate) command_id: String,
+    /// The generation of the reservation, which its release must name. `None` before behaviour version 6.
+    pub(crate) generation: Option<u64>,
     /// The amounts that each event moves, with their currency and kind.
     pub(crate) moved_by_event: Vec<Vec<(u32, DailyTotalKind, u128)>>,
     /// The user's totals before the amounts were reserved. Meaningless for a retry.
