@@ -334,13 +334,13 @@ impl ShardLedger {
             return self.apply_forwarding_record_command(number, body);
         }
         if number == lending_quotas::QUOTA_COMMAND_KIND {
-            return self.apply_quota_command(body);
+            return self.apply_quota_command(proposed_time_ns, body);
         }
         self.leader_timestamp = proposed_time_ns;
         if let Some(rejection) = self.access_denial_response(number, body)? {
             return Ok(rejection);
         }
-        let limited_products = match self.enforce_quotas(number, body) {
+        let limited_products = match self.enforce_quotas(proposed_time_ns, number, body) {
             Ok(products) => products,
             Err(response) => return Ok(response),
         };

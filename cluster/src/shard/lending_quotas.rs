@@ -10,7 +10,8 @@
 //! 3. grant    every shard that is still frozen under this ballot receives a part of what is left
 //! ```
 //! If what is left may not cover the command, the shard receives all of it. Its next command is then applied
-//! regardless, and the book rejects exactly the loans that a single ledger would.
+//! regardless, and the book rejects exactly the loans that a single ledger would. Such an *exclusive* grant expires if
+//! no command follows, because repayments on other shards make it outdated.
 //!
 //! Usage also rises through events that the limits do not apply to, such as a reversal, a chargeback or a day-end.
 //! They are applied regardless of the quota. If the shard then *exceeds* its quota, the other shards hold grants
@@ -36,6 +37,9 @@ pub(crate) const QUOTAS_TABLE_ID: u16 = 290;
 /// The first byte of the response to a command that needs larger quotas. A JSON list of [`QuotaDemand`]s follows.
 /// No protobuf message starts with it, because 7 is not a wire type.
 pub(crate) const NEEDS_QUOTA_RESPONSE_TAG: u8 = 0xf7;
+
+/// How long after an exclusive grant a command may rely on it, by the times that leaders propose in the log.
+const EXCLUSIVE_GRANT_LIFETIME_NS: u64 = 5_000_000_000;
 
 /// A product's limit on each quantity of [`ProductUsage`].
 pub(crate) type UsageLimits = [Option<i128>; 2];
@@ -85,8 +89,8 @@ struct LendingQuota {
     #[serde(rename = "ballot")]
     round_number: u64,
     is_frozen: bool,
-    #[serde(rename = "is_exclusive")]
-    has_all_headroom: bool,
+    /// The proposed time of an exclusive grant that no command has used yet.
+    exclusive_since_ns: Option<u64>,
     /// The product limits that the quota is a share of. The quota is valid only while they are unchanged.
     #[serde(rename = "limits")]
     product_limits: UsageLimits,
@@ -112,7 +116,7 @@ impl LendingQuotas {
     }
 
     /// Applies a step, given the shard's usage of the product. Returns whether it was accepted, and the ballot.
-    pub(crate) fn apply(&mut self, command: &QuotaCommand, usage: ProductUsage) -> (bool, u64) {
+    pub(crate) fn apply(&mut self, command: &QuotaCommand, usage: ProductUsage, now_ns: u64) -> (bool, u64) {
         let mut quota = self.0.get(&command.product).copied().unwrap_or_default();
         match command.grant {
             None if command.round_number > quota.round_number => {
@@ -131,7 +135,7 @@ impl LendingQuotas {
                 let usage_max = [0, 1].map(|index| quota.usage_max[index].saturating_add(headroom[index]));
                 quota = LendingQuota {
                     is_frozen: false,
-                    has_all_headroom: is_exclusive,
+                    exclusive_since_ns: is_exclusive.then_some(now_ns),
                     product_limits: limits,
                     usage_max,
                     reserved_usage: [0, 1].map(|index| quota.usage_max[index].max(usage_max[index])),
@@ -145,7 +149,7 @@ impl LendingQuotas {
     }
 
     /// Returns whether a command can be applied under the current quota.
-    pub(crate) fn covers_demand(&self, demand: &QuotaDemand, usage: ProductUsage) -> bool {
+    pub(crate) fn covers_demand(&self, demand: &QuotaDemand, usage: ProductUsage, now_ns: u64) -> bool {
         self.0.get(&demand.product).filter(|quota| quota.product_limits == demand.limits).is_some_and(
             |quota| {
                 let fits = |index: usize| {
@@ -153,7 +157,9 @@ impl LendingQuotas {
                         || usage[index].saturating_add(demand.added_usage_max[index])
                             <= quota.usage_max[index]
                 };
-                quota.has_all_headroom || (fits(0) && fits(1))
+                // A new leader's clock may be behind.
+                let is_recent = |since_ns: u64| now_ns.abs_diff(since_ns) <= EXCLUSIVE_GRANT_LIFETIME_NS;
+                quota.exclusive_since_ns.is_some_and(is_recent) || (fits(0) && fits(1))
             },
         )
     }
@@ -170,7 +176,7 @@ impl LendingQuotas {
     /// grant ends with that command, because repayments on other shards make it outdated.
     pub(crate) fn begin_command_under_quota(&mut self, product: ProductId) -> ProductUsage {
         let Some(quota) = self.0.get_mut(&product) else { return [0; 2] };
-        quota.has_all_headroom = false;
+        quota.exclusive_since_ns = None;
         [0, 1].map(|index| {
             quota.product_limits[index].map_or(0, |limit| limit.saturating_sub(quota.usage_max[index]))
         })

@@ -54,13 +54,14 @@ impl ShardLedger {
         Self { lending_quotas, ..self }
     }
 
-    pub(super) fn apply_quota_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
+    pub(super) fn apply_quota_command(&mut self, proposed_time_ns: u64, body: &[u8]) -> io::Result<Bytes> {
         let command: QuotaCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         if !self.storage.book().behaviour().limits_products_across_shards() {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
         let usage = self.storage.book().product_usage(command.product);
-        let (is_accepted, highest_round_number) = self.lending_quotas.apply(&command, usage);
+        let (is_accepted, highest_round_number) =
+            self.lending_quotas.apply(&command, usage, proposed_time_ns);
         let response = QuotaResponse {
             is_accepted,
             highest_round_number,
@@ -136,11 +137,16 @@ impl ShardLedger {
 
     /// Restricts the book to this shard's quotas for one command, and returns the products concerned. If a quota
     /// may not suffice, returns the command's response instead.
-    pub(super) fn enforce_quotas(&mut self, number: u16, body: &[u8]) -> Result<Vec<ProductId>, Bytes> {
+    pub(super) fn enforce_quotas(
+        &mut self,
+        proposed_time_ns: u64,
+        number: u16,
+        body: &[u8],
+    ) -> Result<Vec<ProductId>, Bytes> {
         let (mut demands, book) = (self.quota_demands(number, body), self.storage.book());
         demands.extend(self.sandbox_demands(number, body));
         let is_unmet = |demand: &&QuotaDemand| {
-            !self.lending_quotas.covers_demand(demand, book.product_usage(demand.product))
+            !self.lending_quotas.covers_demand(demand, book.product_usage(demand.product), proposed_time_ns)
         };
         let unmet: Vec<&QuotaDemand> = demands.iter().filter(is_unmet).collect();
         if !unmet.is_empty() {

@@ -40,7 +40,7 @@ fn overlapping_quota_rounds_never_exceed_the_lending_limit() {
             1 => lent[shard] = (lent[shard] - amount).max(0),
             2..=11 => {
                 let freeze = QuotaCommand { product, round_number: round.round_number, grant: None };
-                if quotas[shard].apply(&freeze, usage).0 {
+                if quotas[shard].apply(&freeze, usage, 0).0 {
                     round.usage_by_shard[shard] = Some(usage);
                 }
             }
@@ -50,11 +50,14 @@ fn overlapping_quota_rounds_never_exceed_the_lending_limit() {
                 };
                 let (own, other) = divide_remaining_limits(&sample_demand(100), &usages);
                 let grant = Some(if shard == round.requesting_shard { own } else { other });
-                quotas[shard]
-                    .apply(&QuotaCommand { product, round_number: round.round_number, grant }, usage);
+                quotas[shard].apply(
+                    &QuotaCommand { product, round_number: round.round_number, grant },
+                    usage,
+                    0,
+                );
             }
             _ => {
-                if quotas[shard].covers_demand(&sample_demand(amount), usage)
+                if quotas[shard].covers_demand(&sample_demand(amount), usage, 0)
                     && lent[shard] + quotas[shard].begin_command_under_quota(product)[0] + amount
                         <= LENDING_LIMIT
                 {
@@ -72,19 +75,18 @@ fn overlapping_quota_rounds_never_exceed_the_lending_limit() {
 fn new_limit_or_split_revokes_the_quota() {
     let (mut quotas, product) = (LendingQuotas::default(), sample_demand(0).product);
     let grant = Some(divide_remaining_limits(&sample_demand(10), &[[0; 2]]).0);
-    quotas.apply(&QuotaCommand { product, round_number: 1, grant: None }, [0; 2]);
-    quotas.apply(&QuotaCommand { product, round_number: 1, grant }, [0; 2]);
-    assert!(quotas.covers_demand(&sample_demand(LENDING_LIMIT), [0; 2]));
-    assert!(
-        !quotas.covers_demand(
-            &QuotaDemand { limits: [Some(LENDING_LIMIT - 1), None], ..sample_demand(1) },
-            [0; 2]
-        )
-    );
-    quotas.apply(&QuotaCommand { product, round_number: 2, grant: None }, [0; 2]);
+    quotas.apply(&QuotaCommand { product, round_number: 1, grant: None }, [0; 2], 0);
+    quotas.apply(&QuotaCommand { product, round_number: 1, grant }, [0; 2], 0);
+    assert!(quotas.covers_demand(&sample_demand(LENDING_LIMIT), [0; 2], 0));
+    assert!(!quotas.covers_demand(
+        &QuotaDemand { limits: [Some(LENDING_LIMIT - 1), None], ..sample_demand(1) },
+        [0; 2],
+        0
+    ));
+    quotas.apply(&QuotaCommand { product, round_number: 2, grant: None }, [0; 2], 0);
     quotas.revoke_all();
-    assert_eq!(quotas.apply(&QuotaCommand { product, round_number: 2, grant }, [0; 2]), (false, 2));
-    assert!(!quotas.covers_demand(&sample_demand(1), [0; 2]));
+    assert_eq!(quotas.apply(&QuotaCommand { product, round_number: 2, grant }, [0; 2], 0), (false, 2));
+    assert!(!quotas.covers_demand(&sample_demand(1), [0; 2], 0));
 }
 
 #[test]
@@ -98,13 +100,28 @@ fn only_a_grant_ends_the_excess_over_a_quota() {
     let is_exceeded =
         |quotas: &LendingQuotas, lent| quotas.is_exceeded(demand.product, demand.limits, [lent, 9]);
     assert!(!is_exceeded(&quotas, 100), "no shard has a grant before the first round");
-    quotas.apply(&freeze(1), [0; 2]);
-    quotas.apply(&grant(1, 0), [0; 2]);
+    quotas.apply(&freeze(1), [0; 2], 0);
+    quotas.apply(&grant(1, 0), [0; 2], 0);
     assert!(!is_exceeded(&quotas, 400));
     assert!(is_exceeded(&quotas, 401));
-    quotas.apply(&freeze(2), [900, 0]);
+    quotas.apply(&freeze(2), [900, 0], 0);
     assert!(is_exceeded(&quotas, 900), "the other shard may have missed the freeze");
-    quotas.apply(&grant(2, 900), [950, 0]);
+    quotas.apply(&grant(2, 900), [950, 0], 0);
     assert!(is_exceeded(&quotas, 950), "the round did not count what was added after the freeze");
     assert!(!is_exceeded(&quotas, 900), "an exceeded limit alone needs no further round");
+}
+
+#[test]
+fn unused_exclusive_grant_expires() {
+    let (mut quotas, demand) = (LendingQuotas::default(), sample_demand(500));
+    let granted_at_ns = 10 * EXCLUSIVE_GRANT_LIFETIME_NS;
+    let freeze = QuotaCommand { product: demand.product, round_number: 1, grant: None };
+    let grant = Some(divide_remaining_limits(&demand, &[[0; 2], [900, 0]]).0);
+    quotas.apply(&freeze, [0; 2], 0);
+    quotas.apply(&QuotaCommand { grant, ..freeze }, [0; 2], granted_at_ns);
+    let last_valid_ns = granted_at_ns + EXCLUSIVE_GRANT_LIFETIME_NS;
+    assert!(quotas.covers_demand(&demand, [0; 2], last_valid_ns));
+    assert!(!quotas.covers_demand(&demand, [0; 2], last_valid_ns + 1));
+    assert!(!quotas.covers_demand(&demand, [0; 2], 0), "the clock has moved backwards");
+    assert!(quotas.covers_demand(&sample_demand(100), [0; 2], last_valid_ns + 1), "the quota itself remains");
 }
