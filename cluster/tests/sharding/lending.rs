@@ -114,3 +114,21 @@ async fn borrowers_who_return_through_a_reversal_count_on_all_shards() {
     clusters.expect(disburse(5, customers[4], 100), &["exceeds_borrowers"]).await;
     clusters.finish().await;
 }
+
+/// The second shard's quota is a share of the same limit, so it becomes valid again.
+#[tokio::test(flavor = "multi_thread")]
+async fn reinstated_limit_counts_the_loans_that_were_disbursed_without_it() {
+    let [anna, bea] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &[anna, bea], 1_000).await;
+    for (request, status) in [
+        (product(r#"{"exposure":3000}"#), "created"),
+        (disburse(1, anna, 100), "created"),
+        (product("{}"), "created"),
+        (disburse(2, anna, 2_800), "created"),
+        (product(r#"{"exposure":3000}"#), "created"),
+        (disburse(3, bea, 500), "exceeds_exposure"),
+    ] {
+        clusters.expect(request, &[status]).await;
+    }
+    clusters.finish().await;
+}

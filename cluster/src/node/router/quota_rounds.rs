@@ -1,9 +1,10 @@
 //! Divides a loan product's limits among the shards, on the leader of a shard whose quota is too small for a
 //! command. `shard/lending_quotas.rs` describes the protocol.
 //!
-//! The leader of a shard that exceeds its quota runs a round too: a *correction*. The responses to loan and agreement
-//! commands wait for it, so that a later disbursement on any shard counts their effect. They wait for a limited time and
-//! never fail because of it. A background task retries corrections, including those that a previous leader left undone.
+//! The leader of a shard that exceeds its quota runs a round too: a *correction*. The responses to loan, agreement and
+//! product commands wait for it, so that a later disbursement on any shard counts their effect. They wait for a limited
+//! time and never fail because of it. A background task retries corrections, including those that a previous leader left
+//! undone.
 
 use super::ShardRouter;
 use crate::directory::Directory;
@@ -11,6 +12,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::{ServeError, malformed_response};
 use crate::join::{join_all, try_join_all};
 use crate::peer_request::PeerRequest;
+use crate::shard::books::products::CONDITIONAL_PRODUCT_KIND;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::lending_quotas::{
@@ -54,7 +56,7 @@ impl ShardRouter {
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        if !matches!(command.kind, kind::LOANS | kind::AGREEMENTS) {
+        if !matches!(command.kind, kind::LOANS | kind::AGREEMENTS | CONDITIONAL_PRODUCT_KIND) {
             return self.submit_claiming_ids(proposer, command).await;
         }
         let response = self.submit_claiming_ids(proposer, command.clone()).await?;
