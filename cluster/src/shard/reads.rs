@@ -4,6 +4,7 @@
 //! Records in the tail are read from the book on the state machine's thread. Sealed records are read from the
 //! journal on a thread that may block on disk I/O.
 
+mod archive;
 mod audit;
 mod carried_reservations;
 mod chunks;

@@ -10,18 +10,13 @@ use bytes::Bytes;
 use fen_api::{ErrorCause, export, records, search, wire};
 use fen_book::clearing::to_submitted_transfer;
 use fen_book::home::{Home, home};
-use fen_book::{Account, BusinessDate, RecordNumber, Timestamp};
+use fen_book::{Account, RecordNumber, Timestamp};
 use fen_ledger::past::HistorySource;
 use fen_ledger::search::{AccountOwnerFilter, Bounds, SEARCH_LIMIT_MAX};
 use fen_ledger::{
-    AccountSearch, Direction, LedgerError, LedgerResult, Period, TransferSearch, TurnoverQuery,
-    search as searching, turnover,
+    AccountSearch, Direction, LedgerError, LedgerResult, TransferSearch, TurnoverQuery, search as searching,
+    turnover,
 };
-use fen_store::journal::ArchiveOutcome;
-use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
-use std::{fs, io};
-use thiserror::Error;
 
 /// Maximum number of internal bank accounts examined for one page.
 const INTERNAL_ACCOUNTS_MAX: usize = 65_536;
@@ -118,105 +113,6 @@ impl ShardReader<'_> {
         let page =
             self.run_history_query(move |past| fen_ledger::export::page(past, &request, cursor)).await?;
         Ok(encode_protobuf(&export::encode_shard_export_page(self.proposer.group().id().0, &page)))
-    }
-
-    pub(super) async fn archive_segments_before(
-        &self,
-        before: i32,
-        to: Option<String>,
-    ) -> Result<Bytes, ServeError> {
-        let date = BusinessDate::new(before);
-        let links = to.map(|to| (self.proposer.archive_paths(Path::new(&to)), to));
-        let moved = self.run_history_query(move |past| {
-            if let Some((Some((current_path, new_path)), to)) = &links
-                && let Err(error) = change_archive_location(current_path, new_path, Path::new(to))
-            {
-                return Ok(wire::ReplicaArchiveResult {
-                    fault: error.to_string(),
-                    ..wire::ReplicaArchiveResult::default()
-                });
-            }
-            let begin =
-                searching::booking_timestamp_bounds(past, Period::Booked { first: date, last: date })?;
-            let Some((before, _)) = begin.ends() else { return Ok(wire::ReplicaArchiveResult::default()) };
-            let mut result = wire::ReplicaArchiveResult::default();
-            for number in 0..past.journal().map_or(0, fen_store::journal::Journal::sealed_chunk_count) {
-                match past.journal().map(|journal| journal.archive_segment(number, before)) {
-                    Some(Ok(ArchiveOutcome::Moved)) => result.moved += 1,
-                    Some(Ok(ArchiveOutcome::AlreadyArchived)) => {}
-                    Some(Ok(ArchiveOutcome::TooNew)) | None => break,
-                    Some(Err(error)) => {
-                        result.fault = error.to_string();
-                        break;
-                    }
-                }
-            }
-            Ok(result)
-        });
-        Ok(encode_protobuf(&moved.await?))
-    }
-}
-
-/// The reason why a shard's archive cannot move to another location.
-#[derive(Debug, Error)]
-enum ArchiveLocationError {
-    #[error("{url}: {source}")]
-    CannotOpenUrl { url: PathBuf, source: io::Error },
-    #[error("the old history of this replica is in a bucket: omit --to")]
-    AlreadyInObjectStore,
-    #[error(transparent)]
-    StorageProbe(fen_objects::ProbeError),
-    #[error("{directory}: {source}: the directory must exist and be writable by the node")]
-    UnusableDirectory { directory: PathBuf, source: io::Error },
-}
-
-/// Makes a shard's archive continue at `new_path`, which is below the directory or URL `base`.
-fn change_archive_location(
-    current_path: &Path,
-    new_path: &Path,
-    base: &Path,
-) -> Result<(), ArchiveLocationError> {
-    if fen_objects::is_url(base) {
-        return fen_objects::set_history_url(current_path, new_path)
-            .map_err(|source| ArchiveLocationError::CannotOpenUrl { url: base.to_owned(), source });
-    }
-    if fen_objects::has_history_url(current_path) {
-        return Err(ArchiveLocationError::AlreadyInObjectStore);
-    }
-    fen_objects::reject_mounted_bucket(base).map_err(ArchiveLocationError::StorageProbe)?;
-    move_archive_and_symlink(current_path, new_path, base)
-        .map_err(|source| ArchiveLocationError::UnusableDirectory { directory: base.to_owned(), source })
-}
-
-/// Replaces an archive directory with a symbolic link to another location. Its contents are copied over and
-/// stay readable except for a brief window.
-fn move_archive_and_symlink(current_path: &Path, new_path: &Path, base_dir: &Path) -> io::Result<()> {
-    if !base_dir.is_dir() {
-        return Err(io::Error::new(io::ErrorKind::NotFound, "no such directory on this node"));
-    }
-    fs::create_dir_all(new_path)?;
-    let new_path = new_path.canonicalize()?;
-    match fs::symlink_metadata(current_path) {
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return symlink(&new_path, current_path),
-        Err(error) => return Err(error),
-        Ok(_) if current_path.canonicalize().is_ok_and(|linked| linked == new_path) => return Ok(()),
-        Ok(_) => {}
-    }
-    for entry in fs::read_dir(current_path)? {
-        let entry = entry?;
-        let copy = new_path.join(entry.file_name());
-        fs::copy(entry.path(), &copy)?;
-        fs::File::open(&copy)?.sync_all()?;
-    }
-    fs::File::open(&new_path)?.sync_all()?;
-    let old_path = current_path.with_extension("before");
-    fs::rename(current_path, &old_path)?;
-    symlink(&new_path, current_path)?;
-    // If the archive was already a link, leave the files in its old target, which the operator manages.
-    if fs::symlink_metadata(&old_path)?.is_symlink() {
-        fs::remove_file(old_path)
-    } else {
-        fs::remove_dir_all(old_path)
     }
 }
 
