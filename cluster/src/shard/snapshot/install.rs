@@ -115,6 +115,8 @@ pub(crate) fn unpack_snapshot(
         }
         offset += size_bytes;
     }
+    // An earlier attempt may have installed a segment and then failed to index it.
+    journal.index_missing_segments().map_err(from_journal_error)?;
     draft.finish(&header).map_err(from_checkpoint_error)?;
     Ok(())
 }

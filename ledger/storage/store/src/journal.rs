@@ -466,12 +466,13 @@ impl Journal {
         std::mem::take(&mut *lock_ignoring_poison(&self.unreported_repairs))
     }
 
-    /// Builds a run for every segment that has none.
-    fn index_missing_segments(&self) -> Result<(), JournalError> {
+    /// Builds a run for every segment that has none, as after a failed installation. Returns an error if a run cannot
+    /// be written. While a segment has no run, lookups return an error instead of "not found".
+    pub fn index_missing_segments(&self) -> Result<(), JournalError> {
         let _guard = lock_ignoring_poison(&self.merge_lock);
         let _sealing_guard = lock_ignoring_poison(&self.seal_lock);
         let view = self.sealed_snapshot();
-        let mut unindexed = None;
+        let (mut unindexed, mut write_error) = (None, None);
         let mut new_runs = Vec::new();
         let mut runs = view.index_runs.iter().map(|run| run.segment_range()).peekable();
         for number in 0..usize_to_u32(view.segments.len()) {
@@ -480,16 +481,22 @@ impl Journal {
                 continue;
             }
             match self.entries_of_segment(&view, number) {
-                Ok(entries) => new_runs.push(self.files.write_segment_run(number, entries)?),
+                Ok(entries) => match self.files.write_segment_run(number, entries) {
+                    Ok(run) => new_runs.push(run),
+                    Err(error) => {
+                        write_error = Some(error);
+                        break;
+                    }
+                },
                 Err(error) => unindexed = Some(error),
             }
         }
         self.publish_snapshot(|sealed| {
             sealed.index_runs.extend(new_runs);
             sealed.index_runs.sort_by_key(|run| *run.segment_range().start());
-            sealed.missing_index_error = unindexed;
+            sealed.missing_index_error = write_error.clone().or(unindexed);
         });
-        Ok(())
+        write_error.map_or(Ok(()), Err)
     }
 
     fn entries_of_segment(&self, view: &SealedSnapshot, number: u32) -> Result<SegmentEntries, JournalError> {

@@ -94,6 +94,21 @@ fn sealing_loses_nothing() {
 }
 
 #[test]
+fn failed_installation_hides_no_record() {
+    let chunks = sparse_chunks(1);
+    let (bytes, id) = (encode(&chunks[0].0, &chunks[0].1), chunks[0].0.records[3].id);
+    let (disk, hash) = (MemoryDisk::new(), SegmentHash::compute(&bytes));
+    drop(open(&disk));
+    let install = |journal: &Journal| journal.install_segment(0, &hash, &bytes);
+    fail_each_disk_call(&disk, install, |_, journal, succeeded| {
+        let is_reported_absent = matches!(journal.find_transfer(id), Ok(None));
+        assert_eq!(is_reported_absent, journal.sealed_chunk_count() == 0);
+        journal.index_missing_segments().unwrap();
+        check_after_crash(journal, &chunks, u32::from(succeeded));
+    });
+}
+
+#[test]
 fn moving_to_the_archive_loses_nothing() {
     let world = build_fixture(2, 20, TransferIdOrder::Sequential);
     let archive = |journal: &Journal| journal.archive_segment(0, Timestamp::MAX).map(drop);
