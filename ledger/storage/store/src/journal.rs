@@ -402,7 +402,10 @@ impl Journal {
     /// A corrupt run is rebuilt instead of merged.
     pub fn merge_once(&self, settled: u32) -> Result<bool, JournalError> {
         match self.merge_runs_if_due(settled) {
-            Err(error) if error.is_corruption() && self.repair_index()? > 0 => Ok(true),
+            Err(error) if error.is_corruption() => {
+                // If nothing is left to repair, another thread has already replaced the corrupt run.
+                Ok(self.repair_index()? > 0 || self.merge_runs_if_due(settled)?)
+            }
             outcome => outcome,
         }
     }

@@ -4,6 +4,7 @@ use super::{FoundRecord, Journal, JournalError, SealedSnapshot, locate_record, l
 use crate::index::{IdRange, IdRangeFilter, KeyKind, candidate_ranges, for_each_candidate};
 use crate::segment::{SegmentReader, field, from_halves};
 use fen_book::{RecordNumber, TransferId};
+use std::sync::Arc;
 
 impl Journal {
     /// Returns the transfer with this id, or its burned id marker. Use `record.is_money_transfer()` to distinguish
@@ -25,7 +26,7 @@ impl Journal {
         below: RecordNumber,
         ids: &[TransferId],
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.find_by_key(KeyKind::Id, ids, below)
+        self.find_by_key(self.sealed_snapshot(), KeyKind::Id, ids, below)
     }
 
     /// Returns the post, void or expiry that resolved a pending transfer.
@@ -48,24 +49,27 @@ impl Journal {
         below: RecordNumber,
         pending_ids: &[TransferId],
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        self.find_by_key(KeyKind::PendingId, pending_ids, below)
+        self.find_by_key(self.sealed_snapshot(), KeyKind::PendingId, pending_ids, below)
     }
 
-    fn find_by_key(
+    /// Searches `view`. If its index is corrupt, repairs the index and searches the current snapshot.
+    pub(super) fn find_by_key(
         &self,
+        mut view: Arc<SealedSnapshot>,
         kind: KeyKind,
         ids: &[TransferId],
         below: RecordNumber,
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
-        let mut view = self.sealed_snapshot();
         let mut hits: Vec<(RecordNumber, usize)> = Vec::new();
         let result = for_each_candidate(&view.index_runs, kind, ids, below, |index, number| {
             hits.push((number, index));
         });
         if let Err(error) = result {
-            if !error.is_corruption() || self.repair_index()? == 0 {
+            if !error.is_corruption() {
                 return Err(error);
             }
+            // This repairs nothing if another thread has already replaced the corrupt run.
+            self.repair_index()?;
             view = self.sealed_snapshot();
             hits.clear();
             for_each_candidate(&view.index_runs, kind, ids, below, |index, number| {

@@ -395,6 +395,19 @@ fn index_runs_are_rebuilt_from_segments() {
 }
 
 #[test]
+fn lookup_succeeds_if_another_thread_repairs_the_index_first() {
+    let fixture = build_fixture(1, 40, TransferIdOrder::Random);
+    let ids: Vec<TransferId> = fixture.records().step_by(53).map(|(_, record, _)| record.id).collect();
+    let expected = fixture.journal.find_transfers(&ids).unwrap();
+    flip_bit_in_file(&fixture.disk, "00000000-00000000.run", 300);
+    let journal = open(&fixture.disk);
+    let view_before_repair = journal.sealed_snapshot();
+    assert_eq!(journal.repair_index().unwrap(), 1);
+    let found = journal.find_by_key(view_before_repair, crate::index::KeyKind::Id, &ids, RecordNumber::MAX);
+    assert_eq!(found.unwrap(), expected);
+}
+
+#[test]
 fn merging_changes_no_result() {
     let fixture = build_fixture(9, 40, TransferIdOrder::Random);
     let ids: Vec<TransferId> = fixture.records().step_by(5_003).map(|(_, record, _)| record.id).collect();
