@@ -54,6 +54,8 @@ struct SnapshotPartsCleanupGuard {
     store: Arc<ReceivedSnapshotPartStore>,
     group: GroupId,
     is_obsolete: AtomicBool,
+    /// Held while a new transfer removes the parts that it does not need.
+    cleanup_lock: Mutex<()>,
 }
 
 impl Drop for SnapshotPartsCleanupGuard {
@@ -176,7 +178,8 @@ impl SnapshotPartsCleanupGuard {
         if let Some(guard) = guards.get(&group).and_then(Weak::upgrade) {
             return guard;
         }
-        let guard = Arc::new(Self { store: store.clone(), group, is_obsolete: AtomicBool::new(false) });
+        let (is_obsolete, cleanup_lock) = Default::default();
+        let guard = Arc::new(Self { store: store.clone(), group, is_obsolete, cleanup_lock });
         guards.insert(group, Arc::downgrade(&guard));
         guard
     }
@@ -224,10 +227,13 @@ impl IncomingSnapshot {
         local_snapshot: Option<Arc<dyn StateSnapshotContent>>,
     ) -> io::Result<Self> {
         let cleanup_guard = SnapshotPartsCleanupGuard::acquire(&part_store, group);
+        // A transfer that starts during the removal waits here, so that it relies on no part that is about to go.
+        let cleaning = cleanup_guard.cleanup_lock.lock().unwrap_or_else(PoisonError::into_inner);
         if Arc::strong_count(&cleanup_guard) == 1 {
             let needed: HashSet<String> = parts.iter().map(|part| part_file_name(group, part.hash)).collect();
             part_store.remove(group, |name| !needed.contains(name))?;
         }
+        drop(cleaning);
         let mut offset = 0;
         let mut local_offsets = HashMap::new();
         // If the local snapshot's parts cannot be listed, none is reused and all are transferred again.
@@ -419,6 +425,7 @@ fn is_too_large(parts: &[SnapshotPart]) -> bool {
 mod tests {
     use super::*;
     use fen_store::disk::MemoryDisk;
+    use std::sync::Barrier;
 
     /// Receives the first of a snapshot's two parts, and half of the second.
     async fn receive_partly(inbox: &SnapshotInbox, group: u32) -> IncomingSnapshot {
@@ -463,6 +470,56 @@ mod tests {
         assert_eq!(&bytes, b"abcdefgh");
         drop(snapshot);
         assert_eq!(group_numbers(&inbox).await, Vec::<u32>::new());
+    }
+
+    /// A disk that pauses before it removes a file, from one rendezvous at the barrier until the next.
+    struct PausingDisk(MemoryDisk, Barrier);
+
+    impl Disk for PausingDisk {
+        fn open(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+            self.0.open(path)
+        }
+        fn create(&self, path: &Path) -> io::Result<Arc<dyn File>> {
+            self.0.create(path)
+        }
+        fn create_dir(&self, path: &Path) -> io::Result<()> {
+            self.0.create_dir(path)
+        }
+        fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
+            self.0.list(directory)
+        }
+        fn rename(&self, from: &Path, to: &Path) -> io::Result<()> {
+            self.0.rename(from, to)
+        }
+        fn remove(&self, path: &Path) -> io::Result<()> {
+            self.1.wait();
+            self.1.wait();
+            self.0.remove(path)
+        }
+        fn sync_dir(&self, directory: &Path) -> io::Result<()> {
+            self.0.sync_dir(directory)
+        }
+    }
+
+    #[test]
+    fn transfer_waits_while_another_removes_parts() {
+        let disk = Arc::new(PausingDisk(MemoryDisk::new(), Barrier::new(2)));
+        let store = SnapshotInbox::new(disk.clone(), Path::new("inbox"), Executor::Threads).unwrap().store;
+        let plan = |byte: u8| {
+            let parts = vec![SnapshotPart { hash: [byte; 16], size_bytes: 4 }];
+            IncomingSnapshot::plan_snapshot_transfer(store.clone(), GroupId(1), parts, None).unwrap()
+        };
+        plan(1).write_chunk(0, Bytes::from_static(b"abcd")).unwrap();
+        std::thread::scope(|scope| {
+            scope.spawn(|| drop(plan(2)));
+            disk.1.wait();
+            let guard = SnapshotPartsCleanupGuard::acquire(&store, GroupId(1));
+            let is_locked = guard.cleanup_lock.try_lock().is_err();
+            let second = scope.spawn(|| plan(1));
+            disk.1.wait();
+            assert!(is_locked);
+            assert_eq!(second.join().unwrap().missing_parts(), [true]);
+        });
     }
 
     #[test]
