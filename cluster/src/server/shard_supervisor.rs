@@ -1,5 +1,7 @@
 //! Starts the shards that the cluster directory assigns to this node, and stops those that it removes.
 
+mod write_fence;
+
 use super::departed_replicas;
 use crate::config::Config;
 use crate::directory::{Directory, ShardEntry};
@@ -20,16 +22,19 @@ use fen_raft::{
     GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
     SnapshotMetadata, StateMachine,
 };
+use fen_store::disk::Disk;
+use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+use write_fence::WriteFence;
 
 /// How long each bootstrap node waits for the one ranked before it.
 const BOOTSTRAP_STAGGER: Duration = Duration::from_secs(1);
 
-/// Interval between attempts to copy another shard's ledger.
-const SHARD_COPY_RETRY_INTERVAL: Duration = Duration::from_millis(200);
+/// Interval between attempts to start a shard that waits for a copy of another shard's ledger or for a write in flight.
+const NOT_READY_RETRY_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Interval between attempts to start a shard that failed to start; a peer that it needs may not be up yet.
 const START_RETRY_INTERVAL: Duration = Duration::from_secs(5);
@@ -39,7 +44,12 @@ enum ShardStartOutcome {
     Started,
     /// The shard's initial state is not available yet.
     InitialStateNotReady,
+    /// The shard's previous instance on this node has a write in flight.
+    PreviousInstanceWriting,
 }
+
+/// The write fence of the latest instance of each shard that this node has opened.
+type WriteFences = BTreeMap<GroupId, WriteFence>;
 
 /// The resources needed to start a shard.
 pub(super) struct ShardStarter {
@@ -82,6 +92,7 @@ impl ShardStarter {
     pub(super) async fn supervise_shards(self, mut changes: watch::Receiver<Arc<Directory>>) {
         let mut failed = self.router.failed_command_registry().subscribe_to_failures();
         let mut log_usage = self.log_writer.watch_usage();
+        let mut fences = WriteFences::new();
         loop {
             let directory = changes.borrow_and_update().clone();
             self.peer_connections.handshake_context().activate_behaviour(directory.behaviour_version);
@@ -89,7 +100,7 @@ impl ShardStarter {
             let is_assigned = |shard: &ShardEntry| shard.replica_nodes.contains(&self.config.node_id);
             for proposer in self.router.proposers() {
                 if !directory.shard_entry(proposer.group().id()).is_some_and(is_assigned) {
-                    self.stop_shard(&proposer).await;
+                    self.stop_shard(&proposer, &fences).await;
                     tracing::info!(shard = proposer.group().id().0, "shard moved away from this node");
                 }
             }
@@ -101,7 +112,7 @@ impl ShardStarter {
                 if failures.can_restart()
                     && let Some(proposer) = self.router.proposer(GroupId(shard.group))
                 {
-                    self.stop_shard(&proposer).await;
+                    self.stop_shard(&proposer, &fences).await;
                 } else if failures.is_stopped_on_unconfirmed_failure() {
                     continue;
                 }
@@ -111,12 +122,14 @@ impl ShardStarter {
                         continue;
                     }
                     // Stop the shard to replace its preliminary copy of the parent's ledger with the final one.
-                    self.stop_shard(&proposer).await;
+                    self.stop_shard(&proposer, &fences).await;
                 }
-                match Box::pin(self.start_shard(shard, &directory)).await {
+                match Box::pin(self.start_shard(shard, &directory, &mut fences)).await {
                     Ok(ShardStartOutcome::Started) => {}
-                    Ok(ShardStartOutcome::InitialStateNotReady) => {
-                        retry_after = Some(SHARD_COPY_RETRY_INTERVAL);
+                    Ok(
+                        ShardStartOutcome::InitialStateNotReady | ShardStartOutcome::PreviousInstanceWriting,
+                    ) => {
+                        retry_after = Some(NOT_READY_RETRY_INTERVAL);
                     }
                     Err(error) => {
                         tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
@@ -151,11 +164,14 @@ impl ShardStarter {
         departed_replicas::discard_pinning_logs(&self.router, &self.log_writer, self.replay_bytes_max()).await
     }
 
-    async fn stop_shard(&self, proposer: &Proposer) {
+    async fn stop_shard(&self, proposer: &Proposer, fences: &WriteFences) {
         let group = proposer.group().id();
         self.router.stop_serving_shard(group);
         self.raft_groups.remove(group);
         proposer.group().stop().await;
+        if let Some(fence) = fences.get(&group) {
+            fence.close();
+        }
     }
 
     /// Returns whether this node must now make the final copy that a new shard starts from.
@@ -220,9 +236,9 @@ impl ShardStarter {
     }
 
     /// Opens a shard's ledger. Replaces it with a copy from another replica if it is corrupt, or if it ends before the
-    /// start of the log because it was deleted or its replica has been away.
-    async fn open_state_machine(&self, id: GroupId) -> Result<ShardMachine, NodeError> {
-        let (disk, executor) = (self.environment.disk.clone(), self.environment.executor.clone());
+    /// start of the log because it was deleted or its replica has been away. The state machine uses `disk`.
+    async fn open_state_machine(&self, id: GroupId, disk: Arc<dyn Disk>) -> Result<ShardMachine, NodeError> {
+        let executor = self.environment.executor.clone();
         let behaviour_max = self.environment.supported_versions.behaviour_version_max;
         let disk_space = self.log_writer.disk_space().clone();
         let open = move || {
@@ -259,12 +275,23 @@ impl ShardStarter {
         &self,
         shard: &ShardEntry,
         directory: &Directory,
+        fences: &mut WriteFences,
     ) -> Result<ShardStartOutcome, NodeError> {
         let id = GroupId(shard.group);
+        if let Some(previous) = fences.get(&id) {
+            // An instance that failed to start has not been stopped, and may have replayed entries.
+            previous.close();
+            if !previous.is_drained() {
+                return Ok(ShardStartOutcome::PreviousInstanceWriting);
+            }
+        }
         if !self.ensure_parent_ledger_copy(shard, directory).await? {
             return Ok(ShardStartOutcome::InitialStateNotReady);
         }
-        let machine = Box::pin(self.open_state_machine(id)).await?;
+        let fence = WriteFence::open();
+        let disk = fence.wrap(self.environment.disk.clone());
+        fences.insert(id, fence);
+        let machine = Box::pin(self.open_state_machine(id, disk)).await?;
         let journal = machine.shard().journal().clone();
         let repairer = repair::build_segment_repairer(
             self.router.clone(),
