@@ -1,7 +1,7 @@
 //! Injects a fault into each disk call in turn while the journal seals, archives and merges.
 
 use super::*;
-use crate::disk::{InjectedFault, InjectedFaultEffect};
+use crate::disk::{DiskCallKind, InjectedFault, InjectedFaultEffect};
 
 /// The event that follows the injected fault.
 #[derive(PartialEq, Eq, Debug)]
@@ -97,15 +97,25 @@ fn sealing_loses_nothing() {
 fn failed_installation_hides_no_record() {
     let chunks = sparse_chunks(1);
     let (bytes, id) = (encode(&chunks[0].0, &chunks[0].1), chunks[0].0.records[3].id);
-    let (disk, hash) = (MemoryDisk::new(), SegmentHash::compute(&bytes));
-    drop(open(&disk));
-    let install = |journal: &Journal| journal.install_segment(0, &hash, &bytes);
-    fail_each_disk_call(&disk, install, |_, journal, succeeded| {
-        let is_reported_absent = matches!(journal.find_transfer(id), Ok(None));
-        assert_eq!(is_reported_absent, journal.sealed_chunk_count() == 0);
-        journal.index_missing_segments().unwrap();
-        check_after_crash(journal, &chunks, u32::from(succeeded));
-    });
+    let hash = SegmentHash::compute(&bytes);
+    for kind in [DiskCallKind::Write, DiskCallKind::Sync, DiskCallKind::CreateRenameOrRemove] {
+        for calls_before_fault in 0..u64::MAX {
+            let (disk, effect) = (MemoryDisk::new(), InjectedFaultEffect::Fail);
+            let journal = open(&disk);
+            disk.inject_fault(InjectedFault { call_kind: Some(kind), calls_before_fault, effect });
+            if journal.install_segment(0, &hash, &bytes).is_ok() {
+                break;
+            }
+            let is_reported_absent = matches!(journal.find_transfer(id), Ok(None));
+            assert_eq!(
+                is_reported_absent,
+                journal.sealed_chunk_count() == 0,
+                "{kind:?} {calls_before_fault}"
+            );
+            journal.index_missing_segments().unwrap();
+            check_after_crash(&journal, &chunks, 0);
+        }
+    }
 }
 
 #[test]
