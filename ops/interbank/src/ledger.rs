@@ -47,6 +47,12 @@ pub(crate) struct SettlementPosition {
 pub(crate) struct RecordedCredit {
     /// The account that the settlement account paid.
     pub(crate) account: AccountId,
+    pub(crate) movements: CreditMovements,
+}
+
+/// The transfers that moved the money of an incoming payment or return after it was credited.
+#[derive(Debug)]
+pub(crate) struct CreditMovements {
     /// The attempt that moved the money out of the suspense account, and the account that received it.
     pub(crate) assignment: Option<(u32, AccountId)>,
     /// The last attempt to return the payment that has a reservation, and that reservation.
@@ -215,6 +221,8 @@ impl SchemeLedger {
             (P::CreditSuspense, _) if exists && payment.follow_up.may_predate_journal => {
                 PaymentEvent::AlreadyPosted
             }
+            // The money has gone to another account. A rejection would allow another attempt, so the payment stalls.
+            (P::AssignFromSuspense(_), S::ExistsWithDifferentCreditAccountId) => PaymentEvent::HoldRequired,
             _ if exists && posting != P::Reserve => PaymentEvent::ActionSucceeded,
             // The cover (the bank's own reservation) may still be open. A direct transfer in its place would leave it
             // reserved forever.
@@ -308,11 +316,19 @@ impl SchemeLedger {
         let credit = self.find_transfer(payment, posting).await?;
         let credit = credit.ok_or_else(|| InterbankError::unavailable("ledger", "no earlier credit"))?;
         // The transfers of an incoming return have the id of its payment only if the journal had that payment.
-        let links = BTreeSet::from([
-            credit.user_data_128,
-            payment.id.get(),
-            self.build_transfer(payment, posting).user_data_128,
-        ]);
+        let mut links = payment.ledger_links();
+        links.insert(credit.user_data_128);
+        let movements = self.find_credit_movements(payment, links).await?;
+        Ok(Some(RecordedCredit { account: credit.credit_account_id, movements }))
+    }
+
+    /// Finds a payment's assignment and return among the transfers with one of `links` as their user data. This needs
+    /// every shard.
+    pub(crate) async fn find_credit_movements(
+        &self,
+        payment: &PaymentRecord,
+        links: BTreeSet<u128>,
+    ) -> Result<CreditMovements, InterbankError> {
         let mut transfers = Vec::new();
         for user_data_128 in links {
             transfers.append(&mut self.query_linked_transfers(user_data_128).await?);
@@ -332,7 +348,7 @@ impl SchemeLedger {
             })
             .filter_map(|transfer| Some((payment.id.identify_return(transfer.id)?, *transfer)))
             .max_by_key(|(attempt, _)| *attempt);
-        Ok(Some(RecordedCredit { account: credit.credit_account_id, assignment, latest_return }))
+        Ok(CreditMovements { assignment, latest_return })
     }
 
     /// Finds out whether a reservation that already exists has been posted, voided or taken over by the bank.

@@ -8,6 +8,7 @@ use jiff::Timestamp;
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The length at which a history starts to drop lines from its middle.
@@ -290,6 +291,12 @@ impl PaymentRecord {
     /// Returns the current id of one of the payment's ledger transfers.
     pub(crate) fn transfer_id(&self, posting: PaymentPosting) -> TransferId {
         self.id.transfer_id(posting, self.follow_up.consumed_ids)
+    }
+
+    /// Returns the values that `user_data_128` can have in the payment's transfers: its id and, for a return, the id of
+    /// the returned payment.
+    pub(crate) fn ledger_links(&self) -> BTreeSet<u128> {
+        self.follow_up.original_payment_id.into_iter().chain([self.id]).map(PaymentId::get).collect()
     }
 
     pub(crate) fn currency_amount(&self) -> iso::Money {

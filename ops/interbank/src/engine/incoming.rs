@@ -6,7 +6,7 @@ use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
 use crate::ids::PaymentId;
 use crate::iso::{self, StatusCode, reason};
-use crate::ledger::RecordedCredit;
+use crate::ledger::{CreditMovements, RecordedCredit};
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentPosting, PaymentState};
 use crate::payment::{MessageReferences, PaymentKind, PaymentReason, PaymentRecord, PaymentTerms, now_ms};
 use crate::scheme;
@@ -18,7 +18,7 @@ use jiff::tz::TimeZone;
 
 /// The number of duplicate messages that a payment remembers.
 const TRACKED_DUPLICATE_MESSAGES_MAX: usize = 32;
-/// The time by which another bank's clock may be ahead of this bank's.
+/// The time by which the clock of another bank, or of an earlier instance, may be ahead of this instance's.
 const CLOCK_SKEW_MS_MAX: i64 = 60_000;
 
 /// Returns the loan that a payment quotes: `LOAN` and the loan's id in the reference or the remittance
@@ -163,14 +163,59 @@ impl PaymentEngine {
     ) -> Result<(), InterbankError> {
         self.set_credited_account(&mut edit.payment, credit.account);
         self.apply(edit, PaymentEvent::AlreadyPosted);
-        if let Some((attempt, account)) = credit.assignment {
+        self.resume_credit_movements(edit, credit.movements).await
+    }
+
+    /// Adopts an assignment or a return that the ledger has and the payment's record lacks, as after a restore from a
+    /// snapshot. This must precede every assignment and return, because the ledger does not prevent one after the other.
+    ///
+    /// A restore cannot be distinguished from a restart, so every record from before this instance started is checked.
+    pub(super) fn adopt_unrecorded_movements<'a>(
+        &'a self,
+        edit: &'a mut PaymentEdit<'_>,
+    ) -> EngineFuture<'a> {
+        Box::pin(async move {
+            let payment = &edit.payment;
+            let can_move = !payment.kind.is_outgoing()
+                && payment.state.is_posted_to_settlement()
+                && payment.follow_up.latest_return_id.is_none();
+            if !can_move || payment.created_ms >= self.started_ms.saturating_add(CLOCK_SKEW_MS_MAX) {
+                return Ok(());
+            }
+            let found = self.ledger.find_credit_movements(payment, payment.ledger_links()).await?;
+            let unrecorded = CreditMovements {
+                assignment: found.assignment.filter(|_| payment.is_in_suspense()),
+                latest_return: found
+                    .latest_return
+                    .filter(|(attempt, _)| *attempt >= payment.follow_up.returns_rejected),
+            };
+            if unrecorded.assignment.is_none() && unrecorded.latest_return.is_none() {
+                return Ok(());
+            }
+            self.resume_credit_movements(edit, unrecorded).await?;
+            self.run(edit).await?;
+            // The return may have been rejected, in which case the money can move again.
+            if let Some(id) = edit.payment.pending_return() {
+                drop(self.open(id).await?);
+            }
+            if self.apply_return_outcome(edit)? { self.commit(edit).await } else { Ok(()) }
+        })
+    }
+
+    /// Stores a payment together with its assignment and its return.
+    async fn resume_credit_movements(
+        &self,
+        edit: &mut PaymentEdit<'_>,
+        movements: CreditMovements,
+    ) -> Result<(), InterbankError> {
+        if let Some((attempt, account)) = movements.assignment {
             let payment = &mut edit.payment;
             // The assignment does not show whether it was meant for a loan, so no repayment follows.
             (payment.account, payment.loan, payment.state.rejected_attempts) = (account.get(), None, attempt);
             payment.add_history_line(format!("The ledger has an assignment to account {account}"));
             self.release_from_suspense(edit);
         }
-        match credit.latest_return {
+        match movements.latest_return {
             Some((attempt, reservation)) => self.restore_return(edit, attempt, &reservation).await,
             None => self.save(edit).await,
         }

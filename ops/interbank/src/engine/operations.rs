@@ -184,6 +184,7 @@ impl PaymentEngine {
         let account = account
             .ok_or_else(|| InterbankError::Invalid("there is no such account or loan".to_owned()))?
             .get();
+        self.adopt_unrecorded_movements(edit).await?;
         let payment = &mut edit.payment;
         if payment.state.phase == PaymentPhase::Credited && (payment.account, payment.loan) == (account, loan)
         {

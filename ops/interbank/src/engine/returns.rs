@@ -80,6 +80,7 @@ impl PaymentEngine {
     ) -> EngineFuture<'a> {
         Box::pin(async move {
             self.apply_return_outcome(edit)?;
+            self.adopt_unrecorded_movements(edit).await?;
             let original = &mut edit.payment;
             if original.kind != PaymentKind::Incoming || !original.state.is_posted_to_settlement() {
                 return Err(conflict_error("only an incoming payment that has settled can be returned"));
@@ -131,7 +132,7 @@ impl PaymentEngine {
         payment.add_history_line(format!("Found in the ledger as the return of payment {}", original.id));
         let mut sending = self.lock_payment(id).await.into_edit(payment);
         self.save_payment_and_return(edit, &mut sending).await?;
-        // The caller holds the reconciliation lock, which running the return here would take a second time.
+        // The caller may hold the reconciliation lock, which running the return here would take a second time.
         lock_ignoring_poison(&self.tracker).set_timer(id, Some(0));
         Ok(())
     }

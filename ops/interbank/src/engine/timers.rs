@@ -136,7 +136,10 @@ impl PaymentEngine {
 
     pub(super) async fn on_timer(&self, id: PaymentId) -> Result<(), InterbankError> {
         let mut edit = self.open(id).await?;
-        if self.apply_return_outcome(&mut edit)? || self.apply_first_due_deadline(&mut edit, now_ms())? {
+        if self.apply_return_outcome(&mut edit)?
+            || self.apply_first_due_deadline(&mut edit, now_ms())?
+            || self.apply_screening_result(&mut edit).await?
+        {
             return self.commit(&mut edit).await;
         }
         if self.can_auto_resolve_recall(&edit.payment) {
@@ -148,6 +151,28 @@ impl PaymentEngine {
         }
         self.update_payment_tracker(&edit.payment);
         Ok(())
+    }
+
+    /// Applies the result of the screening case that money in suspense waits for, and returns whether there is one.
+    async fn apply_screening_result(&self, edit: &mut PaymentEdit<'_>) -> Result<bool, InterbankError> {
+        if !awaits_screening(&edit.payment) {
+            return Ok(false);
+        }
+        let (verdict, reason) = self.screen_parties(&edit.payment)?;
+        if verdict == PaymentEvent::HoldRequired {
+            return Ok(false);
+        }
+        if let Some(reason) = reason {
+            edit.payment.add_history_line(format!("Stays in suspense: {}", reason.text));
+            (edit.payment.follow_up.awaits_screening, edit.payment.reason) = (false, Some(reason));
+            return Ok(true);
+        }
+        self.adopt_unrecorded_movements(edit).await?;
+        if awaits_screening(&edit.payment) {
+            edit.payment.add_history_line("Screening is clear");
+            self.release_from_suspense(edit);
+        }
+        Ok(true)
     }
 
     /// Handles the first deadline that has passed, and returns whether there was one.
@@ -181,18 +206,6 @@ impl PaymentEngine {
                 && self.check_approval_and_screening(payment)?.0 != PaymentEvent::HoldRequired)
         {
             self.apply(edit, PaymentEvent::Retry);
-        } else if awaits_screening(payment) {
-            match self.screen_parties(payment)? {
-                (PaymentEvent::HoldRequired, _) => return Ok(false),
-                (_, None) => {
-                    edit.payment.add_history_line("Screening is clear");
-                    self.release_from_suspense(edit);
-                }
-                (_, Some(reason)) => {
-                    edit.payment.add_history_line(format!("Stays in suspense: {}", reason.text));
-                    (edit.payment.follow_up.awaits_screening, edit.payment.reason) = (false, Some(reason));
-                }
-            }
         } else {
             return Ok(false);
         }

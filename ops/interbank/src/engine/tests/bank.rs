@@ -19,6 +19,7 @@ use fen_connection::Connection;
 use fen_ledger::Ledger;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
@@ -259,6 +260,22 @@ impl TestSchemeBank {
         self.restart_engine().await;
     }
 
+    /// Returns a copy of the state directory, and restarts the engine.
+    pub(super) async fn take_snapshot(&mut self) -> TempDir {
+        self.running_engine = None;
+        let snapshot = tempfile::tempdir().unwrap();
+        copy_directory(&self.config.state_directory, snapshot.path());
+        self.restart_engine().await;
+        snapshot
+    }
+
+    pub(super) async fn restart_from_snapshot(&mut self, snapshot: &TempDir) {
+        self.running_engine = None;
+        std::fs::remove_dir_all(&self.config.state_directory).unwrap();
+        copy_directory(snapshot.path(), &self.config.state_directory);
+        self.restart_engine().await;
+    }
+
     /// Returns all messages that the bank has sent.
     pub(super) fn sent_messages(&mut self) -> &[iso::Message] {
         let (engine, outbox) = self.running_engine.as_mut().unwrap();
@@ -412,4 +429,17 @@ impl TestSchemeBank {
 
 pub(super) fn money_from_euro_cents(minor: u128) -> iso::Money {
     iso::Money { minor, currency: "EUR".to_owned() }
+}
+
+fn copy_directory(from: &Path, to: &Path) {
+    std::fs::create_dir_all(to).unwrap();
+    for entry in std::fs::read_dir(from).unwrap() {
+        let entry = entry.unwrap();
+        let (source, target) = (entry.path(), to.join(entry.file_name()));
+        if source.is_dir() {
+            copy_directory(&source, &target);
+        } else {
+            std::fs::copy(source, target).unwrap();
+        }
+    }
 }

@@ -1,4 +1,4 @@
-//! Tests of recovery from a failed write, a restart, a stalled posting and the loss of the state directory.
+//! Tests of recovery from a failed write, a restart, a stalled posting and the loss or restore of the state directory.
 
 use super::bank::{
     ANN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT, TestSchemeBank,
@@ -444,4 +444,69 @@ async fn payment_stalls_while_an_account_of_the_bank_is_closed_and_then_posts_on
     let balances = [ANN_ACCOUNT, SETTLEMENT_ACCOUNT, IN_DOUBT_ACCOUNT, SUSPENSE_ACCOUNT]
         .map(|id| bank.posted_and_reserved(id));
     assert_eq!(balances, [(90_000, 0), (9_300, 0), (0, 0), (700, 0)]);
+}
+
+/// Returns a bank that has payment T1 of 7.00 in suspense, and a snapshot of that state.
+async fn snapshot_with_payment_in_suspense(is_sharded: bool) -> (TestSchemeBank, tempfile::TempDir) {
+    let mut bank = TestSchemeBank::new("", None).await;
+    bank.shards().has_shard_per_account.store(is_sharded, Ordering::Relaxed);
+    bank.receive_incoming_payment("T1", SUSPENSE_ACCOUNT, 700, "gift").await;
+    bank.receive_status_report("T1", None).await;
+    let snapshot = bank.take_snapshot().await;
+    (bank, snapshot)
+}
+
+async fn assign_payment(bank: &mut TestSchemeBank, account: u128) -> Result<PaymentRecord, InterbankError> {
+    bank.perform_operation("T1", "assign", json!({"account": account.to_string()}), "ann").await
+}
+
+#[tokio::test]
+async fn assignment_after_the_snapshot_is_found_after_a_restore() {
+    for is_sharded in [false, true] {
+        let (mut bank, snapshot) = snapshot_with_payment_in_suspense(is_sharded).await;
+        assign_payment(&mut bank, ANN_ACCOUNT).await.unwrap();
+
+        bank.restart_from_snapshot(&snapshot).await;
+        let result = assign_payment(&mut bank, CASH_ACCOUNT).await;
+        assert!(matches!(result, Err(InterbankError::Conflict(_))), "{result:?}");
+        let payment = assign_payment(&mut bank, ANN_ACCOUNT).await.unwrap();
+        assert_eq!((payment.status_name(), payment.account), ("credited", ANN_ACCOUNT));
+        assert_eq!(customer_and_bank_balances(&bank), [(100_700, 0), (-700, 0), (0, 0)]);
+
+        // The return debits the customer, who has the money.
+        bank.restart_from_snapshot(&snapshot).await;
+        let id = order_return(&mut bank, "return").await;
+        bank.receive_status_report(&id, None).await;
+        assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (0, 0), (0, 0)]);
+    }
+}
+
+#[tokio::test]
+async fn return_after_the_snapshot_prevents_an_assignment_unless_it_was_rejected() {
+    for (rejection, credited) in [(None, 0), (Some("AC01"), 700)] {
+        let (mut bank, snapshot) = snapshot_with_payment_in_suspense(false).await;
+        let id = order_return(&mut bank, "return").await;
+        bank.receive_status_report(&id, rejection).await;
+        bank.restart_from_snapshot(&snapshot).await;
+        assert_eq!(assign_payment(&mut bank, ANN_ACCOUNT).await.is_ok(), rejection.is_some());
+        assert_eq!(customer_and_bank_balances(&bank), [(100_000 + credited, 0), (-credited, 0), (0, 0)]);
+    }
+}
+
+#[tokio::test]
+async fn clear_screening_does_not_release_a_payment_that_was_returned_after_the_snapshot() {
+    let (mut bank, snapshot) = snapshot_with_payment_in_suspense(false).await;
+    let id = order_return(&mut bank, "return").await;
+    bank.receive_status_report(&id, None).await;
+    bank.restart_from_snapshot(&snapshot).await;
+    // The test bank has no sanctions lists, so a payment that waits for screening is clear.
+    let engine = bank.engine();
+    let id = engine.lookup_payment("T1").unwrap().id;
+    let mut edit = engine.open(id).await.unwrap();
+    (edit.payment.account, edit.payment.follow_up.awaits_screening) = (ANN_ACCOUNT, true);
+    engine.commit(&mut edit).await.unwrap();
+    drop(edit);
+    engine.on_timer(id).await.unwrap();
+    assert_eq!(engine.require_payment(id).unwrap().follow_up.returned_amount, 700);
+    assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (0, 0), (0, 0)]);
 }
