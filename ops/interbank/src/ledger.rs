@@ -11,8 +11,8 @@ use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
 use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, saturating_to_i128};
 use fen_book::{
-    Account, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode, QueryFilter, Transfer,
-    TransferFlags,
+    Account, AccountFilter, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode,
+    QueryFilter, Timestamp, Transfer, TransferFlags,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -266,6 +266,25 @@ impl SchemeLedger {
         posting: PaymentPosting,
     ) -> Result<Option<Transfer>, InterbankError> {
         Ok(self.client.lookup_transfers(&[payment.transfer_id(posting)]).await?.pop().flatten())
+    }
+
+    /// Returns whether an account has a transfer of a payment at or after `since_ms`. This needs only the account's
+    /// shard, and reads the account's entries since that time.
+    pub(crate) async fn has_linked_transfer(
+        &self,
+        payment: &PaymentRecord,
+        account: AccountId,
+        since_ms: i64,
+    ) -> Result<bool, InterbankError> {
+        let timestamp_min = Timestamp::new(u64::try_from(since_ms).unwrap_or(0).saturating_mul(1_000_000));
+        for user_data_128 in payment.ledger_links() {
+            let filter =
+                AccountFilter { user_data_128, timestamp_min, limit: 1, ..AccountFilter::of(account) };
+            if !self.client.account_transfers(&filter).await?.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Returns the transfers of a payment and of its returns. This needs every shard.

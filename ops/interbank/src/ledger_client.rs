@@ -3,8 +3,8 @@
 use fen_api::{Client, ClientError};
 use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, QueryFilter, TimestampedStatus, Transfer,
-    TransferId,
+    Account, AccountFilter, AccountId, CreateAccountStatus, CreateTransferStatus, QueryFilter,
+    TimestampedStatus, Transfer, TransferId,
 };
 use std::pin::Pin;
 
@@ -23,6 +23,7 @@ pub(crate) trait LedgerClient: Send + Sync {
     ) -> LedgerCallFuture<'a, Vec<TimestampedStatus<CreateTransferStatus>>>;
     fn lookup_accounts<'a>(&'a self, ids: &'a [AccountId]) -> LedgerCallFuture<'a, Vec<Option<Account>>>;
     fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>>;
+    fn account_transfers<'a>(&'a self, filter: &'a AccountFilter) -> LedgerCallFuture<'a, Vec<Transfer>>;
     fn query_transfers<'a>(&'a self, filter: &'a QueryFilter) -> LedgerCallFuture<'a, Vec<Transfer>>;
     fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>>;
     fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String>;
@@ -49,6 +50,10 @@ impl LedgerClient for Client {
 
     fn lookup_transfers<'a>(&'a self, ids: &'a [TransferId]) -> LedgerCallFuture<'a, Vec<Option<Transfer>>> {
         Box::pin(Self::lookup_transfers(self, ids))
+    }
+
+    fn account_transfers<'a>(&'a self, filter: &'a AccountFilter) -> LedgerCallFuture<'a, Vec<Transfer>> {
+        Box::pin(Self::account_transfers(self, filter))
     }
 
     fn query_transfers<'a>(&'a self, filter: &'a QueryFilter) -> LedgerCallFuture<'a, Vec<Transfer>> {

@@ -20,6 +20,20 @@ use jiff::tz::TimeZone;
 const TRACKED_DUPLICATE_MESSAGES_MAX: usize = 32;
 /// The time by which the clock of another bank, or of an earlier instance, may be ahead of this instance's.
 const CLOCK_SKEW_MS_MAX: i64 = 60_000;
+/// The time before a transaction's original time from which an account's history is searched for it.
+const HISTORY_MARGIN_MS: i64 = 24 * 3_600_000;
+
+/// Returns the earliest time at which a transaction can have first arrived.
+pub(super) fn original_time_ms(
+    source: InboundMessageRef<'_>,
+    accepted_at: Option<Timestamp>,
+    settlement_date: Option<Date>,
+) -> i64 {
+    // A repeated message can have a new creation time. A transaction can arrive on the day before its settlement date.
+    let day_before = || settlement_date?.yesterday().ok()?.to_zoned(TimeZone::UTC).ok();
+    let sent_at = accepted_at.or_else(|| day_before().map(|day| day.timestamp()));
+    sent_at.map_or(source.created_ms, |at| at.as_millisecond().min(source.created_ms))
+}
 
 /// Returns the loan that a payment quotes: `LOAN` and the loan's id in the reference or the remittance
 /// information, or the id alone as the reference.
@@ -83,8 +97,9 @@ impl PaymentEngine {
             let is_late_and_before_start =
                 rejection.as_ref().is_some_and(|rejection| rejection.code == reason::CREDITOR_BANK_TIMEOUT)
                     && transfer.accepted_at.is_some_and(|at| at.as_millisecond() < self.started_ms);
+            let original_ms = original_time_ms(source, transfer.accepted_at, transfer.settlement_date);
             payment.follow_up.may_predate_journal = is_late_and_before_start
-                || self.may_predate_journal(source, transfer.accepted_at, transfer.settlement_date);
+                || self.may_predate_journal(&payment, original_ms, rejection.is_none()).await?;
             if self.adopt_earlier_credit(&mut payment).await? {
                 rejection = None;
             }
@@ -99,18 +114,41 @@ impl PaymentEngine {
         })
     }
 
-    /// Returns whether a transaction may have first arrived before the journal begins.
-    pub(super) fn may_predate_journal(
+    /// Returns whether the ledger must be searched for a transaction that the journal does not have.
+    ///
+    /// A journal that was restored from a snapshot lacks transactions from between its start and this instance's. The
+    /// first attempt of such a transaction can only have credited the suspense account or the payee, so their histories
+    /// show whether there was one, without a request to every shard.
+    pub(super) async fn may_predate_journal(
         &self,
-        source: InboundMessageRef<'_>,
-        accepted_at: Option<Timestamp>,
-        settlement_date: Option<Date>,
-    ) -> bool {
-        // A repeated message can have a new creation time. A transaction can arrive on the day before its settlement date.
-        let day_before = || settlement_date?.yesterday().ok()?.to_zoned(TimeZone::UTC).ok();
-        let sent_at = accepted_at.or_else(|| day_before().map(|day| day.timestamp()));
-        let original_ms = sent_at.map_or(source.created_ms, |at| at.as_millisecond().min(source.created_ms));
-        original_ms < self.store.journal_start_ms().saturating_add(CLOCK_SKEW_MS_MAX)
+        payment: &PaymentRecord,
+        original_ms: i64,
+        is_acceptable: bool,
+    ) -> Result<bool, InterbankError> {
+        let is_before = |start_ms: i64| original_ms < start_ms.saturating_add(CLOCK_SKEW_MS_MAX);
+        if is_before(self.store.journal_start_ms()) {
+            return Ok(true);
+        }
+        if !is_before(self.started_ms) {
+            return Ok(false);
+        }
+        let (suspense, since_ms) =
+            (self.rules.accounts.suspense, original_ms.saturating_sub(HISTORY_MARGIN_MS));
+        if self.ledger.has_linked_transfer(payment, suspense, since_ms).await? {
+            return Ok(true);
+        }
+        // A second reservation for the payee goes to the same shard as the first, which recognises its id.
+        if is_acceptable && payment.state.credit_target != CreditTarget::Suspense {
+            return Ok(false);
+        }
+        let mut payee = self.rules.resolve_account_number(&payment.terms.creditor.account);
+        if let Some(loan) = referenced_loan_id(&payment.terms).filter(|_| payee == Some(suspense)) {
+            payee = self.ledger.fetch_loan_payment_details(loan).await?.map(|facts| facts.account);
+        }
+        match payee.filter(|payee| *payee != suspense && !payee.is_zero()) {
+            Some(payee) => self.ledger.has_linked_transfer(payment, payee, since_ms).await,
+            None => Ok(false),
+        }
     }
 
     /// Directs a payment or return that may predate the journal to the account that the ledger has reserved or credited

@@ -4,6 +4,7 @@
 //! lock, which is always taken before the return's, and both records are stored in one commit.
 
 use super::inbound::{InboundMessageRef, transaction_index_write};
+use super::incoming::original_time_ms;
 use super::{EngineFuture, PaymentEdit, PaymentEngine, compose, encode};
 use crate::config::normalize_bank_id;
 use crate::error::InterbankError;
@@ -293,7 +294,6 @@ impl PaymentEngine {
             ..MessageReferences::default()
         };
         payment.follow_up.return_reason = Some(item.reason.code.clone());
-        payment.follow_up.may_predate_journal = self.may_predate_journal(source, None, item.settlement_date);
         payment.add_message_to_history(
             format!("Received as a return with {} (pacs.004)", item.reason.code),
             source.hash,
@@ -327,6 +327,8 @@ impl PaymentEngine {
         new.terms = PaymentTerms { amount: new.terms.amount, ..swap_debtor_and_creditor(&payment.terms) };
         (new.account, new.state.credit_target) = (payment.account, CreditTarget::Account);
         new.follow_up.original_payment_id = Some(payment.id);
+        let original_ms = original_time_ms(source, None, new.settlement_date());
+        new.follow_up.may_predate_journal = self.may_predate_journal(new, original_ms, true).await?;
         self.adopt_earlier_credit(new).await?;
         (payment.follow_up.returned_amount, payment.follow_up.latest_return_id) = (total, Some(new.id));
         let code = new.follow_up.return_reason.as_deref().unwrap_or_default();

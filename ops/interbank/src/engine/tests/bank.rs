@@ -12,8 +12,8 @@ use crate::store::PaymentStore;
 use fen_api::ClientError;
 use fen_book::loan::order::LoanId;
 use fen_book::{
-    Account, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, QueryFilter, Timestamp,
-    TimestampedStatus, Transfer, TransferId,
+    Account, AccountFilter, AccountId, CreateAccountStatus, CreateTransferStatus, LedgerCode, QueryFilter,
+    Timestamp, TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::Connection;
 use fen_ledger::Ledger;
@@ -24,6 +24,8 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
 use tempfile::TempDir;
 use tokio::sync::mpsc::UnboundedReceiver;
+
+const LEDGER_START_NS: u64 = 1_700_000_000_000_000_000;
 
 pub(super) const CASH_ACCOUNT: u128 = 1;
 pub(super) const ANN_ACCOUNT: u128 = 532_013_000;
@@ -120,6 +122,16 @@ impl LedgerClient for FailingLedger {
         self.shards.read(found.iter().any(Option::is_none), found)
     }
 
+    fn account_transfers<'a>(&'a self, filter: &'a AccountFilter) -> LedgerCallFuture<'a, Vec<Transfer>> {
+        // The ledger's clock starts at a fixed time, so convert the bound from the engine's clock.
+        let offset_ns = u64::try_from(now_ms()).unwrap() * 1_000_000 - LEDGER_START_NS;
+        let timestamp_min = Timestamp::new(filter.timestamp_min.get().saturating_sub(offset_ns));
+        self.shards.read(
+            false,
+            self.embedded.account_transfers(&AccountFilter { timestamp_min, ..*filter }).unwrap(),
+        )
+    }
+
     fn query_transfers<'a>(&'a self, filter: &'a QueryFilter) -> LedgerCallFuture<'a, Vec<Transfer>> {
         self.shards.read(true, self.embedded.query_transfers(filter).unwrap())
     }
@@ -148,7 +160,7 @@ pub(super) struct TestSchemeBank {
 impl TestSchemeBank {
     /// Starts a bank in SEPA Instant where Ann has 1,000.00.
     pub(super) async fn new(settings: &str, failure: Option<WriteFailure>) -> Self {
-        let ledger = Arc::new(Ledger::in_memory(Timestamp::new(1_700_000_000_000_000_000)));
+        let ledger = Arc::new(Ledger::in_memory(Timestamp::new(LEDGER_START_NS)));
         let directory = tempfile::tempdir().unwrap();
         let config = format!(
             "cluster = []\nstate = 'state'\nscheme = 'sepa-instant'\nbank = 'COBADEFFXXX'\nclearing_house = 'CLRHDEFF'

@@ -510,3 +510,75 @@ async fn clear_screening_does_not_release_a_payment_that_was_returned_after_the_
     assert_eq!(engine.require_payment(id).unwrap().follow_up.returned_amount, 700);
     assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (0, 0), (0, 0)]);
 }
+
+/// Sends a payment of 7.00 with the first original time that does not predate the journal.
+async fn receive_payment_after_journal_start(
+    bank: &mut TestSchemeBank,
+    (id, account, text): (&str, u128, &str),
+    agent: &str,
+) -> PaymentRecord {
+    let mut body = TestSchemeBank::sample_credit_transfer(id, account, 700, text);
+    let IsoMessageBody::Transfers(transfers) = &mut body else { panic!("not a transfer") };
+    transfers[0].accepted_at = Some(timestamp_from_ms(bank.engine().store.journal_start_ms() + 60_000));
+    transfers[0].creditor.agent = iso::Agent::Bic(agent.to_owned());
+    bank.receive(&format!("M-{id}"), body).await;
+    bank.payment_after_action(id).await
+}
+
+/// Returns a bank whose instance started after its journal, and a snapshot without payments.
+async fn snapshot_without_payments() -> (TestSchemeBank, tempfile::TempDir) {
+    let mut bank = TestSchemeBank::new("", None).await;
+    while now_ms() <= bank.engine().store.journal_start_ms() {
+        tokio::task::yield_now().await;
+    }
+    let snapshot = bank.take_snapshot().await;
+    (bank, snapshot)
+}
+
+#[tokio::test]
+async fn payment_after_the_snapshot_is_credited_once_if_its_target_changes() {
+    // T1 quotes a loan that does not exist yet. A wrong bank causes the rejection of T2 at first, and of T3 and T4 later.
+    let (own, wrong) = ("COBADEFF", "DEUTDEFF");
+    let payments = [
+        (("T1", SUSPENSE_ACCOUNT, "LOAN 5"), own, own, "suspense"),
+        (("T2", ANN_ACCOUNT, "gift"), wrong, own, "suspense"),
+        (("T3", ANN_ACCOUNT, "gift"), own, wrong, "credited"),
+        (("T4", SUSPENSE_ACCOUNT, "LOAN 5"), own, wrong, "credited"),
+    ];
+    for is_sharded in [false, true] {
+        let (mut bank, snapshot) = snapshot_without_payments().await;
+        bank.shards().has_shard_per_account.store(is_sharded, Ordering::Relaxed);
+        for (payment, agent, _, status) in payments {
+            if payment.0 == "T4" {
+                disburse_sample_loan(&bank);
+            }
+            receive_payment_after_journal_start(&mut bank, payment, agent).await;
+            assert_eq!(bank.receive_status_report(payment.0, None).await.status_name(), status);
+        }
+        let before = customer_and_bank_balances(&bank);
+        bank.restart_from_snapshot(&snapshot).await;
+        for (payment, _, agent, status) in payments {
+            receive_payment_after_journal_start(&mut bank, payment, agent).await;
+            assert_eq!(
+                bank.receive_status_report(payment.0, None).await.status_name(),
+                status,
+                "{payment:?}"
+            );
+            assert_eq!(customer_and_bank_balances(&bank), before, "{payment:?}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn new_payment_from_before_a_restart_does_not_need_an_unrelated_shard() {
+    let (mut bank, _snapshot) = snapshot_without_payments().await;
+    bank.shards().is_unrelated_shard_down.store(true, Ordering::Relaxed);
+    for (id, account, agent, status) in [
+        ("T1", ANN_ACCOUNT, "COBADEFF", "accepted"),
+        ("T2", SUSPENSE_ACCOUNT, "COBADEFF", "accepted"),
+        ("T3", ANN_ACCOUNT, "DEUTDEFF", "rejected"),
+    ] {
+        let payment = receive_payment_after_journal_start(&mut bank, (id, account, "gift"), agent).await;
+        assert_eq!(payment.status_name(), status, "{id}");
+    }
+}
