@@ -8,6 +8,7 @@
 //!                           Held      InDoubt -> Covering -> Restoring -> Restored -> VoidingCover -> Rejected
 //!                                                                            \-> PostingCover -> Collecting
 //!            Releasing -> Booking -> Collecting <-> Owed; Collecting -> Settled     (settled without a reservation)
+//!            Restoring -> VoidingUnneededCover -> Settled                           (settled after a restored snapshot)
 //!
 //! incoming   Announcing -> Accepted -> Crediting -> [Repaying ->] Credited
 //!                |           |   \-> Withdrawing -> Withdrawn
@@ -63,6 +64,8 @@ pub enum PaymentPhase {
     PostingCover,
     /// Rejected late; the bank's reservation is being voided.
     VoidingCover,
+    /// The payer's reservation turns out to be posted, which the journal has lost; the bank's reservation is being voided.
+    VoidingUnneededCover,
     /// Settled, but the payer's reservation cannot be posted and is being voided.
     #[serde(rename = "releasing")]
     VoidingUnpostableDebit,
@@ -266,7 +269,7 @@ impl PaymentState {
             | P::VoidingUnpostableCredit => PaymentPosting::Void,
             P::ReservingBankCover => PaymentPosting::ReserveBankCover,
             P::PostingCover => PaymentPosting::PostBankCover,
-            P::VoidingCover => PaymentPosting::VoidBankCover,
+            P::VoidingCover | P::VoidingUnneededCover => PaymentPosting::VoidBankCover,
             P::PayingFromInDoubtAccount => PaymentPosting::PayFromInDoubtAccount,
             P::RecoveringFromPayer => PaymentPosting::RecoverFromPayer(self.rejected_attempts),
             P::CreditingSuspense => PaymentPosting::CreditSuspense,
@@ -374,7 +377,9 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
         (P::Reserving, E::CoverAlreadyPosted) => known.with_phase(P::PostingCover),
         (P::Reserving, E::AlreadyPaidByBank) => known.with_phase(P::PayingFromInDoubtAccount),
         (P::Reserving | P::VoidingUnpostableDebit, E::AlreadyPosted)
-        | (P::Posting | P::RecoveringFromPayer, E::ActionSucceeded) => known.with_phase(P::Settled),
+        | (P::Posting | P::RecoveringFromPayer | P::VoidingUnneededCover, E::ActionSucceeded) => {
+            known.with_phase(P::Settled)
+        }
         (P::Screening, E::ActionSucceeded) => known.with_phase(P::Sent),
         (P::Screening, E::HoldRequired) => state.with_phase(P::Held),
         (P::Screening | P::Held, E::ActionRejected) | (P::Sent | P::InDoubt, E::RejectedByClearingHouse) => {
@@ -385,6 +390,7 @@ fn next_outgoing_state(state: PaymentState, event: PaymentEvent) -> Option<Payme
         (P::InDoubt, E::PayerFundsReleaseDue) => state.with_phase(P::ReservingBankCover),
         (P::ReservingBankCover, E::ActionSucceeded) => state.with_phase(P::ReleasingPayerFunds),
         (P::ReleasingPayerFunds, E::ActionSucceeded) => state.with_phase(P::InDoubtPayerReleased),
+        (P::ReleasingPayerFunds, E::AlreadyPosted) => state.with_phase(P::VoidingUnneededCover),
         (P::InDoubtPayerReleased, E::Settled) => state.with_phase(P::PostingCover),
         (P::InDoubtPayerReleased, E::RejectedByClearingHouse) => state.with_phase(P::VoidingCover),
         (P::Posting, E::ActionRejected) => state.with_phase(P::VoidingUnpostableDebit),

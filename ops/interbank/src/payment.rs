@@ -357,6 +357,7 @@ impl PaymentRecord {
             | P::Voiding
             | P::PostingCover
             | P::VoidingCover
+            | P::VoidingUnneededCover
             | P::VoidingUnpostableDebit
             | P::PayingFromInDoubtAccount
             | P::RecoveringFromPayer

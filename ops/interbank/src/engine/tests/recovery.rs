@@ -582,3 +582,23 @@ async fn new_payment_from_before_a_restart_does_not_need_an_unrelated_shard() {
         assert_eq!(payment.status_name(), status, "{id}");
     }
 }
+
+#[tokio::test]
+async fn order_that_settled_after_the_snapshot_settles_at_its_deadline() {
+    for failure in [None, Some(WriteFailure::BeforeApply), Some(WriteFailure::AfterApply)] {
+        let mut bank = TestSchemeBank::new("", failure).await;
+        bank.submit_sample_order("rent", "100.00").await;
+        let snapshot = bank.take_snapshot().await;
+        bank.receive_status_report("rent", None).await;
+        // The second restore finds the cover reserved and voided.
+        for _restore in 0..2 {
+            bank.restart_from_snapshot(&snapshot).await;
+            bank.expire_deadlines("rent").await;
+            assert_eq!(status_and_reason_code(&bank.expire_deadlines("rent").await), ("settled", ""));
+            assert_eq!(
+                [ANN_ACCOUNT, SETTLEMENT_ACCOUNT, IN_DOUBT_ACCOUNT].map(|id| bank.posted_and_reserved(id)),
+                [(90_000, 0), (10_000, 0), (0, 0)]
+            );
+        }
+    }
+}
