@@ -186,6 +186,42 @@ fn cluster_import_matches_local_import() {
 }
 
 #[test]
+fn row_with_a_corrected_account_is_rejected_on_any_number_of_shards() {
+    // Eight credits and debits, so that some of the corrected accounts are on the other shard.
+    let rows = |first: u32, day: u32, account: &str| {
+        (first..first + 8).fold(String::new(), |mut rows, number| {
+            let amounts = if number.is_multiple_of(2) { ";1,00" } else { "1,00;" };
+            write!(rows, "{number};{day:02}.01.2024;{account}{number};EUR;t;{amounts};\r\n").unwrap();
+            rows
+        })
+    };
+    let bank = Bank::new("");
+    fs::write(bank.path("map.toml"), MAPPING_TOML.replace(r#"["Nr", "Datum"]"#, r#"["Nr"]"#)).unwrap();
+    let mut nodes = nodes::Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    let (map, file, endpoints) = (bank.path("map.toml"), bank.path("bank.csv"), nodes.endpoints(&[1]));
+    // The corrections have the same date, have a later date, and are in the same batch.
+    for (rows, posted, exit) in [
+        (rows(1, 2, "A"), 8, 0),
+        (rows(1, 2, "B"), 0, 1),
+        (rows(1, 3, "C"), 0, 1),
+        (rows(11, 4, "D") + &rows(11, 5, "E"), 8, 1),
+    ] {
+        bank.write("bank.csv", &format!("{CSV_HEADER}{rows}"));
+        let local = bank.import_with_exit_code("books", exit);
+        let output =
+            nodes.run(&["import", "--json", "--map", text(&map), "--endpoint", &endpoints[0], text(&file)]);
+        assert_eq!(code(&output), exit, "{}", stderr_text(&output));
+        let sharded: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
+        assert_eq!(local["posted"], json!(posted), "{rows}");
+        for field in ["posted", "refused", "not_posted"] {
+            assert_eq!(sharded[field], local[field], "{field}: {rows}");
+        }
+    }
+}
+
+#[test]
 fn import_is_idempotent() {
     let bank = Bank::new(ROWS);
     let first = bank.import("books", &[]);

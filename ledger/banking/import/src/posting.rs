@@ -87,6 +87,8 @@ pub(crate) struct BatchPoster<'a> {
     ledger: &'a ImportTarget,
     mapping: &'a Mapping,
     customer_flags: AccountFlags,
+    /// Whether the ledger may accept an id a second time: a transfer id is unique only within a shard.
+    may_have_several_shards: bool,
     batch_size: usize,
     rows_to_skip: u64,
     rows_seen: u64,
@@ -97,7 +99,7 @@ pub(crate) struct BatchPoster<'a> {
     accounts: Vec<Account>,
     transfers: Vec<QueuedTransfer>,
     queued_account_rows: Vec<(Account, QueuedRow)>,
-    /// Rows to retry under their next id, because the previous one is consumed.
+    /// Rows to retry: under their next id if the previous one is consumed, or after another row with the same id.
     retries: Vec<QueuedTransfer>,
     /// The zero paddings found so far in rows that are in the ledger.
     known_zero_paddings: Vec<ZeroPadding>,
@@ -121,6 +123,7 @@ impl<'a> BatchPoster<'a> {
             ledger,
             mapping,
             customer_flags: account_flags(&mapping.account.flags)?,
+            may_have_several_shards: ledger.may_have_several_shards(),
             batch_size,
             rows_to_skip,
             rows_seen: 0,
@@ -256,6 +259,7 @@ impl<'a> BatchPoster<'a> {
         while !requested.is_empty() {
             let new = self.skip_already_posted(requested)?;
             let new = self.skip_rows_posted_zero_padded(new)?;
+            let new = self.defer_conflicting_rows(new);
             let overtaken = self.post_with_timestamps(new)?;
             self.post_with_current_timestamps(overtaken)?;
             requested = std::mem::take(&mut self.retries);
@@ -347,7 +351,7 @@ impl<'a> BatchPoster<'a> {
         Ok(accounts.iter_mut().map(timestamp).collect())
     }
 
-    /// Counts the rows that are already in the ledger and returns the others.
+    /// Counts the rows that are already in the ledger, or whose id is there with other accounts, and returns the others.
     fn skip_already_posted(
         &mut self,
         requested: Vec<QueuedTransfer>,
@@ -359,7 +363,10 @@ impl<'a> BatchPoster<'a> {
             self.claimed_transfer_ids.clear();
         }
         self.claimed_transfer_ids.extend(requested.iter().map(|(transfer, _)| transfer.id));
-        let own_match = requested.iter().map(|(transfer, _)| transfer).filter(|transfer| may_exist(transfer));
+        let own_match = requested
+            .iter()
+            .map(|(transfer, _)| transfer)
+            .filter(|transfer| self.may_have_several_shards || may_exist(transfer));
         let own_match: Vec<TransferId> = own_match.map(|transfer| transfer.id).collect();
         if own_match.is_empty() {
             return Ok(requested);
@@ -397,11 +404,30 @@ impl<'a> BatchPoster<'a> {
                     );
                     self.counts.count_outcome(row_outcome, pending, "exists");
                 }
-                // If a transfer exists but differs, the ledger rejects the row and names the difference.
-                Some(_) | None => new.push((transfer, pending)),
+                // With other accounts, the row could go to another shard, which would post it. The ledger rejects a row
+                // that differs in any other field, and names the difference.
+                Some(existing) => match account_difference(&transfer, &existing) {
+                    Some(status) => self.counts.count_outcome(RowOutcome::Rejected, pending, status.name()),
+                    None => new.push((transfer, pending)),
+                },
+                None => new.push((transfer, pending)),
             }
         }
         Ok(new)
+    }
+
+    /// Defers each row that has the id of an earlier row of the batch and other accounts, and returns the others. The
+    /// lookup of the next round finds the earlier row.
+    fn defer_conflicting_rows(&mut self, requested: Vec<QueuedTransfer>) -> Vec<QueuedTransfer> {
+        if !self.may_have_several_shards {
+            return requested;
+        }
+        let mut first_by_id: HashMap<TransferId, Transfer> = HashMap::with_capacity(requested.len());
+        let (new, deferred): (Vec<_>, Vec<_>) = requested.into_iter().partition(|(transfer, _)| {
+            account_difference(transfer, first_by_id.entry(transfer.id).or_insert(*transfer)).is_none()
+        });
+        self.retries.extend(deferred);
+        new
     }
 
     /// Looks up transfers in the ledger by id.
@@ -594,6 +620,16 @@ pub(super) fn exists_in_same_ledger(status: CreateAccountStatus) -> bool {
             | CreateAccountStatus::ExistsWithDifferentUserData32
             | CreateAccountStatus::ExistsWithDifferentCode
     )
+}
+
+/// Returns the status with which one book rejects a transfer whose id exists with other accounts.
+fn account_difference(transfer: &Transfer, existing: &Transfer) -> Option<CreateTransferStatus> {
+    if transfer.debit_account_id == existing.debit_account_id {
+        (transfer.credit_account_id != existing.credit_account_id)
+            .then_some(CreateTransferStatus::ExistsWithDifferentCreditAccountId)
+    } else {
+        Some(CreateTransferStatus::ExistsWithDifferentDebitAccountId)
+    }
 }
 
 /// Returns whether a row was rejected only because the ledger has later entries, or because it crosses
