@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::fen;
+use crate::nodes::Nodes;
 
 use fen::{code, run, stderr_text, stdout_text, text};
 use serde_json::{Value, json};
@@ -49,6 +50,36 @@ fn create_ledger(data: &Path) {
     );
     assert!(replies.iter().all(|reply| reply.get("error").is_none()), "{replies:?}");
     assert_eq!(replies[1]["results"].as_array().unwrap().len(), 6);
+}
+
+#[test]
+fn export_with_transfers_between_customers_is_rejected_by_several_shards_before_any_write() {
+    let directory = tempfile::tempdir().unwrap();
+    let [old, accounts, all] = ["old", "accounts.csv", "all.csv"].map(|name| directory.path().join(name));
+    exec(
+        &old,
+        &[
+            json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1},
+                {"id": "2", "ledger": 156, "code": 2}]}),
+            json!({"op": "create_transfers", "events": [{"id": "10", "debit_account_id": "1",
+                "credit_account_id": "2", "amount": "5", "ledger": 156, "code": 9}]}),
+        ],
+    );
+    for (what, path) in [("accounts", &accounts), ("transfers", &all)] {
+        let output = run(&["export", "--data", text(&old), "--what", what, "--out", text(path)], b"");
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    }
+    let mut nodes = Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    let endpoints = nodes.endpoints(&[1]);
+    let import = ["import", "--json", "--endpoint", endpoints[0].as_str(), text(&accounts)];
+    let output = nodes.run(&[&import[..], &[text(&all)]].concat());
+    let message = stdout_text(&output) + &stderr_text(&output);
+    assert_eq!(code(&output), 1, "{message}");
+    assert!(message.contains("several shards"), "{message}");
+    let summary: Value = serde_json::from_str(&nodes.run_ok(&import)).unwrap();
+    assert_eq!((&summary["accounts"], &summary["present"]), (&json!(2), &json!(0)));
 }
 
 #[test]

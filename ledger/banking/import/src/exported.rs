@@ -20,6 +20,7 @@ mod rows;
 use crate::error::ImportError;
 use crate::target::ImportTarget;
 use commands::is_loans_export;
+use fen_book::home::{SlotRoute, slot_route};
 use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS};
 use fen_ledger::{Clock, Ledger, Options, Timestamp};
 use fen_store::disk::{Disk, RealDisk};
@@ -133,5 +134,28 @@ pub fn replay_into_cluster(
             "import into --data DIR and then move the ledger into the cluster, or omit the loans file",
         ));
     }
+    if books.shard_count().is_some_and(|shards| shards > 1) {
+        for (_, path) in files.iter().filter(|(kind, _)| *kind == ExportKind::Transfers) {
+            reject_transfers_between_customers(path)?;
+        }
+    }
     Replay::new(books, None, LimitChangeCounts::new()).run(files)
+}
+
+/// Rejects an export with a transfer that can cross shards, which an imported transfer must not. Clients do not know
+/// which slots share a shard, so this applies to any two slots.
+fn reject_transfers_between_customers(path: &Path) -> Result<(), ImportError> {
+    let mut rows = ExportedRows::open(path)?;
+    while let Some(record) = rows.next()? {
+        let row = rows.parse_transfer(&record)?;
+        if matches!(slot_route(&row.transfer), SlotRoute::Between(..)) {
+            return Err(ImportError::rejected(format!(
+                "{}: line {}: a transfer between two customers cannot be imported into a cluster with several shards",
+                path.display(),
+                row.line
+            ))
+            .with_help("nothing was imported; import into a cluster with one shard, and add shards afterwards"));
+        }
+    }
+    Ok(())
 }
