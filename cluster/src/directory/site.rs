@@ -23,14 +23,13 @@
 use super::Directory;
 use super::error::ChangeError;
 use fen_access::{EnforcementMode, Operation, Principal};
+use fen_book::Behaviour;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 /// How long a promotion request waits for a second user.
 const PROMOTION_REQUEST_TTL_MS: u64 = 3_600_000;
-/// The first behaviour version in which a standby records the start of each round and the final cut.
-const RECORDED_CUT_BEHAVIOUR_MIN: u16 = 6;
 
 /// A standby site, which replicates a primary site.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -278,7 +277,7 @@ impl Directory {
 
     /// Returns whether a standby records the start of each round and the final cut.
     pub(crate) fn records_replication_cut(&self) -> bool {
-        self.behaviour_version >= RECORDED_CUT_BEHAVIOUR_MIN
+        Behaviour::new(self.behaviour_version).records_replication_cut()
     }
 
     /// Applies a two-site change.

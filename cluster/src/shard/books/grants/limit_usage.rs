@@ -20,9 +20,6 @@ use fen_book::{BusinessDate, Command, Transfer};
 use prost::Message as _;
 use std::io;
 
-/// The first behaviour version in which only the latest attempt of a command can release its daily allowance.
-const ALLOWANCE_GENERATIONS_BEHAVIOUR_MIN: u16 = 6;
-
 /// A command's prospective changes to the per-user state stored alongside the ledger.
 #[derive(Default)]
 pub(in crate::shard::books) struct CommandLimitUsage {
@@ -42,7 +39,7 @@ impl ShardLedger {
     ) -> io::Result<Bytes> {
         let order: DailyLimitCommand = serde_json::from_slice(body).map_err(invalid_entry_error)?;
         let day = self.day_for_daily_totals(proposed_time);
-        let assigns_generations = self.behaviour() >= ALLOWANCE_GENERATIONS_BEHAVIOUR_MIN;
+        let assigns_generations = self.storage.book().behaviour().releases_allowances_by_generation();
         let reply = self.access_grants.apply_daily_limit_command(day, order, assigns_generations);
         // Counts this as a command, so that ledgers at the same command count are identical.
         self.timestamp_and_apply(proposed_time, &Command::Pulse)?;

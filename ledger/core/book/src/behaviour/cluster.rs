@@ -132,6 +132,10 @@ rules! {
     copies_consent_withdrawals since V6;
     /// A model's sandbox limits apply to the sum of all shards.
     limits_sandboxes_across_shards since V6;
+    /// Only the latest attempt of a command can release its daily allowance.
+    releases_allowances_by_generation since V6;
+    /// A standby's cluster directory records the start of each replication round and the final cut.
+    records_replication_cut since V6;
 
     /// After a split, only the first shard posts the interest, charges and sweeps of the bank's own accounts.
     runs_bank_deposits_on_one_shard since V6;
