@@ -18,6 +18,9 @@ use thiserror::Error;
 pub type BoxError = Box<dyn std::error::Error + Send + Sync>;
 
 /// An error returned to a client.
+///
+/// "Not executed" refers to the attempt that failed. An earlier attempt or another shard's part of the same request may
+/// have been executed, which the gateway reports with [`fen_api::OUTCOME_UNKNOWN_METADATA_KEY`].
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub enum ServeError {
     /// Another node is the leader, or there is currently no leader.
@@ -99,6 +102,18 @@ impl ServeError {
     /// Returns whether there was no response, so that the request may or may not have been executed.
     pub(crate) const fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::NotLeader(_) | Self::Unavailable(_) | Self::ShardUnavailable { .. })
+    }
+
+    /// Returns the message for a client, and the headers that it needs besides those of [`error_code_headers`]. If the
+    /// request `may_have_executed`, they state that the outcome of a rejection is unknown. The code and the cause stay
+    /// the same, because programs branch on them.
+    pub(crate) fn message_and_outcome_headers(&self, may_have_executed: bool) -> (String, HeaderMap) {
+        let (message, mut headers) = (self.to_string(), HeaderMap::new());
+        if !may_have_executed || self.is_outcome_unknown() || matches!(self, Self::AwaitingApproval { .. }) {
+            return (message, headers);
+        }
+        headers.insert(fen_api::OUTCOME_UNKNOWN_METADATA_KEY, HeaderValue::from_static("true"));
+        (fen_api::error::unknown_outcome_message(&message), headers)
     }
 
     /// Attributes a missing response to a shard, once the router has stopped retrying. Other errors are unchanged.

@@ -69,6 +69,7 @@ pub(crate) use execute::ExecuteError;
 use crate::error::{ServeError, client_message, error_code_headers, malformed_response};
 use crate::node::NodeContext;
 use crate::peer_request::Priority;
+use crate::shard::caller::Caller;
 use fen_api::{
     ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY,
     RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
@@ -265,7 +266,8 @@ fn not_bootstrapped_error() -> ServeError {
 
 #[allow(clippy::needless_pass_by_value, reason = "passed to `map_err`")]
 fn to_grpc_status(error: ServeError) -> Status {
-    let (code, message) = (error.code(), error.to_string());
+    let code = error.code();
+    let (message, mut headers) = error.message_and_outcome_headers(Caller::current_may_have_executed());
     let grpc_code = match error {
         ServeError::NotLeader(_) | ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. } => {
             tonic::Code::Unavailable
@@ -277,7 +279,8 @@ fn to_grpc_status(error: ServeError) -> Status {
         ServeError::DiskFull(_) => tonic::Code::FailedPrecondition,
         ServeError::Busy => tonic::Code::ResourceExhausted,
     };
-    let metadata = tonic::metadata::MetadataMap::from_headers(error_code_headers(code, error.cause()));
+    headers.extend(error_code_headers(code, error.cause()));
+    let metadata = MetadataMap::from_headers(headers);
     let mut status = Status::with_metadata(grpc_code, client_message(code, &message), metadata);
     if status.code() == tonic::Code::ResourceExhausted {
         let retry = OVERLOAD_RETRY_DELAY_MS.to_string().parse().expect("digits are a valid metadata value");

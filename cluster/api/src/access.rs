@@ -16,7 +16,7 @@ impl Client {
                 new_cluster_client(channel).max_decoding_message_size(MESSAGE_BYTES_MAX).access(message).await
             }
         };
-        Box::pin(async move { Ok(self.call_with_retry(call).await?.json) })
+        Box::pin(async move { Ok(self.submit_with_retry(call).await?.json) })
     }
 
     /// Returns the requester and approver of each transfer, as recorded in history. An entry is empty if no

@@ -54,6 +54,8 @@ pub enum MergedBatchSendOutcome {
     Succeeded(SubmissionResults),
     /// The request failed or timed out, but its transfers may have been applied.
     MaybeApplied,
+    /// The request failed, and no transfer was applied.
+    Failed,
     /// No transfer was applied, for example because the node does not accept merged requests.
     NotSent,
 }
@@ -244,6 +246,10 @@ async fn send_calls_as_one_request(client: &impl BatchSender, calls: Vec<QueuedC
         MergedBatchSendOutcome::Succeeded(_) | MergedBatchSendOutcome::MaybeApplied => {
             client.batcher().pause_merging(MERGE_BACKOFF_AFTER_FAILURE);
             true
+        }
+        MergedBatchSendOutcome::Failed => {
+            client.batcher().pause_merging(MERGE_BACKOFF_AFTER_FAILURE);
+            false
         }
         MergedBatchSendOutcome::NotSent => false,
     };

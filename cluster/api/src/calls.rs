@@ -47,7 +47,7 @@ impl Client {
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
         require_one_result_per_event(
-            call!(self.call_with_retry, new_ledger_client.create_transfers_with_balances(message))
+            call!(self.submit_with_retry, new_ledger_client.create_transfers_with_balances(message))
                 .await?
                 .receipts
                 .iter()
@@ -66,7 +66,7 @@ impl Client {
             openings: openings.iter().map(records::encode_account_opening).collect(),
         };
         require_one_result_per_event(
-            call!(self.call_with_retry, new_ledger_client.open_accounts(message))
+            call!(self.submit_with_retry, new_ledger_client.open_accounts(message))
                 .await?
                 .openings
                 .iter()
@@ -84,7 +84,7 @@ impl Client {
         let message =
             wire::SetOverdraftLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
         require_one_result_per_event(
-            call!(self.call_with_retry, new_ledger_client.set_limits(message))
+            call!(self.submit_with_retry, new_ledger_client.set_limits(message))
                 .await?
                 .results
                 .iter()
@@ -100,7 +100,7 @@ impl Client {
             ends: ends.iter().map(records::encode_chain_resolution).collect(),
         };
         require_one_result_per_event(
-            call!(self.call_with_retry, new_ledger_client.end_chains(message))
+            call!(self.submit_with_retry, new_ledger_client.end_chains(message))
                 .await?
                 .results
                 .iter()
@@ -158,7 +158,7 @@ impl Client {
         command: &LoanCommand,
     ) -> Result<wire::LoanCommandReply, ClientError> {
         let message = wire::PackedLoanCommand { command: command.encode() };
-        call!(self.call_with_retry, new_ledger_client.loans(message)).await
+        call!(self.submit_with_retry, new_ledger_client.loans(message)).await
     }
 
     /// Submits a deposit product, account operations (deposits, holds, etc.) or decided loans. Returns one outcome for each.
@@ -167,7 +167,7 @@ impl Client {
         command: &AgreementCommand,
     ) -> Result<Vec<TimestampedStatus<AgreementStatus>>, ClientError> {
         let message = wire::PackedLoanCommand { command: command.encode() };
-        let outcomes = call!(self.call_with_retry, new_ledger_client.loans(message))
+        let outcomes = call!(self.submit_with_retry, new_ledger_client.loans(message))
             .await?
             .results
             .iter()
@@ -209,7 +209,7 @@ impl Client {
     /// Executes any `fen exec` command given as JSON, and returns the line that `fen exec` would print.
     pub async fn execute(&self, command: &str) -> Result<String, ClientError> {
         let message = wire::JsonCommandRequest { json: command.to_owned() };
-        Ok(call!(self.call_with_retry, new_ledger_client.execute(message)).await?.json)
+        Ok(call!(self.submit_with_retry, new_ledger_client.execute(message)).await?.json)
     }
 
     /// Returns the trial balance: the debit and credit totals of each ledger (currency), across all shards.

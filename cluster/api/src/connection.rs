@@ -50,7 +50,7 @@ impl From<ClientError> for ConnectionError {
 }
 
 impl From<CodedError> for ConnectionError {
-    fn from(CodedError { code, cause, error }: CodedError) -> Self {
+    fn from(CodedError { code, cause, error, .. }: CodedError) -> Self {
         match error {
             ClientError::Refused(message) => Self::Rejected(RejectedRequest { code, cause, message }),
             ClientError::Setup(reason) => Self::InvalidConfig(reason),

@@ -4,8 +4,8 @@
 //! records the code in a task-local scope instead, and [`with_error_code`] returns it together with the error.
 
 use crate::{
-    ERROR_CAUSE_METADATA_KEY, ERROR_CODE_METADATA_KEY, PROPOSAL_ID_METADATA_KEY,
-    UNAVAILABLE_SHARD_METADATA_KEY, compat_0_2_0_3,
+    ERROR_CAUSE_METADATA_KEY, ERROR_CODE_METADATA_KEY, OUTCOME_UNKNOWN_METADATA_KEY,
+    PROPOSAL_ID_METADATA_KEY, UNAVAILABLE_SHARD_METADATA_KEY, compat_0_2_0_3,
 };
 pub use fen_connection::{ErrorCause, ErrorCode};
 use std::cell::RefCell;
@@ -25,10 +25,12 @@ pub enum ClientError {
         /// The error from the last node tried.
         last: String,
     },
-    /// The cluster rejected the request as invalid. Retrying will not help.
+    /// The cluster rejected the request as invalid or not permitted. It had no effect, unless
+    /// [`CodedError::is_outcome_unknown`] is set, which the message also states.
     #[error("rejected: {0}")]
     Refused(String),
-    /// A node's disk is full, and it accepts no writes until space is freed. The request had no effect.
+    /// A node's disk is full, and it accepts no writes until space is freed. The request had no effect, unless
+    /// [`CodedError::is_outcome_unknown`] is set, which the message also states.
     #[error("disk full: {0}")]
     NoRoom(String),
     /// An address, certificate or key is unusable.
@@ -48,8 +50,19 @@ pub struct CodedError {
     pub code: ErrorCode,
     /// The reason why the call failed, if the node reported one.
     pub cause: Option<Box<ErrorCause>>,
+    /// Whether the request, or a part of it, may have been executed. If so, retry it with the same ids once the cause
+    /// is resolved. For a rejection, this is set only within [`with_error_code`] or [`with_error_code_scope`].
+    pub is_outcome_unknown: bool,
     /// The error that the call returned.
     pub error: ClientError,
+}
+
+/// Extends the message of a rejection that has [`OUTCOME_UNKNOWN_METADATA_KEY`].
+pub fn unknown_outcome_message(message: &str) -> String {
+    format!(
+        "{message}; the outcome is unknown, because the request may already have been executed in whole or in \
+         part: retry it with the same ids"
+    )
 }
 
 tokio::task_local! {
@@ -107,7 +120,7 @@ impl From<ClientError> for CodedError {
             ClientError::Setup(_) => ErrorCode::InvalidRequest,
             ClientError::Unreachable { .. } | ClientError::Garbled(_) => ErrorCode::Unavailable,
         };
-        Self { code, cause: None, error }
+        Self { code, cause: None, is_outcome_unknown: code == ErrorCode::Unavailable, error }
     }
 }
 
@@ -127,18 +140,36 @@ impl ClientError {
         }
     }
 
-    /// Records the error's code and cause in the enclosing [`with_error_code_scope`], if there is one.
-    pub(crate) fn record_error_code(self, code: ErrorCode, cause: Option<Box<ErrorCause>>) -> Self {
-        let _outside_a_scope = LAST_CODED_ERROR
-            .try_with(|last| last.replace(Some(CodedError { code, cause, error: self.clone() })));
+    /// Records the error's details in the enclosing [`with_error_code_scope`], if there is one.
+    pub(crate) fn record_error_code(
+        self,
+        code: ErrorCode,
+        cause: Option<Box<ErrorCause>>,
+        is_outcome_unknown: bool,
+    ) -> Self {
+        let _outside_a_scope = LAST_CODED_ERROR.try_with(|last| {
+            last.replace(Some(CodedError { code, cause, is_outcome_unknown, error: self.clone() }))
+        });
         self
     }
 
     /// Converts a non-retryable gRPC status to [`ClientError::Refused`], and records its error code.
     pub(crate) fn from_non_retryable_status(status: &Status) -> Self {
-        Self::Refused(status.message().to_owned())
-            .record_error_code(error_code_from_status(status), error_cause_from_status(status))
+        Self::Refused(status.message().to_owned()).record_error_code(
+            error_code_from_status(status),
+            error_cause_from_status(status),
+            reports_unknown_outcome(status),
+        )
     }
+}
+
+/// Returns whether a node's error leaves open whether the request was executed.
+pub(crate) fn reports_unknown_outcome(status: &Status) -> bool {
+    status.metadata().contains_key(OUTCOME_UNKNOWN_METADATA_KEY)
+        || matches!(
+            error_code_from_status(status),
+            ErrorCode::Unavailable | ErrorCode::ShardUnavailable { .. }
+        )
 }
 
 /// Returns the error code in a gRPC status's metadata, or else the one that its gRPC code and message imply.

@@ -135,6 +135,10 @@ pub const ACCEPTS_MERGED_BATCHES_METADATA_KEY: &str = "fen-accepts-merged";
 /// The response metadata key by which a node reports that it sent the request to a shard more than once.
 pub const RETRIED_METADATA_KEY: &str = "fen-retried";
 
+/// The metadata key of a rejection that follows an attempt or a part of the request that may have been executed.
+/// Whatever the error's code, the outcome is unknown: retry with the same ids.
+pub const OUTCOME_UNKNOWN_METADATA_KEY: &str = "fen-outcome-unknown";
+
 /// The metadata key with which a caller selects read consistency. By default, the leader responds after a quorum has
 /// confirmed its leadership. The values are:
 /// - `member`: any replica of the shard responds from its local state.

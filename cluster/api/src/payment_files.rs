@@ -230,8 +230,10 @@ impl Client {
         order: &BatchOperation,
     ) -> Result<BatchReply, ClientError> {
         let message = encode_payment_file_command(order);
-        decode_payment_file_reply(call!(self.call_with_retry, new_payment_files_client.order(message)).await?)
-            .ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)
+        decode_payment_file_reply(
+            call!(self.submit_with_retry, new_payment_files_client.order(message)).await?,
+        )
+        .ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)
     }
 
     /// Returns at most [`REGISTRY_ENTRIES_PER_PAGE_MAX`] registered payment files whose keys follow `after`, and the business date.

@@ -8,6 +8,7 @@ use super::transfer_search::{TransferMatchesByShard, is_payer_record, search_tra
 use crate::error::{ServeError, malformed_response};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{PeerRequest, Priority, ShardQuery};
+use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::submit::status_on_retry;
 use bytes::{Bytes, BytesMut};
@@ -134,6 +135,8 @@ pub(super) async fn submit_cross_shard(
     let is_supported = Behaviour::new(router.directory().behaviour_version).forwards_bulk_priority();
     let priority = if is_supported { priority } else { Priority::Normal };
     let response_bytes = submit_to_source(router, source, batch.clone(), priority, deadline).await?;
+    // A later step may still be rejected.
+    Caller::record_current_execution();
     let mut results = steps::decode_step_results(&response_bytes).ok_or_else(malformed_response)?;
     if results.iter().all(|(_, finality)| *finality == EventDisposition::Final) {
         // The response is already in the client format.

@@ -28,6 +28,7 @@ mod workflows;
 use crate::config::REQUEST_MB_MAX;
 use crate::error::{ServeError, client_message, error_code_headers};
 use crate::gateway::{CallContext, ExecuteError, Gateway, OVERLOAD_RETRY_DELAY_MS};
+use crate::shard::caller::Caller;
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{DefaultBodyLimit, Path, RawPathParams, RawQuery, Request, State};
@@ -345,8 +346,9 @@ pub(super) fn serve_error_response(failure: &ServeError) -> Response {
         | ServeError::Unavailable(_)
         | ServeError::ShardUnavailable { .. } => StatusCode::SERVICE_UNAVAILABLE,
     };
-    let mut response =
-        error_response_with_code(status, (failure.code(), failure.cause()), "", &failure.to_string());
+    let (message, headers) = failure.message_and_outcome_headers(Caller::current_may_have_executed());
+    let mut response = error_response_with_code(status, (failure.code(), failure.cause()), "", &message);
+    response.headers_mut().extend(headers);
     if status == StatusCode::SERVICE_UNAVAILABLE {
         // `Retry-After` has a resolution of seconds, so a second header gives the precise delay.
         response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static("1"));

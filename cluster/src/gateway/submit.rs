@@ -339,9 +339,8 @@ impl Gateway {
 
 /// Notes that a shard has executed its part of the caller's request, or may have.
 fn record_possible_execution<T>(response: &Result<T, ServeError>) {
-    let may_be_executed = response.as_ref().err().is_none_or(ServeError::is_outcome_unknown);
-    if let Some(caller) = Caller::current().filter(|_| may_be_executed) {
-        caller.record_execution();
+    if response.as_ref().err().is_none_or(ServeError::is_outcome_unknown) {
+        Caller::record_current_execution();
     }
 }
 
@@ -378,4 +377,54 @@ pub(super) fn merge_responses<M: Message + Default, T>(
         }
     }
     merged.into_iter().collect::<Option<Vec<T>>>().ok_or_else(malformed_response)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::error::ErrorDetail;
+    use crate::gateway::{rest, to_grpc_status};
+    use fen_api::error::unknown_outcome_message;
+    use fen_api::{
+        ERROR_CAUSE_METADATA_KEY, ERROR_CODE_METADATA_KEY, ErrorCause, OUTCOME_UNKNOWN_METADATA_KEY,
+    };
+    use std::sync::Arc;
+
+    /// Checks the gRPC and REST responses to a request that fails with `error` after the step `earlier`.
+    async fn check_responses(earlier: impl FnOnce(), error: &ServeError, is_marked: bool) {
+        let request = async {
+            earlier();
+            record_possible_execution(&Err::<(), _>(error.clone()));
+            (to_grpc_status(error.clone()), rest::serve_error_response(error))
+        };
+        let (status, response) = Arc::new(Caller::new(None, "", None)).run_in_scope(request).await;
+        assert_eq!(status.metadata().contains_key(OUTCOME_UNKNOWN_METADATA_KEY), is_marked, "{error}");
+        assert_eq!(response.headers().contains_key(OUTCOME_UNKNOWN_METADATA_KEY), is_marked, "{error}");
+        let plain = to_grpc_status(error.clone());
+        let message =
+            if is_marked { unknown_outcome_message(plain.message()) } else { plain.message().to_owned() };
+        assert_eq!((status.code(), status.message()), (plain.code(), message.as_str()));
+        assert_eq!(response.status(), rest::serve_error_response(error).status());
+        for key in [ERROR_CODE_METADATA_KEY, ERROR_CAUSE_METADATA_KEY] {
+            assert_eq!(status.metadata().get(key), plain.metadata().get(key));
+        }
+    }
+
+    #[tokio::test]
+    async fn rejection_after_a_possible_execution_keeps_its_code_and_reports_an_unknown_outcome() {
+        let other_part = |result: Result<(), ServeError>| move || record_possible_execution(&result);
+        for error in [
+            ServeError::Busy,
+            ServeError::DiskFull(ErrorDetail::new(ErrorCause::NodeDiskFull { node: 2 }, "full")),
+            ServeError::forbidden(ErrorCause::ReadOnlySite, "fenced"),
+            ServeError::conflict("conflict"),
+        ] {
+            check_responses(other_part(Err(ServeError::Busy)), &error, false).await;
+            check_responses(other_part(Ok(())), &error, true).await;
+            check_responses(other_part(Err(ServeError::timed_out())), &error, true).await;
+            check_responses(Caller::record_retry, &error, true).await;
+        }
+        let awaiting = ServeError::AwaitingApproval { proposal_id: 7, message: "stored".to_owned() };
+        check_responses(other_part(Ok(())), &awaiting, false).await;
+    }
 }

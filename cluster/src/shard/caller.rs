@@ -67,6 +67,8 @@ pub(crate) struct Caller {
     fails_fast: bool,
     /// Whether a command of this request was sent to its shard more than once.
     was_retried: AtomicBool,
+    /// Whether a shard has executed a part of this request, or may have.
+    has_executed: AtomicBool,
     /// The part of a daily limit that was allotted to the caller's command.
     daily_allowance: Mutex<Option<CommandDailyLimitShare>>,
     /// Whether the command's daily limit has no allowance because the cluster had one shard when it was authorised.
@@ -140,6 +142,7 @@ impl Caller {
             is_merged_batch,
             fails_fast: false,
             was_retried,
+            has_executed: AtomicBool::new(false),
             daily_allowance,
             relies_on_single_shard: AtomicBool::new(false),
             logged_identity,
@@ -217,9 +220,25 @@ impl Caller {
 
     /// Records that a shard has executed a part of the caller's command, or may have.
     pub(crate) fn record_execution(&self) {
+        self.has_executed.store(true, Ordering::Relaxed);
         if let Some(allowance) = &mut *self.daily_allowance.lock().unwrap_or_else(PoisonError::into_inner) {
             allowance.may_have_executed = true;
         }
+    }
+
+    /// Like [`Self::record_execution`], for the current task's caller, if any.
+    pub(crate) fn record_current_execution() {
+        let _without_caller = CALLER.try_with(|caller| caller.record_execution());
+    }
+
+    /// Returns whether any attempt or part of this request may have been executed.
+    pub(crate) fn may_have_executed(&self) -> bool {
+        self.was_retried() || self.has_executed.load(Ordering::Relaxed)
+    }
+
+    /// Like [`Self::may_have_executed`], for the current task's caller.
+    pub(crate) fn current_may_have_executed() -> bool {
+        CALLER.try_with(|caller| caller.may_have_executed()).unwrap_or(false)
     }
 
     /// Takes the recorded allotment, leaving none.

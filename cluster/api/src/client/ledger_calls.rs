@@ -1,5 +1,6 @@
 //! Client calls for accounts and transfers, including the requests that merge concurrent transfer calls.
 
+use super::retry::is_definite_failure;
 use super::{Client, call};
 use crate::batching::{
     self, BatchSender, Batcher, CallMergeOutcome, MergedBatchSendOutcome, SubmissionResults,
@@ -33,6 +34,7 @@ impl Client {
         let packed = records::pack_accounts(accounts);
         let submitted = Box::pin(self.submit_with_remaining_timeout(
             Instant::now(),
+            false,
             wire::PackedRecordKind::Accounts,
             packed,
         ))
@@ -79,9 +81,13 @@ impl Client {
         };
         let packed = records::pack_transfers(transfers);
         // Box the retry loop's future, which is large and would otherwise be embedded in every caller's future.
-        let submitted =
-            Box::pin(self.submit_with_remaining_timeout(started, wire::PackedRecordKind::Transfers, packed))
-                .await?;
+        let submitted = Box::pin(self.submit_with_remaining_timeout(
+            started,
+            was_sent,
+            wire::PackedRecordKind::Transfers,
+            packed,
+        ))
+        .await?;
         if let Some(in_flight) = in_flight {
             self.batcher().record_response(in_flight);
         }
@@ -94,13 +100,15 @@ impl Client {
         kind: wire::PackedRecordKind,
         records: Bytes,
     ) -> Result<Vec<PackedResult>, ClientError> {
-        Ok(self.submit_with_remaining_timeout(Instant::now(), kind, records).await?.results)
+        Ok(self.submit_with_remaining_timeout(Instant::now(), false, kind, records).await?.results)
     }
 
-    /// Submits packed accounts or transfers, counting the client's timeout from `started`.
+    /// Submits packed accounts or transfers, counting the client's timeout from `started`. `was_sent` states whether
+    /// a merged request may have applied them.
     async fn submit_with_remaining_timeout(
         &self,
         started: Instant,
+        was_sent: bool,
         kind: wire::PackedRecordKind,
         records: Bytes,
     ) -> Result<SubmissionResults, ClientError> {
@@ -115,9 +123,8 @@ impl Client {
                 Ok(response.map(|reply| (reply, was_retried)))
             }
         };
-        let options = &self.shared.options;
-        let timeout = options.patience.saturating_sub(started.elapsed());
-        let (reply, was_retried) = self.call_with_timeouts(timeout, options.attempt, send).await?;
+        let timeout = self.shared.options.patience.saturating_sub(started.elapsed());
+        let (reply, was_retried) = self.submit_with_timeout(timeout, was_sent, send).await?;
         let results = records::unpack_results(&reply.results)
             .ok_or(ClientError::Garbled("results have an invalid length"))?;
         Ok(SubmissionResults { results, was_retried })
@@ -236,8 +243,10 @@ impl BatchSender for Client {
         request.metadata_mut().insert(MERGED_BATCH_METADATA_KEY, MetadataValue::from_static("true"));
         request.set_timeout(timeout);
         let mut service = new_ledger_client(connection);
-        let Ok(Ok(response)) = tokio::time::timeout(timeout, service.submit(request)).await else {
-            return MergedBatchSendOutcome::MaybeApplied;
+        let response = match tokio::time::timeout(timeout, service.submit(request)).await {
+            Ok(Ok(response)) => response,
+            Ok(Err(status)) if is_definite_failure(&status) => return MergedBatchSendOutcome::Failed,
+            Ok(Err(_)) | Err(_) => return MergedBatchSendOutcome::MaybeApplied,
         };
         shared.first_contact_timeout.record_if_node_responded(Some(&Ok(())));
         self.record_response(index, response.metadata());

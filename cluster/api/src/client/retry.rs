@@ -2,7 +2,10 @@
 //! reports why a call timed out.
 
 use super::Client;
-use crate::error::{ClientError, ErrorCode, error_cause_from_status, error_code_from_status};
+use crate::error::{
+    ClientError, ErrorCode, error_cause_from_status, error_code_from_status, reports_unknown_outcome,
+    unknown_outcome_message,
+};
 use crate::liveness::{
     PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, format_status_with_causes, responds_to_probe, wait_until_node_hangs,
 };
@@ -10,15 +13,17 @@ use crate::nodes::NodePool;
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
 use crate::token::AuthChannel;
 use crate::{
-    ACCEPTS_MERGED_BATCHES_METADATA_KEY, LEADER_ADDRESS_METADATA_KEY, RESPONSE_AGE_METADATA_KEY,
-    RETRY_DELAY_METADATA_KEY,
+    ACCEPTS_MERGED_BATCHES_METADATA_KEY, ERROR_CODE_METADATA_KEY, LEADER_ADDRESS_METADATA_KEY,
+    OUTCOME_UNKNOWN_METADATA_KEY, RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
 };
 use futures_util::future::BoxFuture;
 use std::any::Any;
-use std::sync::PoisonError;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
-use tonic::{Code, Response, Status};
+use tonic::metadata::MetadataValue;
+use tonic::{Code, ConnectError, Response, Status};
 
 /// Attempt timeout for calls that total or copy an entire ledger. A node itself times out after one minute.
 pub(super) const SLOW_CALL_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(65);
@@ -93,6 +98,48 @@ impl Client {
     {
         let options = &self.shared.options;
         self.call_with_timeouts(options.patience, options.attempt, call).await
+    }
+
+    /// Like [`Client::call_with_retry`], for a request that may change state. A rejection that follows an attempt
+    /// with an unknown outcome keeps its code and cause, and reports the outcome as unknown.
+    pub(crate) async fn submit_with_retry<T, F, A>(&self, call: F) -> Result<T, ClientError>
+    where
+        T: Send + 'static,
+        F: FnMut(AuthChannel) -> A + Send,
+        A: Future<Output = Result<Response<T>, Status>> + Send,
+    {
+        self.submit_with_timeout(self.shared.options.patience, false, call).await
+    }
+
+    /// See [`Client::submit_with_retry`]. `was_sent` states whether a merged request may have executed the command.
+    pub(super) async fn submit_with_timeout<T, F, A>(
+        &self,
+        timeout: Duration,
+        was_sent: bool,
+        mut call: F,
+    ) -> Result<T, ClientError>
+    where
+        T: Send + 'static,
+        F: FnMut(AuthChannel) -> A + Send,
+        A: Future<Output = Result<Response<T>, Status>> + Send,
+    {
+        // An attempt counts from its start, because one that times out is dropped without a result.
+        let unresolved_attempts = Arc::new(AtomicU32::new(u32::from(was_sent)));
+        let attempt = move |connection: AuthChannel| {
+            let unresolved_attempts = Arc::clone(&unresolved_attempts);
+            let follows_unresolved = unresolved_attempts.fetch_add(1, Ordering::Relaxed) > 0;
+            let response = call(connection);
+            async move {
+                match response.await {
+                    Err(status) if !may_have_executed(&status) => {
+                        unresolved_attempts.fetch_sub(1, Ordering::Relaxed);
+                        Err(if follows_unresolved { with_unknown_outcome(status) } else { status })
+                    }
+                    result => result,
+                }
+            }
+        };
+        self.call_with_timeouts(timeout, self.shared.options.attempt, attempt).await
     }
 
     pub(super) async fn call_with_timeouts<T, F, A>(
@@ -201,7 +248,7 @@ impl Client {
                 let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
                 let seconds = (started.elapsed() + Duration::from_millis(500)).as_secs();
                 return Err(ClientError::Unreachable { endpoints, seconds, last: last_error }
-                    .record_error_code(code, cause));
+                    .record_error_code(code, cause, true));
             }
             tokio::time::sleep(delay).await;
         }
@@ -331,11 +378,54 @@ fn is_transport_error(status: &Status) -> bool {
     std::error::Error::source(status).is_some()
 }
 
+/// Returns whether an attempt that failed with this status may have executed the request, or a part of it.
+fn may_have_executed(status: &Status) -> bool {
+    if is_transport_error(status) { !is_connect_error(status) } else { reports_unknown_outcome(status) }
+}
+
+/// Returns whether no connection could be established, so that nothing was sent.
+fn is_connect_error(status: &Status) -> bool {
+    let mut source = std::error::Error::source(status);
+    while let Some(error) = source {
+        if error.is::<ConnectError>() {
+            return true;
+        }
+        source = error.source();
+    }
+    false
+}
+
+/// Returns whether a merged request that failed with this status applied no transfer. Nodes that send no error codes do
+/// not report partial execution, and an overloaded shard may have applied a part of a cross-shard batch.
+pub(super) fn is_definite_failure(status: &Status) -> bool {
+    let is_rejection =
+        status.metadata().contains_key(ERROR_CODE_METADATA_KEY) && !is_retryable(status.code());
+    is_connect_error(status) || (is_rejection && !reports_unknown_outcome(status))
+}
+
+/// Marks a rejection as a node does if the request may have been executed. Other statuses are unchanged.
+fn with_unknown_outcome(status: Status) -> Status {
+    let code = error_code_from_status(&status);
+    if is_retryable(status.code())
+        || matches!(code, ErrorCode::AwaitingApproval { .. } | ErrorCode::Unsupported)
+    {
+        return status;
+    }
+    let mut metadata = status.metadata().clone();
+    // The code of an earlier release is derived from the original message.
+    metadata.insert(ERROR_CODE_METADATA_KEY, MetadataValue::from_static(code.name()));
+    metadata.insert(OUTCOME_UNKNOWN_METADATA_KEY, MetadataValue::from_static("true"));
+    Status::with_metadata(status.code(), unknown_outcome_message(status.message()), metadata)
+}
+
 /// Converts a status that a retry cannot change to the call's error.
 fn non_retryable_error(status: &Status) -> ClientError {
     if status.code() == Code::FailedPrecondition {
-        ClientError::NoRoom(status.message().to_owned())
-            .record_error_code(ErrorCode::DiskFull, error_cause_from_status(status))
+        ClientError::NoRoom(status.message().to_owned()).record_error_code(
+            ErrorCode::DiskFull,
+            error_cause_from_status(status),
+            reports_unknown_outcome(status),
+        )
     } else {
         ClientError::from_non_retryable_status(status)
     }
@@ -458,5 +548,67 @@ mod tests {
     async fn retries_back_off_exponentially_from_the_delay_that_the_node_requests() {
         assert_eq!(attempt_times_ms(20).await, [0, 20, 60, 140, 300, 500, 700]);
         assert_eq!(attempt_times_ms(300).await, [0, 300, 600, 900, 1_200, 1_500, 1_800]);
+    }
+
+    fn status_with_metadata(code: Code, key: &'static str, value: &'static str) -> Status {
+        let mut status = Status::new(code, "reason");
+        status.metadata_mut().insert(key, MetadataValue::from_static(value));
+        status
+    }
+
+    fn partly_executed(code: Code) -> Status {
+        status_with_metadata(code, OUTCOME_UNKNOWN_METADATA_KEY, "true")
+    }
+
+    /// Returns the error of a command whose attempts fail with these statuses.
+    async fn error_of_command(was_sent: bool, statuses: Vec<Status>) -> crate::CodedError {
+        let (client, mut statuses) = (client_of_responsive_node(), statuses.into_iter());
+        let attempt = |_connection| std::future::ready(Err::<Response<()>, _>(statuses.next().unwrap()));
+        let call = client.submit_with_timeout(Duration::from_mins(1), was_sent, attempt);
+        crate::with_error_code(call).await.unwrap_err()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn rejection_reports_an_unknown_outcome_only_after_a_possible_execution() {
+        for code in [Code::Unauthenticated, Code::PermissionDenied, Code::FailedPrecondition] {
+            let rejection = || Status::new(code, "reason");
+            let definite = error_of_command(false, vec![Status::resource_exhausted(""), rejection()]).await;
+            assert!(!definite.is_outcome_unknown);
+            assert_eq!(definite.to_string(), non_retryable_error(&rejection()).to_string());
+            for (was_sent, statuses) in [
+                (false, vec![shard_unavailable(), Status::resource_exhausted(""), rejection()]),
+                (false, vec![partly_executed(Code::ResourceExhausted), rejection()]),
+                (true, vec![rejection()]),
+            ] {
+                let error = error_of_command(was_sent, statuses).await;
+                assert!(error.is_outcome_unknown);
+                assert_eq!(error.code, definite.code);
+                assert_eq!(error.to_string(), unknown_outcome_message(&definite.to_string()));
+            }
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn client_does_not_extend_a_proposal_or_an_error_that_the_node_has_marked() {
+        let mut awaiting =
+            status_with_metadata(Code::PermissionDenied, ERROR_CODE_METADATA_KEY, "awaiting_approval");
+        awaiting.metadata_mut().insert(crate::PROPOSAL_ID_METADATA_KEY, 7.into());
+        for (status, is_outcome_unknown) in
+            [(awaiting, false), (partly_executed(Code::PermissionDenied), true)]
+        {
+            let error = error_of_command(true, vec![status]).await;
+            assert_eq!(error.is_outcome_unknown, is_outcome_unknown);
+            assert_eq!(error.to_string(), "rejected: reason");
+        }
+    }
+
+    #[test]
+    fn failed_connect_executes_nothing_but_a_broken_connection_may() {
+        let io_error = || Box::new(std::io::Error::from(std::io::ErrorKind::ConnectionReset));
+        let not_connected = Status::from_error(Box::new(ConnectError(io_error())));
+        assert!(!may_have_executed(&not_connected));
+        assert!(is_definite_failure(&not_connected));
+        assert!(may_have_executed(&Status::from_error(io_error())));
+        assert!(!is_definite_failure(&Status::from_error(io_error())));
     }
 }

@@ -48,7 +48,7 @@ const ERROR_RESPONSES: [(&str, &str, ErrorApplicability, &str); 11] = [
         "Wrong",
         "400",
         ErrorApplicability::Always,
-        "`invalid_request`: the request is invalid; nothing was applied",
+        "`invalid_request`: the request is invalid; nothing was applied, unless the response has `Fen-Outcome-Unknown`",
     ),
     (
         "Unknown",
@@ -67,7 +67,7 @@ const ERROR_RESPONSES: [(&str, &str, ErrorApplicability, &str); 11] = [
         "403",
         ErrorApplicability::OnWrites,
         "`awaiting_approval`: the request is stored as the proposal in `error.proposal`, and is executed when a \
-         second person approves it. `permission_denied` or `approval_required`: nothing was applied or stored",
+         second person approves it. `permission_denied` or `approval_required`: nothing was applied or stored, unless the response has `Fen-Outcome-Unknown`",
     ),
     ("Nothing", "404", ErrorApplicability::OnLookupsById, "`not_found`: no record has this id"),
     (
@@ -95,7 +95,12 @@ const ERROR_RESPONSES: [(&str, &str, ErrorApplicability, &str); 11] = [
         ErrorApplicability::Always,
         "`overloaded`, `unavailable` or `shard_unavailable`: the outcome may be unknown; retry unchanged",
     ),
-    ("NoRoom", "507", ErrorApplicability::OnHttpPost, "`disk_full`: a disk is full; nothing was applied"),
+    (
+        "NoRoom",
+        "507",
+        ErrorApplicability::OnHttpPost,
+        "`disk_full`: a disk is full; nothing was applied, unless the response has `Fen-Outcome-Unknown`",
+    ),
 ];
 
 static DESCRIPTION: LazyLock<Value> = LazyLock::new(build_openapi_document);

@@ -147,6 +147,7 @@ async fn submit_and_await_final_results(
     let malformed = || ServeError::malformed("cannot decode the shard's response");
     let mut final_results: Vec<Option<(PackedResult, EventDisposition)>> = vec![None; events.len()];
     let mut remaining: Vec<usize> = (0..events.len()).collect();
+    let mut is_first_round = true;
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
         let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining, priority);
@@ -156,7 +157,15 @@ async fn submit_and_await_final_results(
             encode_selected_events(events, &remaining)
         };
         let command = PackedCommand { kind: kind::RESERVE_ON_SOURCE, body };
-        let results = steps::decode_step_results(&proposer.submit(command).await?).ok_or_else(malformed)?;
+        let response = match proposer.submit(command).await {
+            // An earlier round may have posted transfers. The router repeats the batch and records that it did.
+            Err(error) if !is_first_round && error != ServeError::Busy && !error.is_outcome_unknown() => {
+                return Err(error.to_unavailable("cannot complete the batch"));
+            }
+            response => response?,
+        };
+        is_first_round = false;
+        let results = steps::decode_step_results(&response).ok_or_else(malformed)?;
         if results.len() != remaining.len() {
             return Err(malformed());
         }

@@ -6,6 +6,9 @@ use crate::error_cause::ErrorCause;
 use thiserror::Error;
 
 /// The kind of a failed request, with the fields that belong to that kind.
+///
+/// "Not executed" refers to the attempt that failed. If an earlier attempt or another shard's part may have been executed,
+/// the error keeps its code, and its message states that the outcome is unknown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[non_exhaustive]
 pub enum ErrorCode {
@@ -26,7 +29,7 @@ pub enum ErrorCode {
     NotFound,
     /// The node's release does not implement the request.
     Unsupported,
-    /// The node is overloaded. The request was not executed.
+    /// The node is overloaded. A part of the request may have been executed: retry with the same ids.
     Overloaded,
     /// A disk is full. The request was not executed.
     DiskFull,
@@ -93,7 +96,7 @@ impl ErrorCode {
     }
 }
 
-/// A request that was not executed and that would be rejected again.
+/// A request that would be rejected again. It was not executed, unless the message states that the outcome is unknown.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{message}")]
 pub struct RejectedRequest {

@@ -130,7 +130,7 @@ pub enum ConnectionError {
         /// The error from the last node tried.
         last_error: String,
     },
-    /// A disk of the cluster is full. The request had no effect and can be retried once space is freed.
+    /// A disk of the cluster is full. Retry the request with the same ids once space is freed.
     #[error("{0}")]
     DiskFull(RejectedRequest),
     /// An error from the embedded ledger.

@@ -1,7 +1,7 @@
 ### Messages of `ops/fen/src/connect`.
 
 cli-connect-cannot-start-thread = cannot start a thread: { $error }
-cli-connect-free-space-on-disk-that-fen-cluster = free space on the disk that `fen cluster status` reports; the request had no effect and can be retried
+cli-connect-free-space-on-disk-that-fen-cluster = free space on the disk that `fen cluster status` reports, then retry the request with the same ids
 cli-connect-check-that-cluster-is-running = check that the cluster is running, that this is its client address, and that the certificates belong to it
 cli-connect-specify-directory-that-contains-authority-pem = specify the directory that contains authority.pem, client.pem and client.key
 cli-connect-no-node-responded = no node of { $nodes } responded within { $seconds } s; last error: { $reason }
