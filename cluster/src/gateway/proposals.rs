@@ -4,6 +4,9 @@
 //! A user who may not see the customers in a proposal sees only that it exists. Each proposal states whether
 //! the caller may approve or withdraw it, so that no action is offered that would be rejected. Its effects
 //! are looked up for each reader.
+//!
+//! A proposal whose execution was interrupted keeps the status `released` until an approver approves it again. A denial
+//! ends a proposal only if no part of it can have been executed.
 
 use super::effects::{AffectedObjects, VisibleAccountsAndLoans, effects_of_grant};
 use super::{CallContext, Gateway};
@@ -16,7 +19,7 @@ use crate::shard::kind;
 use bytes::Bytes;
 use fen_access::access::AccessCommand;
 use fen_access::check::ApprovalRole;
-use fen_access::proposal::Proposal;
+use fen_access::proposal::{Proposal, ProposalState};
 use fen_access::request::{AccessReply, ProposalEffect, ProposalView};
 use fen_access::role::Permission;
 use fen_access::{AccessChange, EnforcementMode, Operation, Principal};
@@ -28,10 +31,19 @@ use std::sync::Arc;
 /// The placeholder for content that the caller may not see.
 const HIDDEN_CONTENT_PLACEHOLDER: &str = "concerns customers that your role cannot view";
 
-/// The outcome of an approved proposal: a description, and whether any part of it took effect.
+/// The outcome of an approved proposal.
 struct ProposalOutcome {
     description: String,
-    has_taken_effect: bool,
+    effect: Effect,
+}
+
+/// Whether any part of an approved proposal took effect.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Effect {
+    Applied,
+    NotApplied,
+    /// The ledger rejected the retry of a command that has no ids, so another retry would not reveal the outcome.
+    Unknown,
 }
 
 /// Summarises how often each status occurred, and whether any of them indicates success.
@@ -42,7 +54,8 @@ fn summarize_statuses(names: impl Iterator<Item = String>) -> ProposalOutcome {
         counts.is_empty() || ["created", "exists", "set"].iter().any(|done| counts.contains_key(*done));
     let parts =
         counts.into_iter().map(|(name, count)| if count == 1 { name } else { format!("{count} x {name}") });
-    ProposalOutcome { description: parts.collect::<Vec<_>>().join(", "), has_taken_effect }
+    let effect = if has_taken_effect { Effect::Applied } else { Effect::NotApplied };
+    ProposalOutcome { description: parts.collect::<Vec<_>>().join(", "), effect }
 }
 
 /// Returns the effects of a proposal that changes grants.
@@ -153,10 +166,12 @@ impl ProposalViewer<'_> {
             };
         }
         let is_pending = proposal.status_at(now) == "waiting";
+        let is_unfinished = matches!(proposal.state, ProposalState::Approved { .. });
         ProposalView {
             proposal: proposal.clone(),
             effects: if is_pending { effects() } else { Vec::new() },
-            may_approve: is_pending && self.may_approve(proposal, encoded_request.as_ref()),
+            may_approve: (is_pending || is_unfinished)
+                && self.may_approve(proposal, encoded_request.as_ref()),
             may_withdraw: is_pending && self.may_withdraw(proposal, encoded_request.as_ref()),
             are_details_hidden: false,
         }
@@ -322,39 +337,88 @@ impl Gateway {
         let maker = Arc::new(Caller::from_approved_proposal(&proposal.requester, &approver, grants_version));
         maker.set_allowance(allowed);
         maker.set_relies_on_single_shard(Caller::take_current_reliance_on_single_shard());
-        let outcome = match Box::pin(maker.run_in_scope(self.execute_approved(decoded, call))).await {
+        // The directory keeps the first approval, which may be a concurrent one.
+        let own_approval = ProposalState::Approved { by: approver.clone(), at };
+        let is_repeat = proposal.state != ProposalState::Pending
+            || directory
+                .access_control
+                .proposals()
+                .get(id)
+                .is_none_or(|current| current.state != own_approval);
+        let outcome = Box::pin(self.execute_as_maker(maker, decoded, is_repeat, call)).await?;
+        self.record_proposal_outcome(&directory, (&proposal, &approver), outcome, call).await
+    }
+
+    /// Executes an approved proposal on behalf of its maker. `is_repeat` states whether an earlier approval may have
+    /// executed it. After an error, the proposal stays approved.
+    async fn execute_as_maker(
+        &self,
+        maker: Arc<Caller>,
+        decoded: DecodedProposal,
+        is_repeat: bool,
+        call: &CallContext,
+    ) -> Result<ProposalOutcome, ServeError> {
+        let is_idempotent = decoded.command_content().is_some_and(|content| content.is_idempotent());
+        let result = Box::pin(maker.clone().run_in_scope(self.execute_approved(decoded, call))).await;
+        let may_have_executed = is_repeat || maker.may_have_executed();
+        match result {
             Err(
                 error @ (ServeError::InvalidRequest(_)
                 | ServeError::Forbidden(_)
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. }),
-            ) => ProposalOutcome { description: error.to_string(), has_taken_effect: false },
-            outcome => outcome?,
-        };
+            ) if !may_have_executed => {
+                Ok(ProposalOutcome { description: error.to_string(), effect: Effect::NotApplied })
+            }
+            Ok(outcome) if outcome.effect == Effect::NotApplied => {
+                // Without ids, the ledger may reject a command precisely because an earlier attempt applied it.
+                let is_uncertain = !is_idempotent && (is_repeat || maker.was_retried());
+                if !is_uncertain {
+                    return Ok(outcome);
+                }
+                let description =
+                    format!("{}; an earlier attempt may have taken effect", outcome.description);
+                Ok(ProposalOutcome { description, effect: Effect::Unknown })
+            }
+            result => {
+                if may_have_executed || result.is_ok() {
+                    Caller::record_current_execution();
+                }
+                result
+            }
+        }
+    }
+
+    /// Records the outcome of a proposal in the directory and the audit stream, and returns the approver's reply.
+    async fn record_proposal_outcome(
+        &self,
+        directory: &Directory,
+        (proposal, approver): (&Proposal, &Principal),
+        ProposalOutcome { description, effect }: ProposalOutcome,
+        call: &CallContext,
+    ) -> Result<AccessReply, ServeError> {
+        let (id, is_applied) = (proposal.id, effect == Effect::Applied);
         // Nodes of earlier releases cannot record a proposal as rejected.
         let supports_rejection = Behaviour::new(directory.behaviour_version).records_rejected_proposals();
-        let rejected = (!outcome.has_taken_effect && supports_rejection).then(|| outcome.description.clone());
+        let rejected = (!is_applied && supports_rejection).then(|| description.clone());
         self.change_access(AccessChange::MarkProposalExecuted { id, rejection_reason: rejected }, call)
             .await?;
-        let audit_outcome = if outcome.has_taken_effect { "answered" } else { "refused" };
-        self.node_context.access_control.audit_approval(
-            &proposal,
-            &approver,
-            &outcome.description,
-            audit_outcome,
-        );
-        if outcome.has_taken_effect {
-            return Ok(AccessReply::Done {
-                text: format!("proposal {id} approved: {}", outcome.description),
-            });
-        }
-        Err(ServeError::invalid(
-            ErrorCause::ProposalRejected { proposal: id },
-            format!(
-                "proposal {id} was approved but had no effect, because the ledger rejected it: {}",
-                outcome.description
-            ),
-        ))
+        let audit_outcome = if is_applied { "answered" } else { "refused" };
+        self.node_context.access_control.audit_approval(proposal, approver, &description, audit_outcome);
+        let message = match effect {
+            Effect::Applied => {
+                return Ok(AccessReply::Done { text: format!("proposal {id} approved: {description}") });
+            }
+            Effect::NotApplied => {
+                format!(
+                    "proposal {id} was approved but had no effect, because the ledger rejected it: {description}"
+                )
+            }
+            Effect::Unknown => {
+                format!("proposal {id} was approved, but the ledger rejected its retry: {description}")
+            }
+        };
+        Err(ServeError::invalid(ErrorCause::ProposalRejected { proposal: id }, message))
     }
 
     /// Authorises the approver of a proposal, given the hash that they reviewed and the time that the approval is
@@ -400,7 +464,7 @@ impl Gateway {
                 self.check_involved_nodes_reachable(&change, call).await?;
                 let change: DirectoryChange = change;
                 self.node_context.commit_directory_change(&change, call.deadline).await?;
-                ProposalOutcome { description: "in progress".to_owned(), has_taken_effect: true }
+                ProposalOutcome { description: "in progress".to_owned(), effect: Effect::Applied }
             }
             DecodedProposal::Agreements(command) => {
                 summarize(self.execute_agreement_command(&command.encode(), call).await?)

@@ -3,15 +3,16 @@
 use super::cluster_pair::{customer_on_shard, linked, post_of_reservation, reserve};
 use crate::access::{access_request, client, grant};
 use crate::test_cluster::{BANK, CNY, PRODUCT, TestCluster, execute_status, pay, post};
-use fen_access::Role;
 use fen_access::access::{AccessCommand, Scope};
-use fen_access::request::{AccessControlRequest, AccessReply};
-use fen_api::{Client, ClientError, wire};
+use fen_access::request::{AccessControlRequest, AccessReply, ProposalView};
+use fen_access::{AccessChange, Role};
+use fen_api::{Client, ClientError, CodedError, ErrorCode, wire};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::lending::DecidedLoan;
 use fen_book::decision::{CreditDecision, DecisionCause, DecisionOutcome, Score, ScoreScale};
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening, OriginationData};
 use fen_book::{AccountId, Amount, BusinessDate, CreateTransferStatus as Status, Transfer};
+use fen_cluster::directory::DirectoryChange;
 use fen_net::CertificateAuthority;
 use futures_util::future::join_all;
 use std::time::Duration;
@@ -350,4 +351,84 @@ async fn decided_loan_above_the_limit_becomes_a_proposal(officer: &Client) {
     let decision = AgreementCommand::Orders(vec![second.to_decision_operation()]);
     assert_awaits_approval(&officer.submit_agreement_command(&AgreementCommand::Lend(vec![second])).await);
     assert_eq!(officer.submit_agreement_command(&decision).await.unwrap()[0].status.name(), "exists");
+}
+
+async fn proposal_view(client: &Client, id: u64) -> ProposalView {
+    let Ok(AccessReply::Proposals(views)) = access_request(client, AccessControlRequest::ListProposals).await
+    else {
+        panic!("no proposals")
+    };
+    views.into_iter().find(|view| view.proposal.id == id).unwrap()
+}
+
+async fn propose(maker: &Client, transfers: &[Transfer]) -> u64 {
+    let error = fen_api::with_error_code(Box::pin(maker.create_transfers(transfers))).await.unwrap_err();
+    error.code.pending_proposal_id().unwrap()
+}
+
+async fn approve(approver: &Client, id: u64) -> Result<String, CodedError> {
+    let hash = proposal_view(approver, id).await.proposal.approval_hash();
+    let request = serde_json::to_string(&AccessControlRequest::ApproveProposal { id, hash }).unwrap();
+    fen_api::with_error_code(approver.send_access_command(&request)).await
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn interrupted_approval_stays_unfinished_until_it_is_completed() {
+    for shards in [1, 2] {
+        Box::pin(check_interrupted_approval(shards)).await;
+    }
+}
+
+async fn check_interrupted_approval(shards: u32) {
+    let ca = CertificateAuthority::create().unwrap();
+    let cluster = TestCluster::bootstrap(shards, Some(&ca)).await;
+    let [anna, bea, carl, dora] = customers();
+    cluster.open_accounts(&[BANK, anna, bea, carl, dora]).await;
+    for (id, account) in (1..).zip([anna, carl]) {
+        assert_eq!(post(&cluster.client, pay(id, BANK, account, 100_000)).await, Status::Created);
+    }
+    let [sun, wu, chief, clerk] = ["sun", "wu", "chief", "clerk"].map(|name| client(&cluster, &ca, name));
+    let small = Scope { ledgers: [156].into(), amount_limit: Some(100), ..Scope::default() };
+    for (name, role, scope) in [
+        ("sun", Role::SecurityOfficer, Scope::default()),
+        ("wu", Role::SecurityOfficer, Scope::default()),
+        ("chief", Role::Teller, Scope::default()),
+        ("clerk", Role::Teller, small.clone()),
+    ] {
+        access_request(&sun, grant(name, role, scope)).await.unwrap();
+    }
+    access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
+    while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
+        tokio::time::sleep(Duration::from_millis(5)).await;
+    }
+    let batch = [pay(10, anna, bea, 500), pay(11, carl, dora, 500)];
+    let interrupted = propose(&clerk, &batch).await;
+    let untouched = propose(&clerk, &[pay(12, anna, bea, 700)]).await;
+
+    // These are the steps of a gateway that fails after it has posted one part.
+    let proposal = proposal_view(&chief, interrupted).await.proposal;
+    let (hash, by, at) = (proposal.approval_hash(), "chief".parse().unwrap(), proposal.created_at_ms);
+    let change =
+        DirectoryChange::Access(Box::new(AccessChange::ApproveProposal { id: interrupted, hash, by, at }));
+    let router = &cluster.nodes[0].as_ref().unwrap().context().shard_router;
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(3);
+    router.submit_directory_change(&change, deadline).await.unwrap();
+    assert_eq!(post(&chief, batch[0]).await, Status::Created);
+
+    let revocation = AccessCommand::Revoke { principal: "clerk".parse().unwrap(), role: None };
+    access_request(&sun, AccessControlRequest::GrantOrRevokeRole(revocation)).await.unwrap_err();
+    approve_latest_proposal(&wu).await;
+    let rejected = approve(&chief, untouched).await.unwrap_err();
+    assert!(!rejected.is_outcome_unknown, "{rejected}");
+    assert_eq!(proposal_view(&chief, untouched).await.proposal.status_at(at), "refused");
+    let denied = approve(&chief, interrupted).await.unwrap_err();
+    assert_eq!((denied.code, denied.is_outcome_unknown), (ErrorCode::PermissionDenied, true), "{denied}");
+    let view = proposal_view(&chief, interrupted).await;
+    assert_eq!((view.proposal.status_at(at), view.may_approve, view.may_withdraw), ("released", true, false));
+
+    access_request(&sun, grant("clerk", Role::Teller, small)).await.unwrap_err();
+    approve_latest_proposal(&wu).await;
+    approve(&chief, interrupted).await.unwrap();
+    assert_eq!(proposal_view(&chief, interrupted).await.proposal.status_at(at), "done");
+    assert_eq!([posted_debits(&chief, anna).await, posted_debits(&chief, carl).await], [500, 500]);
 }

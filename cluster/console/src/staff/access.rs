@@ -11,6 +11,7 @@ use axum::extract::Path;
 use axum::response::{IntoResponse, Response};
 use fen_access::Operation;
 use fen_access::audit::{AuditEntry, AuditQuery, format_timestamp};
+use fen_access::proposal::ProposalState;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use fen_api::Client;
 use maud::{Markup, html};
@@ -76,25 +77,27 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
     };
     all.reverse();
     let now = now_ms();
-    let (waiting, closed): (Vec<&ProposalView>, Vec<&ProposalView>) =
-        all.iter().partition(|view| view.proposal.status_at(now) == "waiting");
+    let (open, closed): (Vec<&ProposalView>, Vec<&ProposalView>) =
+        all.iter().partition(|view| matches!(view.proposal.status_at(now), "waiting" | "released"));
     let body = html! {
         p.quiet { (messages.proposals_help) }
-        @if waiting.is_empty() { p { (messages.nothing_pending) } }
-        @for view in waiting { (render_pending_proposal(&session, view)) }
+        @if open.is_empty() { p { (messages.nothing_pending) } }
+        @for view in open { (render_open_proposal(&session, view)) }
         @if !closed.is_empty() { h2 { (messages.decided) } (render_closed_proposals(messages, &closed, now)) }
     };
     Ok(layout::render_page(&session, messages.proposals, &body).into_response())
 }
 
-fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
+/// Renders a proposal that awaits approval, or whose execution is unfinished.
+fn render_open_proposal(session: &Session, view: &ProposalView) -> Markup {
     let (messages, proposal) = (&session.messages().staff_pages, &view.proposal);
     let principal = proposal.requester.to_string();
+    let is_unfinished = matches!(proposal.state, ProposalState::Approved { .. });
     let action = |verb: &str| format!("/console/proposals/{}/{verb}", proposal.id);
     // The hash ensures that exactly the displayed proposal is approved, whatever changes in the meantime.
     let approve_fields = html! {
         input type="hidden" name="hash" value=(proposal.approval_hash());
-        button { (messages.approve) }
+        button { @if is_unfinished { (messages.complete_proposal) } @else { (messages.approve) } }
     };
     html! {
         section id=(proposal.id) {
@@ -102,7 +105,9 @@ fn render_pending_proposal(session: &Session, view: &ProposalView) -> Markup {
             p { (fill!(messages.requested_at, principal, made_at = truncate_to_minute(&format_timestamp(proposal.created_at_ms)), expires_at = truncate_to_minute(&format_timestamp(proposal.expires_at_ms)))) }
             @if !proposal.justification.is_empty() { p { (messages.reason) ": " (proposal.justification) } }
             @if !view.effects.is_empty() { (render_proposal_effects(messages, &view.effects)) }
-            @if principal == session.principal {
+            @if is_unfinished {
+                p { strong { (messages.unfinished_proposal) } }
+            } @else if principal == session.principal {
                 p.quiet { (messages.own_proposal) }
                 @if proposal.justification.is_empty() { (proposal_reason_form(session, proposal.id)) }
             }

@@ -59,7 +59,7 @@ fn fetch_proposals(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failur
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let now = now_ms();
     let mut proposals = fetch_proposals(&arguments.reach)?;
-    proposals.retain(|view| arguments.all || view.proposal.status_at(now) == "waiting");
+    proposals.retain(|view| arguments.all || matches!(view.proposal.status_at(now), "waiting" | "released"));
     if json {
         let output: Vec<serde_json::Value> = proposals
             .iter()
@@ -107,6 +107,9 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let mut output = render_table(&columns, proposals.iter().map(row));
     for view in &proposals {
         let (id, reason) = (view.proposal.id, &view.proposal.justification);
+        if view.proposal.status_at(now) == "released" {
+            output.extend([translate_paragraph!("cli-proposals-proposal-is-unfinished", proposal = id)]);
+        }
         if !reason.is_empty() {
             output.extend([translate_paragraph!("cli-proposals-reason-for-proposal", proposal = id, reason)]);
         }

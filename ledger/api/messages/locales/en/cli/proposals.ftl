@@ -13,3 +13,4 @@ cli-proposals-fen-proposals-lists-pending-proposals = `fen proposals` lists the 
 cli-proposals-operation = operation
 cli-proposals-proposed-by = proposed by
 cli-proposals-id = id
+cli-proposals-proposal-is-unfinished = proposal { $proposal } is approved but unfinished, and may have taken effect in whole or in part: complete it with `fen approve { $proposal }`

@@ -13,3 +13,4 @@ cli-proposals-fen-proposals-lists-pending-proposals = `fen proposals` 列出待�
 cli-proposals-operation = 操作
 cli-proposals-proposed-by = 申请人
 cli-proposals-id = 编号
+cli-proposals-proposal-is-unfinished = 申请 { $proposal } 已批准但尚未执行完毕，可能已全部或部分生效：请用 `fen approve { $proposal }` 完成执行
