@@ -5,8 +5,8 @@ use crate::calendar;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
-    CommandOutcome, format_money, next_step, parse_amount, print_outcome, require_account, require_success,
-    submit_account_action, to_json_line,
+    CommandOutcome, format_money, next_step, parse_amount, print_outcome, require_account, require_response,
+    require_success, submit_account_action, to_json_line,
 };
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -207,7 +207,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
                 },
                 act: AgreementAction::OpenDeposit { product_id: *product, renews: *renew },
             };
-            let outcome = require_success(execute_agreement_command(connection.as_ref(), order)?)?;
+            let sent = execute_agreement_command(connection.as_ref(), order);
+            let outcome = require_success(require_response(sent, None)?)?;
             let name = print::format_id(*account);
             let next = next_step(text!("cli-common-to-view-it"), &format!("deposit show {name}"), books);
             print_outcome(
@@ -286,7 +287,8 @@ fn set_value_date(
     let deposit = connection.run_report(report_query::Deposits(vec![account_id]))?.pop().flatten();
     if deposit.is_some_and(|deposit| deposit.product_version > 1) {
         // Only the ledger knows the rates of earlier product versions.
-        let outcome = fen_workflows::order::change_agreement(connection, account, None, action(None))?;
+        let sent = fen_workflows::order::change_agreement(connection, account, None, action(None));
+        let outcome = require_response(sent, None)?;
         if outcome.status != "interest_is_posted" {
             return require_success(outcome);
         }

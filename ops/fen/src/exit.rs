@@ -49,6 +49,18 @@ const COMMANDS_WITH_ONLY_LEDGER_ARGS: [&str; 10] = [
     "verify",
 ];
 
+/// The state of a write that was sent before its command failed.
+#[derive(Clone, PartialEq, Eq, Debug)]
+enum WriteOutcome {
+    /// The write may have taken effect. The arguments, if any, make a retry idempotent.
+    Unknown { retry_arguments: Option<Box<str>> },
+    /// The request was rejected as a whole, but an earlier attempt of the client may have taken effect. Only the
+    /// message says whether there was one.
+    LastAttemptRejected { retry_arguments: Box<str> },
+    /// The write took effect, and a later step failed.
+    Succeeded,
+}
+
 /// A command failure: what went wrong and where, and the remedy.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Failure {
@@ -61,11 +73,21 @@ pub(crate) struct Failure {
     error_cause: Option<Box<ErrorCause>>,
     /// The stable name of the status, if the ledger rejected an event.
     rejection_status: Option<Box<str>>,
+    /// The state of the write, if one was sent and may have taken effect.
+    write_outcome: Option<Box<WriteOutcome>>,
 }
 
 impl Failure {
     fn new(exit_code: Exit, message: String) -> Self {
-        Self { exit_code, message, help: None, error_code: None, error_cause: None, rejection_status: None }
+        Self {
+            exit_code,
+            message,
+            help: None,
+            error_code: None,
+            error_cause: None,
+            rejection_status: None,
+            write_outcome: None,
+        }
     }
 
     /// Creates a failure for invalid or rejected input.
@@ -128,6 +150,40 @@ impl Failure {
         Self { error_code, rejection_status: Some(status.into()), ..self }
     }
 
+    /// Marks the failure of a write that was sent. If the write may have taken effect, the failure reports the
+    /// arguments, if any, that make a retry idempotent.
+    #[must_use]
+    pub(crate) fn after_sending(self, retry_arguments: Option<&str>) -> Self {
+        let is_unknown = match self.error_code {
+            Some(ErrorCode::DiskFull | ErrorCode::InvalidRequest) => false,
+            Some(ErrorCode::Unavailable) => true,
+            // This includes an overloaded node, because an earlier attempt may have timed out.
+            Some(_) | None => self.exit_code == Exit::Unreachable,
+        };
+        let is_request_rejected = self.rejection_status.is_none()
+            && !matches!(self.error_code, None | Some(ErrorCode::AwaitingApproval { .. }));
+        let retry_arguments = retry_arguments.map(Box::<str>::from);
+        let outcome = if is_unknown {
+            Some(WriteOutcome::Unknown { retry_arguments })
+        } else {
+            retry_arguments
+                .filter(|_| is_request_rejected)
+                .map(|retry_arguments| WriteOutcome::LastAttemptRejected { retry_arguments })
+        };
+        Self { write_outcome: outcome.map(Box::new), ..self }
+    }
+
+    /// Marks a failure that followed a successful write.
+    #[must_use]
+    pub(crate) fn after_success(self) -> Self {
+        Self { write_outcome: Some(Box::new(WriteOutcome::Succeeded)), ..self }
+    }
+
+    /// Returns whether the ledger rejected an event with this status.
+    pub(crate) fn has_status(&self, status: &str) -> bool {
+        self.rejection_status.as_deref() == Some(status)
+    }
+
     /// Returns the error code, or `None` if only the exit code classifies the failure.
     pub(crate) fn code(&self) -> Option<ErrorCode> {
         self.error_code
@@ -151,6 +207,19 @@ impl Failure {
         if let Some(status) = self.rejection_status.as_deref() {
             error["status"] = status.into();
         }
+        match self.write_outcome.as_deref() {
+            Some(WriteOutcome::Unknown { retry_arguments }) => {
+                error["outcome"] = "unknown".into();
+                if let Some(arguments) = retry_arguments {
+                    error["retry_arguments"] = arguments.split(' ').collect();
+                }
+            }
+            Some(WriteOutcome::LastAttemptRejected { retry_arguments }) => {
+                error["retry_arguments"] = retry_arguments.split(' ').collect();
+            }
+            Some(WriteOutcome::Succeeded) => error["outcome"] = "succeeded".into(),
+            None => {}
+        }
         if let Some(help) = &self.help {
             error["help"] = help.as_str().into();
         }
@@ -166,6 +235,18 @@ impl Failure {
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)?;
+        f.write_str(&match self.write_outcome.as_deref() {
+            Some(WriteOutcome::Unknown { retry_arguments: Some(options) }) => {
+                translate_on_new_line!("cli-common-outcome-is-unknown-repeat-with", options)
+            }
+            Some(WriteOutcome::Unknown { retry_arguments: None }) => {
+                translate_on_new_line!("cli-common-outcome-is-unknown")
+            }
+            Some(WriteOutcome::LastAttemptRejected { retry_arguments: options }) => {
+                translate_on_new_line!("cli-common-to-retry-use", options)
+            }
+            Some(WriteOutcome::Succeeded) | None => String::new(),
+        })?;
         match &self.help {
             Some(help) => f.write_str(&translate_on_new_line!("cli-common-help-help", help)),
             None => Ok(()),

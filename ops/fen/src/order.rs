@@ -1,5 +1,9 @@
 //! Helpers for the simple commands: build a ledger command from user input, send it, and print
 //! its outcome.
+//!
+//! **Invariant.** A failure never hides a write that may have taken effect, because the user would repeat the
+//! command under a new id. A command that generates an id passes the result of its write to
+//! [`require_response`], and reads the ledger afterwards only in [`print_outcome_with_details`].
 
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
@@ -20,7 +24,25 @@ pub(crate) fn submit_account_action(
     account: u128,
     action: AgreementAction,
 ) -> Result<CommandOutcome, Failure> {
-    require_success(fen_workflows::order::change_agreement(connection, account, None, action)?)
+    let sent = fen_workflows::order::change_agreement(connection, account, None, action);
+    require_success(require_response(sent, None)?)
+}
+
+/// Returns the response to a write. A failure that leaves the outcome unknown says so, and names the arguments
+/// that make a retry idempotent. They are `None` for a command that takes no id.
+pub(crate) fn require_response<T>(
+    sent: Result<T, impl Into<Failure>>,
+    retry_arguments: Option<&str>,
+) -> Result<T, Failure> {
+    sent.map_err(|error| Into::<Failure>::into(error).after_sending(retry_arguments))
+}
+
+/// Like [`require_response`], for a command whose idempotency key is `--id`.
+pub(crate) fn require_response_for_id<T>(
+    sent: Result<T, impl Into<Failure>>,
+    id: u128,
+) -> Result<T, Failure> {
+    require_response(sent, Some(&format!("--id {}", print::format_id(id))))
 }
 
 /// Returns a successful outcome unchanged, and converts a rejection to a failure with a remedy.
@@ -57,16 +79,47 @@ pub(crate) fn print_outcome(
         if let Some(fields) = object.as_object_mut() {
             fields.extend(ids.iter().map(|(name, id)| ((*name).to_owned(), json!(id.to_string()))));
         }
-        print_stdout(&(object.to_string() + "\n"))?;
+        print_confirmation(&(object.to_string() + "\n"), ids)?;
     } else {
         let duplicate_note = if outcome.is_duplicate() {
             translate_line!("cli-common-this-was-already-done")
         } else {
             String::new()
         };
-        print_stdout(&format!("{duplicate_note}{message}\n"))?;
+        print_confirmation(&format!("{duplicate_note}{message}\n"), ids)?;
     }
     Ok(Exit::Success)
+}
+
+/// Like [`print_outcome`], for a message that reads the ledger again. The write has succeeded, so a failed read
+/// is only a warning.
+pub(crate) fn print_outcome_with_details(
+    outcome: &CommandOutcome,
+    ids: &[(&str, u128)],
+    read_message: impl FnOnce() -> Result<String, Failure>,
+    json: bool,
+) -> Result<Exit, Failure> {
+    if json {
+        return print_outcome(outcome, ids, "", json);
+    }
+    let message = read_message().unwrap_or_else(|failure| {
+        eprintln!("fen: {}", translate!("cli-common-cannot-read-details", reason = failure.to_string()));
+        describe_success(ids)
+    });
+    print_outcome(outcome, ids, &message, json)
+}
+
+/// Prints the confirmation of a successful write. If that fails, the failure reports the success and its ids.
+pub(crate) fn print_confirmation(text: &str, ids: &[(&str, u128)]) -> Result<(), Failure> {
+    print_stdout(text).map_err(|failure| failure.after_success().with_help(describe_success(ids)))
+}
+
+/// Returns a minimal confirmation, with each id under its JSON name.
+fn describe_success(ids: &[(&str, u128)]) -> String {
+    let mut lines = vec![translate!("cli-common-operation-succeeded")];
+    let ids = ids.iter().filter(|(name, _)| name.ends_with("id"));
+    lines.extend(ids.map(|(name, id)| format!("  {name} {}", print::format_id(*id))));
+    lines.join("\n")
 }
 
 /// Formats the next step as a command that can be pasted.
@@ -125,6 +178,52 @@ pub(crate) fn new_short_id_in_account_slot(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_api::ClientError;
+    use fen_connection::ConnectionError;
+    use fen_ledger::LedgerError;
+
+    fn timeout() -> ConnectionError {
+        ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() }.into()
+    }
+
+    fn failed_write(error: ConnectionError) -> Failure {
+        require_response_for_id(Err::<(), _>(error), 7).unwrap_err()
+    }
+
+    #[test]
+    fn unknown_outcome_names_the_id() {
+        let stopped = ConnectionError::Ledger(LedgerError::Stopped("detail".into()));
+        for error in [timeout(), ConnectionError::Unreachable("detail".into()), stopped] {
+            let (plain, failure) = (Failure::from(error.clone()), failed_write(error));
+            let hint = "the outcome is unknown: repeat the command with `--id 7`";
+            assert!(failure.to_string().contains(hint), "{failure}");
+            let mut expected = plain.to_json();
+            expected["error"]["outcome"] = json!("unknown");
+            expected["error"]["retry_arguments"] = json!(["--id", "7"]);
+            assert_eq!((failure.exit(), failure.to_json()), (plain.exit(), expected));
+        }
+    }
+
+    #[test]
+    fn rejected_request_names_the_id_but_rejected_event_does_not() {
+        let disk_full = ConnectionError::from(ClientError::NoRoom(String::new()));
+        for error in [ConnectionError::invalid_request("detail"), disk_full] {
+            let failure = failed_write(error).to_json();
+            assert_eq!(failure["error"]["retry_arguments"], json!(["--id", "7"]));
+            assert!(failure["error"]["outcome"].is_null(), "{failure}");
+        }
+        let rejected = Failure::rejected("detail").with_status("account_not_found");
+        assert_eq!(rejected.clone().after_sending(Some("--id 7")), rejected);
+    }
+
+    #[test]
+    fn failed_read_after_a_write_is_not_a_failure() {
+        let outcome = CommandOutcome { status: "created".into(), result: json!({"status": "created"}) };
+        for json in [false, true] {
+            let exit = print_outcome_with_details(&outcome, &[("id", 7)], || Err(timeout().into()), json);
+            assert_eq!(exit, Ok(Exit::Success));
+        }
+    }
 
     #[test]
     fn amounts_parse_only_as_plain_major_units() {

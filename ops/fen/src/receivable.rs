@@ -8,7 +8,7 @@ use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
     format_money, new_id, new_short_id_in_account_slot, next_step, parse_amount, print_outcome,
-    require_account, submit_account_action,
+    require_account, require_response_for_id, submit_account_action,
 };
 use crate::print::{self, Column};
 use clap::{Args, Subcommand};
@@ -188,7 +188,8 @@ fn confirm_receivable(options: &ConfirmReceivableArguments, json: bool) -> Resul
             product_id: options.overdue_product.unwrap_or(0),
         },
     };
-    let outcome = submit_account_action(connection.as_ref(), *debtor, build_receivable_action(id, act))?;
+    let sent = submit_account_action(connection.as_ref(), *debtor, build_receivable_action(id, act));
+    let outcome = require_response_for_id(sent, id)?;
     let name = print::format_id(id);
     let message = translate!(
         "cli-receivable-receivable-owes-to-due-on",
@@ -242,8 +243,8 @@ fn assign_receivable_part(part: &ReceivablePartArguments, json: bool) -> Result<
     let amount = parse_amount(&part.amount, ledger)?;
     let id = part.id.unwrap_or_else(new_id);
     let act = ReceivableAction::Pass(build_assignment(part, id, amount));
-    let outcome =
-        submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act))?;
+    let sent = submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act));
+    let outcome = require_response_for_id(sent, id)?;
     let message = translate!(
         "cli-receivable-holds-of-receivable-now",
         part = print::format_id(part.to),
@@ -269,8 +270,8 @@ fn sell_receivable(options: &SellReceivableArgs, json: bool) -> Result<Exit, Fai
     let id = part.id.unwrap_or_else(new_id);
     let act =
         ReceivableAction::Sell { passing: build_assignment(part, id, amount), price: Amount::new(price) };
-    let outcome =
-        submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act))?;
+    let sent = submit_account_action(connection.as_ref(), 0, build_receivable_action(part.receivable, act));
+    let outcome = require_response_for_id(sent, id)?;
     let message = translate!(
         "cli-receivable-paid-to-for-of-receivable",
         part = print::format_id(part.to),

@@ -6,7 +6,8 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
-    format_money, new_id, next_step, parse_amount, print_outcome, require_account, require_success,
+    format_money, new_id, next_step, parse_amount, print_outcome, require_account, require_response,
+    require_response_for_id, require_success,
 };
 use crate::print;
 use clap::Args;
@@ -186,7 +187,8 @@ fn submit_payment_transfer(
         code: payment.code,
         reference: payment.reference.unwrap_or(0),
     };
-    let outcome = require_success(order::post_transfers(connection, &[build_transfer(&payment_order)?])?)?;
+    let sent = order::post_transfers(connection, &[build_transfer(&payment_order)?]);
+    let outcome = require_success(require_response_for_id(sent, id)?)?;
     Ok((id, format_money(ledger, minor), outcome))
 }
 
@@ -223,7 +225,8 @@ pub(crate) fn run_post_reservation(
             .with_help(text!("cli-transfer-fen-void-releases-reservation")));
     }
     let (id, posting) = payment::build_post_transfer(arguments.reservation, minor);
-    let outcome = require_success(order::post_transfers(connection.as_ref(), &[posting])?)?;
+    let outcome =
+        require_success(require_response(order::post_transfers(connection.as_ref(), &[posting]), None)?)?;
     let remainder = reserved.amount.get().saturating_sub(minor);
     let released = if remainder == 0 {
         String::new()
@@ -254,7 +257,8 @@ pub(crate) fn run_void_reservation(
     let connection = arguments.books.open()?;
     let reserved = require_reservation(connection.as_ref(), arguments.reservation)?;
     let (id, release) = payment::build_void_transfer(arguments.reservation);
-    let outcome = require_success(order::post_transfers(connection.as_ref(), &[release])?)?;
+    let outcome =
+        require_success(require_response(order::post_transfers(connection.as_ref(), &[release]), None)?)?;
     let formatted_amount = format_money(reserved.ledger.get(), reserved.amount.get());
     let from = print::format_id(reserved.debit_account_id.get());
     print_outcome(
@@ -289,7 +293,7 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
         }
         let (id, mut reversal) = payment::build_loan_event_reversal(arguments.id);
         reversal.loan_id = arguments.loan.unwrap_or(0);
-        let outcome = order::execute_loan_command(connection.as_ref(), reversal)?;
+        let outcome = require_response(order::execute_loan_command(connection.as_ref(), reversal), None)?;
         if outcome.status == UNKNOWN_LOAN_EVENT_STATUS {
             return Err(Failure::not_found(translate!(
                 "cli-transfer-there-is-no-payment-or-loan-event",
@@ -314,7 +318,7 @@ pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Ex
             ))
         })?;
     }
-    let (id, outcome) = payment::reverse_whole_operation(connection.as_ref(), &paid)?;
+    let (id, outcome) = require_response(payment::reverse_whole_operation(connection.as_ref(), &paid), None)?;
     let outcome = require_success(outcome)?;
     if fen_book::voucher::is_voucher(&paid) {
         let message = translate!("cli-voucher-reversed", id = print::format_id(paid.user_data_128));

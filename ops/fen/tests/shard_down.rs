@@ -96,6 +96,29 @@ fn ambiguous_reversal_is_rejected_and_a_lost_shard_blocks_no_other() {
 }
 
 #[test]
+fn unknown_outcome_names_the_arguments_for_a_safe_retry() {
+    let mut nodes = start_two_shards();
+    let [debtor, supplier] =
+        [1, 2].map(|shard| prepare_commands(&nodes, shard)[0].split(' ').nth(1).unwrap().to_owned());
+    let command = format!("receivable confirm {debtor} {supplier} 10.00 --due 2026-12-01");
+
+    // The lookups need only the debtor's shard, so it is the write that times out.
+    nodes.kill(3);
+    let output = run(&nodes, &command);
+    let error = stderr_text(&output);
+    assert_eq!(output.status.code(), Some(3), "{error}");
+    let (_, hint) = error.split_once("the outcome is unknown: repeat the command with `").expect(&error);
+    let (retry_arguments, _) = hint.split_once('`').unwrap();
+
+    nodes.start(3);
+    let repeated: Value =
+        serde_json::from_str(&run_ok(&nodes, &format!("{command} {retry_arguments}"))).unwrap();
+    assert_eq!(retry_arguments, format!("--id {}", repeated["id"].as_str().unwrap()));
+    let listed: Value = serde_json::from_str(&run_ok(&nodes, &format!("receivable list {debtor}"))).unwrap();
+    assert_eq!(listed.as_array().map(Vec::len), Some(1), "{listed}");
+}
+
+#[test]
 fn only_commands_that_need_a_lost_shard_fail() {
     let mut nodes = start_two_shards();
     let (healthy, mut lost) = (prepare_commands(&nodes, 1), prepare_commands(&nodes, 2));

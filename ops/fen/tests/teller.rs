@@ -252,6 +252,66 @@ fn repayment_and_write_off_can_be_reversed() {
 }
 
 #[test]
+fn repeated_disbursement_reports_its_generated_loan() {
+    let fixture = Fixture::new();
+    let command = |amount: &str, id: u32| {
+        format!(
+            "loan disburse 1001 {amount} --product 102 --annual-rate 12 --periods 12 --on 2026-09-01 --id {id}"
+        )
+    };
+    let loans = [7, 8].map(|id| (id, fixture.run_json(&command("3000.00", id))["loan_id"].clone()));
+    assert_ne!(loans[0].1, loans[1].1);
+    for (id, loan) in &loans {
+        let repeated = fixture.run_json(&command("3000.00", *id));
+        assert_eq!((&repeated["status"], &repeated["loan_id"]), (&json!("exists"), loan));
+    }
+    for (changed, reason) in [
+        (command("3001.00", 7), "different amount"),
+        (command("3000.00", 7) + " --loan 5", "different loan id"),
+    ] {
+        let (exit, printed) = fixture.try_run(&changed);
+        assert!(exit == 1 && printed.contains(reason), "{changed}: {exit} {printed}");
+    }
+    assert_eq!(fixture.balance(1001), "700000");
+}
+
+#[test]
+fn repeated_refund_reports_the_earlier_amount() {
+    let fixture = Fixture::new();
+    fixture.run_ok(
+        "loan disburse 1001 3000.00 --product 102 --loan 5 --annual-rate 12 --periods 12 --on 2026-09-01",
+    );
+    fixture.run_ok("loan repay 5 3100.00");
+    fixture.run_ok("loan refund 5 --id 10");
+    let assert_is_duplicate = || {
+        let printed = fixture.run_ok("loan refund 5 --id 10");
+        assert!(printed.contains("already done") && printed.contains("Refunded 100.00 CNY"), "{printed}");
+    };
+    assert_is_duplicate();
+    let (exit, printed) = fixture.try_run("loan refund 5 --id 11");
+    assert!(exit == 1 && printed.contains("was not overpaid"), "{exit} {printed}");
+    fixture.run_ok("loan repay 5 7.00");
+    assert_is_duplicate();
+    assert_eq!(fixture.balance(1001), "99300");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+fn unwritable_confirmation_does_not_hide_the_payment() {
+    let fixture = Fixture::new();
+    let output = fen::fen(&["pay", "1001", "1002", "1.00", "--json", "--data", text(&fixture.data())])
+        .env("FEN_JSON_ERRORS", "1")
+        .stdout(std::fs::File::options().write(true).open("/dev/full").unwrap())
+        .output()
+        .unwrap();
+    let errors = stderr_text(&output);
+    assert_eq!(code(&output), 3, "{errors}");
+    assert!(errors.contains(r#""outcome":"succeeded""#), "{errors}");
+    let id = errors.lines().find_map(|line| line.strip_prefix("  id ")).unwrap();
+    assert_eq!(fixture.run_json(&format!("pay 1001 1002 1.00 --id {id}"))["status"], "exists");
+}
+
+#[test]
 fn loan_modifications_can_be_reversed() {
     let fixture = Fixture::new();
     disburse_loan(&fixture);

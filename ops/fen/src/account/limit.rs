@@ -3,7 +3,9 @@
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
-use crate::order::{format_money, next_step, parse_amount, print_outcome, require_account, require_success};
+use crate::order::{
+    format_money, next_step, parse_amount, print_outcome, require_account, require_response, require_success,
+};
 use crate::print;
 use clap::Args;
 use fen_workflows::order::set_overdraft_limit;
@@ -31,7 +33,8 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let ledger = require_account(connection.as_ref(), arguments.account)?.ledger.get();
     let minor_units = parse_amount(&arguments.amount, ledger)?;
-    let outcome = set_overdraft_limit(connection.as_ref(), arguments.account, minor_units)?;
+    let outcome =
+        require_response(set_overdraft_limit(connection.as_ref(), arguments.account, minor_units), None)?;
     let outcome = if outcome.status == "set" { outcome } else { require_success(outcome)? };
     let name = print::format_id(arguments.account);
     let message = translate!(

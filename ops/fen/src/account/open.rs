@@ -4,7 +4,10 @@ use crate::argument_error::ArgumentError;
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
-use crate::order::{format_money, new_account_id, next_step, parse_amount, print_outcome, require_success};
+use crate::order::{
+    format_money, new_account_id, next_step, parse_amount, print_outcome_with_details, require_response,
+    require_success,
+};
 use crate::print;
 use clap::Args;
 use fen_book::home::{Home, home};
@@ -65,30 +68,34 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         flags: if arguments.bank { AccountFlags::NONE } else { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS },
         ..Account::default()
     };
-    let mut limit = String::new();
-    if let Some(overdraft) = overdraft {
-        limit = translate!("cli-account-may-be-overdrawn-by", overdraft = format_money(ledger, overdraft));
-    }
-    let outcome = require_success(open_account(connection.as_ref(), account, overdraft)?)?;
     let name = print::format_id(id);
+    let sent = open_account(connection.as_ref(), account, overdraft);
+    let outcome =
+        require_success(require_response(sent, arguments.account.is_none().then_some(name.as_str()))?)?;
     if !arguments.bank && home(AccountId::new(id)) == Home::Everywhere {
         eprintln!("fen: {}", text!("cli-account-limit-applies-to-each-shard"));
     }
-    if outcome.is_duplicate() && overdraft.is_some() {
-        // The limit may have been changed since the account was opened.
-        let current_limit =
-            connection.account_position(AccountId::new(id))?.map_or(0, |position| position.limit.get());
-        limit = translate!(
-            "cli-account-may-be-overdrawn-by-change-this",
-            current_limit = format_money(ledger, current_limit)
-        );
-    }
-    let message = translate!(
-        "cli-account-opened-account-in",
-        account = name,
-        currency = arguments.currency,
-        limit,
-        next_step = next_step(text!("cli-common-to-view-it"), &format!("account {name}"), &arguments.books)
-    );
-    print_outcome(&outcome, &[("id", id)], &message, json)
+    let read_message = || -> Result<String, Failure> {
+        let limit = match overdraft {
+            None => String::new(),
+            // The limit may have been changed since the account was opened.
+            Some(_) if outcome.is_duplicate() => {
+                let position = connection.account_position(AccountId::new(id))?;
+                let current_limit = format_money(ledger, position.map_or(0, |position| position.limit.get()));
+                translate!("cli-account-may-be-overdrawn-by-change-this", current_limit)
+            }
+            Some(overdraft) => {
+                translate!("cli-account-may-be-overdrawn-by", overdraft = format_money(ledger, overdraft))
+            }
+        };
+        Ok(translate!(
+            "cli-account-opened-account-in",
+            account = name,
+            currency = arguments.currency,
+            limit,
+            next_step =
+                next_step(text!("cli-common-to-view-it"), &format!("account {name}"), &arguments.books)
+        ))
+    };
+    print_outcome_with_details(&outcome, &[("id", id)], read_message, json)
 }

@@ -4,7 +4,7 @@ use super::selection::{borrower_details, case_json, format_amount, format_report
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban, user_name_parser};
-use crate::order::{self, print_outcome, require_success};
+use crate::order::{self, print_confirmation, print_outcome, require_response_for_id, require_success};
 use crate::print::{self, Column};
 use crate::{calendar, customer, i18n};
 use clap::{ArgGroup, Args};
@@ -181,10 +181,11 @@ pub(super) fn add_case_note(arguments: &CaseNoteArguments, json: bool) -> Result
     }
     let change =
         (collections::borrower_customer_number(&case), CustomerDetails::default().with_contact_note(&note));
-    let missing = customer::customer_file_of_ledger(&arguments.books)?.upsert_customers(vec![change])?;
+    let sent = customer::customer_file_of_ledger(&arguments.books)?.upsert_customers(vec![change]);
+    let missing = require_response_for_id(sent, note.id)?;
     let document = json!({"id": note.id.to_string(), "missing": missing});
     let message = || translate_line!("cli-collections-noted", loan = print::format_id(arguments.loan));
-    print_stdout(&format_report(&document, json, message)?)?;
+    print_confirmation(&format_report(&document, json, message)?, &[("id", note.id)])?;
     Ok(Exit::Success)
 }
 
@@ -194,13 +195,8 @@ pub(super) fn add_payment_promise(arguments: &PaymentPromiseArguments, json: boo
     let case = require_collection_case(books.as_ref(), arguments.loan)?;
     let (id, minor) =
         (arguments.id.unwrap_or_else(order::new_id), order::parse_amount(&arguments.amount, case.ledger)?);
-    let outcome = require_success(collections::record_payment_promise(
-        books.as_ref(),
-        &case,
-        id,
-        minor,
-        arguments.date,
-    )?)?;
+    let sent = collections::record_payment_promise(books.as_ref(), &case, id, minor, arguments.date);
+    let outcome = require_success(require_response_for_id(sent, id)?)?;
     let message = translate!(
         "cli-collections-promised",
         amount = order::format_money(case.ledger, minor),

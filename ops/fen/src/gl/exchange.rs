@@ -240,18 +240,25 @@ pub(super) fn run_currency_exchange(
     let id = arguments.id.unwrap_or_else(order::new_id);
     let order = ExchangeOrder { id: TransferId::new(id), payer, payee, amount, margin_ppm: arguments.margin };
     let plan = order.plan(&rates, current_rate_date(connection.as_ref())?)?;
-    let is_new = if arguments.preview { None } else { Some(plan.execute(connection.as_ref())?) };
+    let is_new = if arguments.preview {
+        None
+    } else {
+        Some(order::require_response_for_id(plan.execute(connection.as_ref()), id)?)
+    };
+    let print_result = |text: &str| {
+        if arguments.preview { print_stdout(text) } else { order::print_confirmation(text, &[("id", id)]) }
+    };
     if json {
         let response = json!({"id": id.to_string(), "paid": amount.to_string(), "received": plan.received_amount.to_string(),
             "margin": plan.margin.to_string(), "margin_ledger": base_currency,
             "status": match is_new { None => "preview", Some(true) => "created", Some(false) => "exists" }});
-        print_stdout(&(response.to_string() + "\n"))?;
+        print_result(&(response.to_string() + "\n"))?;
         return Ok(Exit::Success);
     }
     let (paid, received) = (order::format_money(from, amount), order::format_money(to, plan.received_amount));
     let margin =
         translate_line!("cli-gl-bank-margin", margin = order::format_money(base_currency, plan.margin));
-    print_stdout(&match is_new {
+    print_result(&match is_new {
         None => translate!("cli-gl-would-be-exchanged-for", paid, received, margin),
         Some(true) => {
             let (payer, payee) = (print::format_id(arguments.from), print::format_id(arguments.to));

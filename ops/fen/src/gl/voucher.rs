@@ -5,7 +5,7 @@ use crate::books::LedgerArguments;
 use crate::customer;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::{parse_day, parse_id_or_iban};
-use crate::order::{self, print_outcome, require_success, to_json_line};
+use crate::order::{self, print_outcome, require_response_for_id, require_success, to_json_line};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_accounting::PostingSide;
@@ -97,7 +97,8 @@ pub(super) fn post_voucher(arguments: &PostVoucherArguments, json: bool) -> Resu
     let message = translate!("cli-voucher-posted", id = print::format_id(id), lines = lines.len(), amount);
     let entry = Voucher { id, ledger, lines, narrative: arguments.narrative.clone() };
     let file = customer::customer_file_of_ledger(&arguments.books)?;
-    let outcome = require_success(voucher::post_voucher(books.as_ref(), Some(file.as_ref()), &entry)?)?;
+    let sent = voucher::post_voucher(books.as_ref(), Some(file.as_ref()), &entry);
+    let outcome = require_success(require_response_for_id(sent, id)?)?;
     print_outcome(&outcome, &[("id", id)], &message, json)
 }
 

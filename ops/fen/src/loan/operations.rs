@@ -7,13 +7,15 @@ use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
     format_money, new_id, new_short_id_in_account_slot, next_step, parse_amount, print_outcome,
-    require_account, require_success,
+    print_outcome_with_details, require_account, require_response, require_response_for_id, require_success,
 };
 use crate::print;
 use clap::Args;
-use fen_book::Amount;
 use fen_book::loan::order::LoanAction;
-use fen_connection::Connection;
+use fen_book::{AccountId, Amount};
+use fen_connection::{Connection, report_query};
+use fen_ledger::Direction;
+use fen_ledger::statement::LINES_MAX;
 use fen_terms::Day;
 use fen_workflows::input;
 use fen_workflows::order::submit_loan_event;
@@ -217,33 +219,65 @@ pub(crate) fn disburse_loan(arguments: &DisburseLoanArguments, json: bool) -> Re
     }
     let ledger = require_account(connection, arguments.account)?.ledger.get();
     let minor = parse_amount(&arguments.amount, ledger)?;
-    let loan = match arguments.loan {
+    let mut loan = match arguments.loan {
         Some(loan) => loan,
         None => new_short_id_in_account_slot(arguments.account, |loan| Ok(connection.loan(loan)?.is_some()))?,
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
     let rate = input::parse_interest_rate(arguments.annual_rate.as_deref(), arguments.daily_rate.as_deref())?;
-    let action =
-        input::disbursement_action(arguments.product, arguments.account, minor, rate, arguments.periods);
-    let outcome = require_success(submit_loan_event(connection, event, loan, arguments.event.on, action)?)?;
-    let price = super::format_rate_and_annual_cost(&fetch_loan(connection, loan)?).unwrap_or_default();
-    let name = print::format_id(loan);
-    let message = translate!(
-        "cli-loan-disbursed-to-loan-event",
-        amount = format_money(ledger, minor),
-        account = print::format_id(arguments.account),
-        loan = name,
-        price,
-        event = print::format_id(event),
-        next_step =
-            next_step(text!("cli-common-to-view-it"), &format!("loan {name}"), &arguments.event.books),
-        books = next_step(
-            text!("cli-common-to-reverse-it"),
-            &format!("reverse {}", print::format_id(event)),
-            &arguments.event.books
-        )
-    );
-    print_outcome(&outcome, &[("id", event), ("loan_id", loan)], &message, json)
+    let send = |loan: u128| {
+        let action =
+            input::disbursement_action(arguments.product, arguments.account, minor, rate, arguments.periods);
+        let sent = submit_loan_event(connection, event, loan, arguments.event.on, action);
+        let retry_arguments = format!("--id {} --loan {}", print::format_id(event), print::format_id(loan));
+        require_response(sent, Some(&retry_arguments))
+    };
+    let mut outcome = send(loan)?;
+    // A retry without `--loan` generates another number. The ledger compares the other fields once the number
+    // is that of the first attempt.
+    if arguments.loan.is_none()
+        && outcome.status == "exists_with_different_loan_id"
+        && let Some(existing) = find_loan_of_event(connection, arguments.account, event)?
+    {
+        loan = existing;
+        outcome = send(loan)?;
+    }
+    let outcome = require_success(outcome)?;
+    let read_message = || -> Result<String, Failure> {
+        let price = super::format_rate_and_annual_cost(&fetch_loan(connection, loan)?).unwrap_or_default();
+        let name = print::format_id(loan);
+        Ok(translate!(
+            "cli-loan-disbursed-to-loan-event",
+            amount = format_money(ledger, minor),
+            account = print::format_id(arguments.account),
+            loan = name,
+            price,
+            event = print::format_id(event),
+            next_step =
+                next_step(text!("cli-common-to-view-it"), &format!("loan {name}"), &arguments.event.books),
+            books = next_step(
+                text!("cli-common-to-reverse-it"),
+                &format!("reverse {}", print::format_id(event)),
+                &arguments.event.books
+            )
+        ))
+    };
+    print_outcome_with_details(&outcome, &[("id", event), ("loan_id", loan)], read_message, json)
+}
+
+/// Returns the account's loan to which an event was applied.
+fn find_loan_of_event(
+    connection: &dyn Connection,
+    account: u128,
+    event: u128,
+) -> Result<Option<u128>, Failure> {
+    let loans = connection.run_report(report_query::AccountLoans(AccountId::new(account)))?;
+    for loan in loans.into_iter().flatten().filter_map(|loan| parse_id_or_iban(&loan.id).ok()) {
+        if connection.moved(loan, vec![event])?.amounts.iter().any(Option::is_some) {
+            return Ok(Some(loan));
+        }
+    }
+    Ok(None)
 }
 
 /// Runs `fen loan repay`.
@@ -259,8 +293,8 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
     };
     let event = arguments.event.id.unwrap_or_else(new_id);
     let (loan, debit_account_id, value_date) = (arguments.loan, arguments.from, arguments.event.on);
-    let outcome = Repayment { id: event, loan, amount, debit_account_id, value_date }
-        .send(connection, before.payoff.0)?;
+    let repayment = Repayment { id: event, loan, amount, debit_account_id, value_date };
+    let outcome = require_response_for_id(repayment.send(connection, before.payoff.0), event)?;
     if amount == RepaymentAmount::Due && outcome.status == "amount_must_not_be_zero" {
         let name = print::format_id(arguments.loan);
         return Err(Failure::rejected(translate!("cli-loan-nothing-is-due-on-loan", loan = name))
@@ -272,7 +306,21 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
             )));
     }
     let outcome = require_success(outcome)?;
-    let after = fetch_loan(connection, arguments.loan)?;
+    let read_message = || {
+        fetch_loan(connection, loan)
+            .map(|after| describe_repayment(arguments, event, ledger, &before, &after))
+    };
+    print_outcome_with_details(&outcome, &[("id", event)], read_message, json)
+}
+
+/// Describes a repayment by the difference that it made to the loan.
+fn describe_repayment(
+    arguments: &RepayLoanArguments,
+    event: u128,
+    ledger: u32,
+    before: &LoanResponse,
+    after: &LoanResponse,
+) -> String {
     let parts = [
         (text!("cli-common-principal"), after.paid.principal.0 - before.paid.principal.0),
         (text!("cli-common-interest"), after.paid.interest.0 - before.paid.interest.0),
@@ -294,7 +342,7 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
             books,
         )
     });
-    let message = translate!(
+    translate!(
         "cli-loan-repaid-of-loan",
         total = format_money(ledger, total.unsigned_abs()),
         loan = name,
@@ -311,8 +359,7 @@ pub(crate) fn repay_loan(arguments: &RepayLoanArguments, json: bool) -> Result<E
             books
         ),
         refund_hint = refund_hint.map(|refund_hint| format!("\n{refund_hint}")).unwrap_or_default()
-    );
-    print_outcome(&outcome, &[("id", event)], &message, json)
+    )
 }
 
 /// Runs `fen loan write-off`.
@@ -322,25 +369,26 @@ pub(crate) fn write_off(arguments: &WriteOffLoanArguments, json: bool) -> Result
     let before = fetch_loan(connection, arguments.loan)?;
     let ledger = fetch_loan_currency_number(connection, &before)?;
     let event = arguments.event.id.unwrap_or_else(new_id);
-    let outcome =
-        submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff)?;
-    let outcome = require_success(outcome)?;
-    let after = fetch_loan(connection, arguments.loan)?;
-    let written_off = after.given_up.unwrap_or_default();
-    let message = translate!(
-        "cli-loan-wrote-off-loan",
-        loan = print::format_id(arguments.loan),
-        principal = print::money(ledger, written_off.principal.0),
-        interest = print::money(ledger, written_off.interest.0),
-        currency = print::currency(ledger),
-        event = print::format_id(event),
-        next_step = next_step(
-            text!("cli-common-to-reverse-it"),
-            &format!("reverse {}", print::format_id(event)),
-            &arguments.event.books
-        )
-    );
-    print_outcome(&outcome, &[("id", event)], &message, json)
+    let sent = submit_loan_event(connection, event, arguments.loan, arguments.event.on, LoanAction::WriteOff);
+    let outcome = require_success(require_response_for_id(sent, event)?)?;
+    let read_message = || -> Result<String, Failure> {
+        let after = fetch_loan(connection, arguments.loan)?;
+        let written_off = after.given_up.unwrap_or_default();
+        Ok(translate!(
+            "cli-loan-wrote-off-loan",
+            loan = print::format_id(arguments.loan),
+            principal = print::money(ledger, written_off.principal.0),
+            interest = print::money(ledger, written_off.interest.0),
+            currency = print::currency(ledger),
+            event = print::format_id(event),
+            next_step = next_step(
+                text!("cli-common-to-reverse-it"),
+                &format!("reverse {}", print::format_id(event)),
+                &arguments.event.books
+            )
+        ))
+    };
+    print_outcome_with_details(&outcome, &[("id", event)], read_message, json)
 }
 
 /// Runs `fen loan recover`.
@@ -355,22 +403,33 @@ pub(crate) fn refund_loan_overpayment(arguments: &LoanRefundArguments, json: boo
     let connection = arguments.event.books.open()?;
     let loan = fetch_loan(connection.as_ref(), arguments.loan)?;
     let ledger = fetch_loan_currency_number(connection.as_ref(), &loan)?;
-    let minor = match &arguments.amount {
-        Some(text) => parse_amount(text, ledger)?,
-        None => loan.overpaid.0.unsigned_abs(),
+    let refund = |minor: u128| {
+        let name = print::format_id(arguments.loan);
+        if minor == 0 {
+            return Err(Failure::rejected(translate!("cli-loan-loan-was-not-overpaid", loan = name)));
+        }
+        let message = translate!(
+            "cli-loan-refunded-of-loan-to",
+            amount = format_money(ledger, minor),
+            loan = name,
+            account_id = loan.account_id
+        );
+        let action =
+            LoanAction::Refund { account_id: input::payer_account_id(None), amount: Amount::new(minor) };
+        send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
     };
-    let name = print::format_id(arguments.loan);
-    if minor == 0 {
-        return Err(Failure::rejected(translate!("cli-loan-loan-was-not-overpaid", loan = name)));
+    if let Some(text) = &arguments.amount {
+        return refund(parse_amount(text, ledger)?);
     }
-    let message = translate!(
-        "cli-loan-refunded-of-loan-to",
-        amount = format_money(ledger, minor),
-        loan = name,
-        account_id = loan.account_id
-    );
-    let action = LoanAction::Refund { account_id: input::payer_account_id(None), amount: Amount::new(minor) };
-    send_loan_event(connection.as_ref(), (arguments.loan, &arguments.event), action, &message, json)
+    let overpaid = loan.overpaid.0.unsigned_abs();
+    let result = refund(overpaid);
+    // The first attempt changed the overpaid balance, so a retry takes the amount from that attempt's posting.
+    let may_be_retry = overpaid == 0
+        || result.as_ref().is_err_and(|failure| failure.has_status("exists_with_different_amount"));
+    let Some(event) = arguments.event.id.filter(|_| may_be_retry) else { return result };
+    let postings = connection.loan_postings(arguments.loan, Direction::NewestFirst, LINES_MAX)?;
+    let earlier = postings.iter().find(|posting| posting.id.get() == event);
+    earlier.map_or(result, |posting| refund(posting.amount.get()))
 }
 
 /// Sends a loan event and prints a confirmation.
@@ -382,7 +441,8 @@ pub(super) fn send_loan_event(
     json: bool,
 ) -> Result<Exit, Failure> {
     let event = options.id.unwrap_or_else(new_id);
-    let outcome = require_success(submit_loan_event(connection, event, loan, options.on, action)?)?;
+    let sent = submit_loan_event(connection, event, loan, options.on, action);
+    let outcome = require_success(require_response_for_id(sent, event)?)?;
     let name = print::format_id(event);
     let reverse_hint =
         next_step(text!("cli-common-to-reverse-it"), &format!("reverse {name}"), &options.books);

@@ -9,7 +9,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
-use crate::order::{parse_amount, print_outcome, require_account, to_json_line};
+use crate::order::{parse_amount, print_outcome, print_outcome_with_details, require_account, to_json_line};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction, ProvisionCoverPolicy};
@@ -164,14 +164,12 @@ fn set_collateral_value(options: &CollateralValuationArguments, json: bool) -> R
     let value = Amount::new(parse_amount(&options.amount, ledger)?);
     let action = MicrofinanceAction::PutCollateral { collateral_id: options.item, kind: options.kind, value };
     let outcome = send(connection.as_ref(), owner, action)?;
-    let items = fetch_account_loan_security(connection.as_ref(), owner)?.collateral;
-    let item = items.iter().find(|item| item.collateral_id.0 == options.item);
-    print_outcome(
-        &outcome,
-        &[],
-        item.map(|item| format_collateral(ledger, item)).unwrap_or_default().trim_end(),
-        json,
-    )
+    let read_message = || -> Result<String, Failure> {
+        let items = fetch_account_loan_security(connection.as_ref(), owner)?.collateral;
+        let item = items.iter().find(|item| item.collateral_id.0 == options.item);
+        Ok(item.map(|item| format_collateral(ledger, item)).unwrap_or_default().trim_end().to_owned())
+    };
+    print_outcome_with_details(&outcome, &[], read_message, json)
 }
 
 fn list_collateral(target: &AccountArguments, json: bool) -> Result<Exit, Failure> {

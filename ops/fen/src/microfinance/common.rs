@@ -5,7 +5,10 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::parse_id_or_iban;
-use crate::order::{CommandOutcome, print_outcome, require_account, require_success, to_json_line};
+use crate::order::{
+    CommandOutcome, print_outcome_with_details, require_account, require_response, require_response_for_id,
+    require_success, to_json_line,
+};
 use crate::print::{self, Column};
 use clap::Args;
 use fen_book::AccountId;
@@ -76,12 +79,22 @@ pub(super) fn send(
     account: u128,
     action: MicrofinanceAction,
 ) -> Result<CommandOutcome, Failure> {
-    let outcome = fen_workflows::order::change_agreement(
+    // A disbursement's `--id` is the id of its loan.
+    let id = if let MicrofinanceAction::Disburse { loan_id, .. } = &action {
+        Some(*loan_id)
+    } else {
+        action.payment_id()
+    };
+    let sent = fen_workflows::order::change_agreement(
         connection,
         account,
         None,
         AgreementAction::Microfinance(action),
-    )?;
+    );
+    let outcome = match id {
+        Some(id) => require_response_for_id(sent, id)?,
+        None => require_response(sent, None)?,
+    };
     let Some(status) = MicrofinanceStatus::from_name(&outcome.status) else {
         return require_success(outcome);
     };
@@ -101,8 +114,11 @@ pub(super) fn change_loan_security(
     let action = action(&before)?;
     let ids: Vec<(&str, u128)> = action.payment_id().map(|id| ("id", id)).into_iter().collect();
     let outcome = send(connection.as_ref(), before.account_id.0, action)?;
-    let after = fetch_loan_security(connection.as_ref(), arguments.loan)?;
-    print_outcome(&outcome, &ids, describe_loan_security(&after).trim_end(), json)
+    let read_message = || {
+        fetch_loan_security(connection.as_ref(), arguments.loan)
+            .map(|after| describe_loan_security(&after).trim_end().to_owned())
+    };
+    print_outcome_with_details(&outcome, &ids, read_message, json)
 }
 
 pub(super) fn show_loan_security(arguments: &LoanArguments, json: bool) -> Result<Exit, Failure> {

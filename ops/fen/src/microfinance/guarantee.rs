@@ -6,7 +6,7 @@ use super::common::{
 };
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::ids::parse_id_or_iban;
-use crate::order::{new_id, parse_amount, print_outcome, to_json_line};
+use crate::order::{new_id, parse_amount, print_outcome_with_details, to_json_line};
 use crate::print;
 use clap::{Args, Subcommand};
 use fen_book::microfinance::{GROUP_MEMBERS_MAX, MicrofinanceAction};
@@ -150,12 +150,11 @@ fn set_guarantee_group(leader: &AccountArguments, members: &[u128], json: bool) 
     let connection = leader.books.open()?;
     let members = members.iter().copied().map(AccountId::new).collect();
     let outcome = send(connection.as_ref(), leader.account, MicrofinanceAction::SetGroup { members })?;
-    print_outcome(
-        &outcome,
-        &[],
-        &describe_guarantee_group(&fetch_account_loan_security(connection.as_ref(), leader.account)?),
-        json,
-    )
+    let read_message = || {
+        fetch_account_loan_security(connection.as_ref(), leader.account)
+            .map(|after| describe_guarantee_group(&after))
+    };
+    print_outcome_with_details(&outcome, &[], read_message, json)
 }
 
 fn describe_guarantee_group(security: &AccountSecurityResponse) -> String {

@@ -6,7 +6,8 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, parse_id_or_iban};
 use crate::order::{
-    new_id, new_short_id_in_account_slot, parse_amount, print_outcome, require_account, to_json_line,
+    new_id, new_short_id_in_account_slot, parse_amount, print_outcome_with_details, require_account,
+    to_json_line,
 };
 use crate::print;
 use clap::{Args, Subcommand};
@@ -148,7 +149,9 @@ fn submit_and_print_loan(
 ) -> Result<Exit, Failure> {
     let ids = [("id", action.payment_id().unwrap_or(loan)), ("loan_id", loan)];
     let outcome = send(connection, borrower, action)?;
-    print_outcome(&outcome, &ids, format_takings_loan(&require_loan(connection, loan)?).trim_end(), json)
+    let read_message =
+        || require_loan(connection, loan).map(|after| format_takings_loan(&after).trim_end().to_owned());
+    print_outcome_with_details(&outcome, &ids, read_message, json)
 }
 
 fn disburse_takings_loan(options: &DisburseTakingsLoanArguments, json: bool) -> Result<Exit, Failure> {
