@@ -8,7 +8,7 @@ use crate::error::InterbankError;
 use crate::ids::ConsumedTransferIdCounts;
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
-use crate::machine::{CreditTarget, PaymentEvent, PaymentPosting};
+use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentPosting};
 use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, saturating_to_i128};
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode,
@@ -216,6 +216,13 @@ impl SchemeLedger {
             | (P::Void | P::VoidBankCover, S::PendingTransferAlreadyVoided | S::PendingTransferExpired) => {
                 PaymentEvent::ActionSucceeded
             }
+            // Only the service's own post proves a settlement. If another client posted the reservation, the payment stalls.
+            (P::Void, S::PendingTransferAlreadyPosted)
+                if payment.state.phase == PaymentPhase::ReleasingPayerFunds =>
+            {
+                let own_post = self.find_transfer(payment, P::Post).await?;
+                if own_post.is_some() { PaymentEvent::AlreadyPosted } else { PaymentEvent::HoldRequired }
+            }
             (P::Void | P::VoidBankCover, S::PendingTransferAlreadyPosted) => PaymentEvent::AlreadyPosted,
             (P::RecoverFromPayer(_), S::IdAlreadyFailed) => PaymentEvent::IdAlreadyConsumed,
             (P::CreditSuspense, _) if exists && payment.follow_up.may_predate_journal => {
@@ -276,10 +283,39 @@ impl SchemeLedger {
         account: AccountId,
         since_ms: i64,
     ) -> Result<bool, InterbankError> {
+        self.has_linked_entry(payment, AccountFilter::of(account), since_ms).await
+    }
+
+    /// Returns whether an assignment or a return at or after `since_ms` may have taken the money of a credited payment
+    /// from the account where its record has it. This needs only that account's shard.
+    pub(crate) async fn may_have_credit_movements(
+        &self,
+        payment: &PaymentRecord,
+        since_ms: i64,
+    ) -> Result<bool, InterbankError> {
+        let mut holder = AccountId::new(payment.account);
+        if payment.state.phase == PaymentPhase::Suspense {
+            holder = self.accounts.suspense;
+            // A cross-shard assignment is reserved without an entry until the payee's shard decides. The balance is read
+            // before the entries, so that an assignment that completes in between is in one of them.
+            let suspense = self.client.lookup_accounts(&[holder]).await?.pop().flatten();
+            if suspense.is_none_or(|account| !account.debits_pending.is_zero()) {
+                return Ok(true);
+            }
+        }
+        let debits = AccountFilter { credits: false, ..AccountFilter::of(holder) };
+        self.has_linked_entry(payment, debits, since_ms).await
+    }
+
+    async fn has_linked_entry(
+        &self,
+        payment: &PaymentRecord,
+        entries: AccountFilter,
+        since_ms: i64,
+    ) -> Result<bool, InterbankError> {
         let timestamp_min = Timestamp::new(u64::try_from(since_ms).unwrap_or(0).saturating_mul(1_000_000));
         for user_data_128 in payment.ledger_links() {
-            let filter =
-                AccountFilter { user_data_128, timestamp_min, limit: 1, ..AccountFilter::of(account) };
+            let filter = AccountFilter { user_data_128, timestamp_min, limit: 1, ..entries };
             if !self.client.account_transfers(&filter).await?.is_empty() {
                 return Ok(true);
             }

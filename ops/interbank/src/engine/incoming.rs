@@ -20,7 +20,7 @@ use jiff::tz::TimeZone;
 const TRACKED_DUPLICATE_MESSAGES_MAX: usize = 32;
 /// The time by which the clock of another bank, or of an earlier instance, may be ahead of this instance's.
 const CLOCK_SKEW_MS_MAX: i64 = 60_000;
-/// The time before a transaction's original time from which an account's history is searched for it.
+/// The time before a transaction's original time or arrival from which an account's history is searched for it.
 const HISTORY_MARGIN_MS: i64 = 24 * 3_600_000;
 
 /// Returns the earliest time at which a transaction can have first arrived.
@@ -218,6 +218,10 @@ impl PaymentEngine {
                 && payment.state.is_posted_to_settlement()
                 && payment.follow_up.latest_return_id.is_none();
             if !can_move || payment.created_ms >= self.started_ms.saturating_add(CLOCK_SKEW_MS_MAX) {
+                return Ok(());
+            }
+            let since_ms = payment.created_ms.saturating_sub(HISTORY_MARGIN_MS);
+            if !self.ledger.may_have_credit_movements(payment, since_ms).await? {
                 return Ok(());
             }
             let found = self.ledger.find_credit_movements(payment, payment.ledger_links()).await?;

@@ -602,3 +602,69 @@ async fn order_that_settled_after_the_snapshot_settles_at_its_deadline() {
         }
     }
 }
+
+#[tokio::test]
+async fn reservation_posted_by_another_client_stalls_the_release_of_the_payer() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    let id = bank.submit_sample_order("rent", "100.00").await.id;
+    bank.expire_deadlines("rent").await;
+    bank.execute_ledger_command(&json!({"op": "create_transfers", "events": [{
+        "id": 50, "pending_id": id.get().to_string(), "amount": 10_000, "flags": ["post_pending_transfer"],
+    }]}));
+    let engine = bank.engine();
+    let mut edit = engine.open(id).await.unwrap();
+    assert!(engine.apply(&mut edit, PaymentEvent::PayerFundsReleaseDue));
+    for _attempt in 0..2 {
+        assert!(engine.commit(&mut edit).await.is_err());
+    }
+    let payment = engine.require_payment(id).unwrap();
+    assert_eq!(payment.status_name(), "stalled");
+    assert!(payment.history.last().unwrap().text.ends_with("pending_transfer_already_posted"), "{payment:?}");
+}
+
+#[tokio::test]
+async fn assignment_and_return_after_a_restart_do_not_need_an_unrelated_shard() {
+    let assign = ("assign", json!({"account": ANN_ACCOUNT.to_string()}));
+    let send_back = ("return", json!({}));
+    for (operations, balances) in [
+        (vec![send_back.clone()], [(100_000, 0), (-700, 700), (700, 700)]),
+        (vec![assign, send_back], [(100_700, 700), (-700, 700), (0, 0)]),
+    ] {
+        let (mut bank, _snapshot) = snapshot_with_payment_in_suspense(false).await;
+        bank.shards().is_unrelated_shard_down.store(true, Ordering::Relaxed);
+        for (name, request) in operations {
+            bank.perform_operation("T1", name, request, "ann").await.unwrap();
+        }
+        assert_eq!(customer_and_bank_balances(&bank), balances);
+    }
+}
+
+#[tokio::test]
+async fn return_needs_every_shard_while_an_assignment_may_be_in_flight() {
+    let (bank, _snapshot) = snapshot_with_payment_in_suspense(false).await;
+    // Like a cross-shard assignment in flight, this reserves the money without an entry that is linked to the payment.
+    bank.execute_ledger_command(&json!({"op": "create_transfers", "events": [{
+        "id": 50, "debit_account_id": SUSPENSE_ACCOUNT.to_string(), "credit_account_id": ANN_ACCOUNT.to_string(),
+        "amount": 700, "ledger": 978, "code": 1, "flags": ["pending"],
+    }]}));
+    bank.shards().is_unrelated_shard_down.store(true, Ordering::Relaxed);
+    let (engine, request) = (bank.engine(), serde_json::from_value(json!({})).unwrap());
+    let id = engine.lookup_payment("T1").unwrap().id;
+    let result = engine.perform_operation(id, "return", &request, "ann").await;
+    assert!(matches!(result, Err(InterbankError::Unavailable(_))), "{result:?}");
+    assert_eq!(bank.posted_and_reserved(SUSPENSE_ACCOUNT), (700, 700));
+}
+
+#[tokio::test]
+async fn return_from_the_payee_after_the_snapshot_prevents_a_second_one() {
+    let mut bank = TestSchemeBank::new("", None).await;
+    bank.receive_incoming_payment("T1", ANN_ACCOUNT, 700, "gift").await;
+    bank.receive_status_report("T1", None).await;
+    let snapshot = bank.take_snapshot().await;
+    let id = order_return(&mut bank, "return").await;
+    bank.receive_status_report(&id, None).await;
+    bank.restart_from_snapshot(&snapshot).await;
+    let payment = bank.perform_operation("T1", "return", json!({}), "ann").await.unwrap();
+    assert!(payment.history.iter().any(|line| line.text.starts_with("The ledger has return")), "{payment:?}");
+    assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (0, 0), (0, 0)]);
+}
