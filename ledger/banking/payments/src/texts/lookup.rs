@@ -11,6 +11,7 @@ use fen_book::clearing::is_clearing;
 use fen_ledger::{StatementLine, loan_posting};
 use fen_terms::Day;
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::Arc;
 use uuid::{Uuid, Version};
@@ -20,6 +21,10 @@ const LOAN_EVENT_POSTINGS_MAX: u64 = 32;
 
 /// The number of days before its booking date for which the id of a collection attempt is recognised.
 const COLLECTION_LOOKBACK_DAYS: i64 = 366;
+
+/// The number of days before the booking date whose collection ids the first search tries. A collection on a
+/// retry day usually has the id of its first day.
+const RECENT_COLLECTION_DAYS: i64 = 14;
 
 /// The maximum number of open stores. The most recently used stay open.
 const OPEN_STORES_MAX: usize = 64;
@@ -101,13 +106,15 @@ impl RemittanceStore {
                 Some((index, info?))
             })
         };
-        let mut found = search(&[day]);
-        // A collection can use an earlier day's id. That search is slower, so it is limited to derived ids.
-        if found.is_none() && Uuid::from_u128(id).get_version() == Some(Version::Sha1) {
-            let earlier: Vec<Day> =
-                (1..=COLLECTION_LOOKBACK_DAYS).filter_map(|days| day.plus_days(-days)).collect();
-            found = search(&earlier);
-        }
+        let days_before =
+            |ages: RangeInclusive<i64>| -> Vec<Day> { ages.filter_map(|age| day.plus_days(-age)).collect() };
+        // Only a derived id can be that of a collection. The search of older days is slower, so it comes last.
+        let found = if Uuid::from_u128(id).get_version() == Some(Version::Sha1) {
+            search(&days_before(0..=RECENT_COLLECTION_DAYS))
+                .or_else(|| search(&days_before(RECENT_COLLECTION_DAYS + 1..=COLLECTION_LOOKBACK_DAYS)))
+        } else {
+            search(&[])
+        };
         if let Some((index, _)) = found {
             with_loans.swap(0, index);
         }
@@ -185,5 +192,49 @@ impl RemittanceStore {
             .get(&key)
             .and_then(|directory| FileRemittanceStore::open(directory, file_ids).ok());
         local.or_else(|| open_remote_text_store(self.fallback_nodes.as_ref()?, file_ids))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::item::{FileElement, ItemOperation, PayerTexts, PaymentFileFormat};
+    use crate::texts::{FILE_NAMES, RecordWriter, build_text_index};
+    use fen_book::payment_files::BatchAcceptanceMode;
+    use fen_book::{Balances, BusinessDate, RecordNumber, Transfer, TransferId};
+    use std::fs::File;
+
+    #[test]
+    fn recent_collection_is_found_without_opening_other_files() {
+        let (directory, file_ids) = (tempfile::tempdir().unwrap(), FileIds::new("party", "M"));
+        let item = PaymentItem {
+            end_to_end_id: "C-1".to_owned(),
+            operation: ItemOperation::Repay,
+            loan_id: 77,
+            payer_texts: Some(Box::new(PayerTexts::default())),
+            ..PaymentItem::default()
+        };
+        let id = TransferId::new(FileIds::derive_id(file_ids.item_id(&item, 0), "2026-03-02 0"));
+        let mut writer = RecordWriter::new(File::create(directory.path().join(FILE_NAMES[0])).unwrap());
+        writer.append(&FileElement::Item(item), PaymentFileFormat::CreditTransfer(9)).unwrap();
+        writer.finish().unwrap();
+        build_text_index(directory.path(), file_ids, BatchAcceptanceMode::Items).unwrap();
+        for (age_days, is_found, opened_files) in
+            [(0, true, 1), (1, true, 1), (14, true, 1), (15, true, 2), (366, true, 2), (367, false, 2)]
+        {
+            let day = Day::parse("2026-03-02").unwrap().plus_days(age_days).unwrap();
+            let booked_on = BusinessDate::new(day.number());
+            let line = StatementLine {
+                number: RecordNumber::new(1),
+                transfer: Transfer { id, user_data_128: 77, ..Transfer::default() },
+                booked_on,
+                value_on: booked_on,
+                balances: Balances::default(),
+            };
+            let mut store = RemittanceStore::new([(file_ids.key(), directory.path().to_owned())].into());
+            store.files_with_loans = Some(vec![file_ids.key(), 5]);
+            assert_eq!(store.remittance_for_loan_posting(&line).is_some(), is_found, "{age_days}");
+            assert_eq!(store.open_stores.len(), opened_files, "{age_days}");
+        }
     }
 }
