@@ -222,6 +222,47 @@ fn row_with_a_corrected_account_is_rejected_on_any_number_of_shards() {
 }
 
 #[test]
+fn row_is_present_if_another_shard_has_its_id_too() {
+    let file = |day: u32, account: &str| {
+        (1..=8).fold(CSV_HEADER.to_owned(), |mut rows, number: u32| {
+            write!(rows, "{number};{day:02}.01.2024;{account}{number};EUR;t;;1,00;\r\n").unwrap();
+            rows
+        })
+    };
+    let bank = Bank::new("");
+    fs::write(bank.path("map.toml"), MAPPING_TOML.replace(r#"["Nr", "Datum"]"#, r#"["Nr"]"#)).unwrap();
+    let mut nodes = nodes::Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    let [map, csv, books, accounts, all] =
+        ["map.toml", "bank.csv", "books", "accounts.csv", "all.csv"].map(|name| bank.path(name));
+    let endpoints = nodes.endpoints(&[1]);
+    let import = |arguments: &[&str]| -> Value {
+        let output =
+            nodes.run(&[&["import", "--json", "--endpoint", endpoints[0].as_str()][..], arguments].concat());
+        serde_json::from_str(&stdout_text(&output)).unwrap()
+    };
+    let import_rows = |day: u32, account: &str| {
+        bank.write("bank.csv", &file(day, account));
+        let summary = import(&["--map", text(&map), text(&csv)]);
+        ["posted", "present", "refused"].map(|field| summary[field].as_u64().unwrap())
+    };
+    assert_eq!(import_rows(2, "A"), [8, 0, 0]);
+
+    // An export's import posts the same ids with other accounts, where those are on the other shard.
+    bank.write("bank.csv", &file(3, "B"));
+    bank.import("books", &[]);
+    for (what, path) in [("accounts", &accounts), ("transfers", &all)] {
+        nodes.run_ok(&["export", "--data", text(&books), "--what", what, "--out", text(path)]);
+    }
+    let doubled = import(&[text(&accounts), text(&all)])["transfers"].as_u64().unwrap();
+    assert!(doubled > 0);
+
+    assert_eq!(import_rows(2, "A"), [0, 8, 0]);
+    assert_eq!(import_rows(3, "B"), [0, doubled, 8 - doubled]);
+}
+
+#[test]
 fn import_is_idempotent() {
     let bank = Bank::new(ROWS);
     let first = bank.import("books", &[]);

@@ -53,6 +53,52 @@ fn create_ledger(data: &Path) {
 }
 
 #[test]
+fn import_of_an_export_can_be_repeated_after_a_split() {
+    let directory = tempfile::tempdir().unwrap();
+    let [old, accounts, all] = ["old", "accounts.csv", "all.csv"].map(|name| directory.path().join(name));
+    // Eight payees, so that the split separates some of them from the payer.
+    let opened: Vec<Value> =
+        (1..=9).map(|id: u32| json!({"id": id.to_string(), "ledger": 156, "code": 1})).collect();
+    let pay = |payee: u32| {
+        json!({"id": (payee + 10).to_string(), "debit_account_id": "1", "credit_account_id": payee.to_string(),
+            "amount": "5", "ledger": 156, "code": 9})
+    };
+    let export = || {
+        for (what, path) in [("accounts", &accounts), ("transfers", &all)] {
+            let output = run(&["export", "--data", text(&old), "--what", what], b"");
+            assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+            fs::write(path, output.stdout).unwrap();
+        }
+    };
+    let payments: Vec<Value> = (2..=9).map(pay).collect();
+    exec(
+        &old,
+        &[
+            json!({"op": "create_accounts", "events": opened}),
+            json!({"op": "create_transfers", "events": payments}),
+        ],
+    );
+    export();
+    let mut nodes = Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "1", "node-1.toml"]);
+    let endpoints = nodes.endpoints(&[1]);
+    let import = ["import", "--json", "--endpoint", endpoints[0].as_str(), text(&accounts), text(&all)];
+    nodes.run_ok(&import);
+    nodes.run_ok(&["cluster", "add-shard", "--nodes", "1", "--endpoint", &endpoints[0]]);
+    let summary: Value = serde_json::from_str(&nodes.run_ok(&import)).unwrap();
+    assert_eq!((&summary["transfers"], &summary["present"]), (&json!(0), &json!(17)));
+
+    let mut missing = pay(2);
+    missing["id"] = json!("30");
+    exec(&old, &[json!({"op": "create_transfers", "events": [missing]})]);
+    export();
+    let output = nodes.run(&import);
+    let message = stdout_text(&output) + &stderr_text(&output);
+    assert!(code(&output) == 1 && message.contains("several shards"), "{message}");
+}
+
+#[test]
 fn export_with_transfers_between_customers_is_rejected_by_several_shards_before_any_write() {
     let directory = tempfile::tempdir().unwrap();
     let [old, accounts, all] = ["old", "accounts.csv", "all.csv"].map(|name| directory.path().join(name));

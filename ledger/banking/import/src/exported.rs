@@ -21,6 +21,7 @@ use crate::error::ImportError;
 use crate::target::ImportTarget;
 use commands::is_loans_export;
 use fen_book::home::{SlotRoute, slot_route};
+use fen_book::{EVENTS_MAX, TransferId};
 use fen_json::report::export::{ACCOUNT_COLUMNS, TRANSFER_COLUMNS};
 use fen_ledger::{Clock, Ledger, Options, Timestamp};
 use fen_store::disk::{Disk, RealDisk};
@@ -136,26 +137,37 @@ pub fn replay_into_cluster(
     }
     if books.shard_count().is_some_and(|shards| shards > 1) {
         for (_, path) in files.iter().filter(|(kind, _)| *kind == ExportKind::Transfers) {
-            reject_transfers_between_customers(path)?;
+            reject_new_transfers_between_customers(path, books)?;
         }
     }
     Replay::new(books, None, LimitChangeCounts::new()).run(files)
 }
 
-/// Rejects an export with a transfer that can cross shards, which an imported transfer must not. Clients do not know
-/// which slots share a shard, so this applies to any two slots.
-fn reject_transfers_between_customers(path: &Path) -> Result<(), ImportError> {
+/// Rejects an export with a transfer that can cross shards, which an imported transfer must not, unless the ledger has
+/// it from an import before a split. Clients do not know which slots share a shard, so this applies to any two slots.
+fn reject_new_transfers_between_customers(path: &Path, books: &ImportTarget) -> Result<(), ImportError> {
     let mut rows = ExportedRows::open(path)?;
-    while let Some(record) = rows.next()? {
-        let row = rows.parse_transfer(&record)?;
-        if matches!(slot_route(&row.transfer), SlotRoute::Between(..)) {
+    loop {
+        let (mut lines, mut ids): (Vec<u64>, Vec<TransferId>) = (Vec::new(), Vec::new());
+        while ids.len() < EVENTS_MAX
+            && let Some(record) = rows.next()?
+        {
+            let row = rows.parse_transfer(&record)?;
+            if matches!(slot_route(&row.transfer), SlotRoute::Between(..)) {
+                lines.push(row.line);
+                ids.push(row.transfer.id);
+            }
+        }
+        if ids.is_empty() {
+            return Ok(());
+        }
+        let found = books.transfers(ids)?;
+        if let Some((line, _)) = lines.iter().zip(&found).find(|(_, transfer)| transfer.is_none()) {
             return Err(ImportError::rejected(format!(
-                "{}: line {}: a transfer between two customers cannot be imported into a cluster with several shards",
-                path.display(),
-                row.line
+                "{}: line {line}: a transfer between two customers cannot be imported into a cluster with several shards",
+                path.display()
             ))
             .with_help("nothing was imported; import into a cluster with one shard, and add shards afterwards"));
         }
     }
-    Ok(())
 }

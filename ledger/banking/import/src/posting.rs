@@ -20,6 +20,7 @@ use crate::row::ResolvedRow;
 use crate::row_ids::{AlternativeIds, RowId};
 use crate::target::ImportTarget;
 use crate::timestamps::{OriginalDateField, TimestampGenerator, timestamp_after};
+use fen_book::home::slot_route;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
     LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
@@ -391,8 +392,10 @@ impl<'a> BatchPoster<'a> {
                 })
                 .find(|(_, existing)| self.is_same_transfer(existing, &transfer))
             };
-            let own_match =
-                found.get(&transfer.id).map(|lookup_transfers| (lookup_transfers.id, *lookup_transfers));
+            let own_match = match found.get(&transfer.id) {
+                Some(existing) => Some((existing.id, self.prefer_own_accounts(&transfer, existing)?)),
+                None => None,
+            };
             let lookup_transfers = own_match.or_else(other).map(|(id, lookup_transfers)| {
                 self.claimed_transfer_ids.insert(id);
                 lookup_transfers
@@ -414,6 +417,15 @@ impl<'a> BatchPoster<'a> {
             }
         }
         Ok(new)
+    }
+
+    /// Returns the transfer with a row's id and accounts if there is one, and otherwise the result of the lookup. Several
+    /// shards can have the id, and a lookup returns only one of the transfers.
+    fn prefer_own_accounts(&self, row: &Transfer, looked_up: &Transfer) -> Result<Transfer, ImportError> {
+        if !self.may_have_several_shards || slot_route(row) == slot_route(looked_up) {
+            return Ok(*looked_up);
+        }
+        Ok(self.ledger.find_with_same_id_and_accounts(row)?.unwrap_or(*looked_up))
     }
 
     /// Defers each row that has the id of an earlier row of the batch and other accounts, and returns the others. The
@@ -478,14 +490,8 @@ impl<'a> BatchPoster<'a> {
                 overtaken.push((original, pending));
                 continue;
             }
-            let booked = Transfer { timestamp: outcome.timestamp, ..original };
-            let row_outcome = match outcome.status == CreateTransferStatus::Created {
-                true => RowOutcome::Created,
-                false if outcome.status != CreateTransferStatus::Exists => RowOutcome::Rejected,
-                false => RowOutcome::for_existing_transfer(
-                    self.original_date_field.belongs_to_day(&booked, pending.day),
-                ),
-            };
+            let booked = Transfer { timestamp: outcome.timestamp, ..transfer };
+            let row_outcome = self.classify_status(outcome.status, &booked, pending.day);
             if row_outcome == RowOutcome::Rejected {
                 self.reject_or_retry((original, pending), outcome.status);
                 continue;
@@ -511,17 +517,31 @@ impl<'a> BatchPoster<'a> {
         };
         let transfers: Vec<Transfer> = requested.iter().map(at_current_time).collect();
         let outcomes = self.ledger.create_transfers(&transfers)?;
-        for (row, outcome) in requested.into_iter().zip(outcomes) {
+        for ((row, transfer), outcome) in requested.into_iter().zip(transfers).zip(outcomes) {
             let until = &mut self.timestamps.latest_in_ledger;
             until.transfers = until.transfers.max(outcome.timestamp);
-            if outcome.status != CreateTransferStatus::Created {
+            let booked = Transfer { timestamp: outcome.timestamp, ..transfer };
+            let row_outcome = self.classify_status(outcome.status, &booked, row.1.day);
+            if row_outcome == RowOutcome::Rejected {
                 self.reject_or_retry(row, outcome.status);
                 continue;
             }
-            self.counts.booked_late += 1;
-            self.counts.count_outcome(RowOutcome::Created, row.1, outcome.status.name());
+            self.counts.booked_late += u64::from(row_outcome == RowOutcome::Created);
+            self.counts.count_outcome(row_outcome, row.1, outcome.status.name());
         }
         Ok(())
+    }
+
+    /// Returns the outcome of a row of `day`. `booked` is the transfer as it was sent, with the ledger's timestamp. A
+    /// request that the client has resent returns `exists` for the rows that it posted.
+    fn classify_status(&self, status: CreateTransferStatus, booked: &Transfer, day: u32) -> RowOutcome {
+        if status == CreateTransferStatus::Created {
+            RowOutcome::Created
+        } else if status == CreateTransferStatus::Exists {
+            RowOutcome::for_existing_transfer(self.original_date_field.belongs_to_day(booked, day))
+        } else {
+            RowOutcome::Rejected
+        }
     }
 
     /// Queues an account for opening if this import has not seen it before.

@@ -8,7 +8,8 @@ use crate::error::ImportError;
 use crate::timestamps::LatestTimestamps;
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::{LimitChange, Timestamp};
+use fen_book::{LimitChange, Timestamp, Transfer};
+use fen_ledger::search::Bounds;
 use fen_ledger::{AccountSearch, Direction, Period, TransferSearch};
 use std::ops::Deref;
 use std::sync::Arc;
@@ -43,6 +44,23 @@ impl ImportTarget {
             transfers: last.max(before),
             requires_current_time: day_start == Some(None),
         })
+    }
+
+    /// Returns the transfer that has the id and the accounts of `transfer`. This reads the entries of the customer's
+    /// account.
+    pub(crate) fn find_with_same_id_and_accounts(
+        &self,
+        transfer: &Transfer,
+    ) -> Result<Option<Transfer>, ImportError> {
+        let search = TransferSearch {
+            id: Bounds::only(transfer.id),
+            debit_account_id: Some(transfer.debit_account_id),
+            credit_account_id: Some(transfer.credit_account_id),
+            limit: 1,
+            ..TransferSearch::default()
+        };
+        let (found, _) = self.find_transfers(search, Period::All, None)?;
+        Ok(found.transfers.first().copied())
     }
 
     /// Returns the business date, such as `2026-03-02`, or `None` before the first loan event or day-end.
