@@ -26,8 +26,8 @@ pub enum ServeError {
     /// Another node is the leader, or there is currently no leader.
     #[error("this node is not the leader of the shard")]
     NotLeader(Option<NodeId>),
-    /// The node's queue is full. The request was not executed.
-    #[error("node is overloaded: retry shortly")]
+    /// The node's queue is full, or a shard split blocks the request. The request was not executed.
+    #[error("node is overloaded or a shard is being split: retry shortly")]
     Busy,
     /// A disk is full. The request was not executed, and writes fail until space is freed. Reads continue.
     #[error("{0}")]
@@ -240,5 +240,12 @@ mod tests {
             assert_eq!(headers["fen-error-code"], "permission_denied");
             assert!(!headers.contains_key("fen-proposal"));
         }
+    }
+
+    #[test]
+    fn busy_message_names_both_causes() {
+        let message = ServeError::Busy.to_string();
+        assert!(message.contains("overloaded"), "{message}");
+        assert!(message.contains("split"), "{message}");
     }
 }

@@ -18,6 +18,7 @@ pub struct ClusterStatus {
     /// One node's view of the whole cluster.
     pub reply: wire::StatusReply,
     /// The status of each Raft group: the cluster directory, which stores the cluster's metadata, and the shards.
+    /// A group that no responding node has a replica of has only its number set.
     pub groups: Vec<wire::RaftGroupStatus>,
     /// The steps that remain until the cluster reaches its desired configuration.
     pub plan: Vec<String>,
@@ -61,7 +62,7 @@ impl ClusterStatus {
             let error = statuses.map(|standby| &standby.fault).find(|error| !error.is_empty());
             standby.fault = error.cloned().unwrap_or_default();
         }
-        let (mut healths, mut unresponsive) = (Vec::new(), Vec::new());
+        let (mut healths, mut unresponsive) = (Vec::<wire::HealthReply>::new(), Vec::new());
         let mut groups: BTreeMap<u32, wire::RaftGroupStatus> = BTreeMap::new();
         let mut merge_group = |node: u64, status: wire::RaftGroupStatus| {
             let existing = groups.get(&status.group);
@@ -90,6 +91,11 @@ impl ClusterStatus {
                 }
                 Err(error) => unresponsive.push((node, error)),
             }
+        }
+        // Each node probes every group in its cluster directory, including those whose replicas are all down.
+        // `shards_last` cannot serve as the list, because cancelled splits leave gaps in the shard numbers.
+        for group in healths.iter().flat_map(|health| &health.groups).map(|probe| probe.group) {
+            groups.entry(group).or_insert_with(|| wire::RaftGroupStatus { group, ..Default::default() });
         }
         let groups = groups.into_values().collect();
         let mut status = Self {
@@ -126,6 +132,15 @@ impl ClusterStatus {
         if probes.peek().is_none() { group.leader != 0 } else { probes.any(|probes| probes.fault.is_empty()) }
     }
 
+    /// Returns whether a Raft group is the new shard of a split that has not taken effect, and so has no customers.
+    pub fn is_being_created(&self, group: &wire::RaftGroupStatus) -> bool {
+        // Nodes probe a shard once it owns slots.
+        let mut probes = self.healths.iter().flat_map(|health| &health.groups);
+        self.reply.split.as_ref().is_some_and(|split| split.shard == group.group)
+            && group.slots == 0
+            && !probes.any(|probe| probe.group == group.group)
+    }
+
     /// Returns the nodes that are unresponsive or rejected by their peers.
     pub(crate) fn unresponsive_or_rejected_nodes(&self) -> BTreeSet<u64> {
         let rejected = self.healths.iter().flat_map(|health| &health.refused);
@@ -152,13 +167,15 @@ impl ClusterStatus {
     }
 
     /// Returns how many more nodes can fail before any Raft group stops, or `None` if a group has already stopped.
+    /// A shard that is being created does not count.
     pub fn tolerated_node_failures(&self) -> Option<usize> {
         let spare = |group: &wire::RaftGroupStatus| {
             let spare = (group.voters.len().saturating_sub(1) / 2)
                 .checked_sub(self.unavailable_voter_count(group))?;
             self.can_commit(group).then_some(spare)
         };
-        let spare: Option<Vec<usize>> = self.groups.iter().map(spare).collect();
+        let serving = self.groups.iter().filter(|group| !self.is_being_created(group));
+        let spare: Option<Vec<usize>> = serving.map(spare).collect();
         spare?.into_iter().min()
     }
 
@@ -251,5 +268,49 @@ mod tests {
         };
         assert_eq!(status_with(&[1, 2, 3, 4]), []);
         assert!(status_with(&[2, 3, 4])[0].what.starts_with("node 1 has left the cluster"));
+    }
+
+    fn probed_status(reply: wire::StatusReply, probes: &[(u32, &str)]) -> ClusterStatus {
+        let probe = |(group, fault): &(u32, &str)| wire::RaftGroupHealth {
+            group: *group,
+            fault: (*fault).to_owned(),
+            ..Default::default()
+        };
+        let health = wire::HealthReply { groups: probes.iter().map(probe).collect(), ..Default::default() };
+        let response = vec![(1, Ok((reply.clone(), Some(health))))];
+        ClusterStatus::from_node_responses(reply, response)
+    }
+
+    fn problem_codes(status: &ClusterStatus) -> Vec<&'static str> {
+        status.diagnoses().iter().map(|diagnosis| diagnosis.code).collect()
+    }
+
+    #[test]
+    fn shard_without_a_running_replica_is_reported() {
+        // The split that was to create shard 2 was cancelled.
+        let groups = vec![wire::RaftGroupStatus { group: 1, leader: 1, ..Default::default() }];
+        let reply = wire::StatusReply { node: 1, groups, shards_last: 3, ..Default::default() };
+        let status = probed_status(reply, &[(1, ""), (3, "unreachable")]);
+        let leaders: Vec<(u32, u64)> =
+            status.groups.iter().map(|group| (group.group, group.leader)).collect();
+        assert_eq!(leaders, [(1, 1), (3, 0)]);
+        assert_eq!(problem_codes(&status), ["cannot_commit"]);
+        assert_eq!(status.tolerated_node_failures(), None);
+    }
+
+    #[test]
+    fn new_shard_is_an_outage_only_once_it_has_customers() {
+        let status_with = |blocks_customers, probes: &[(u32, &str)]| {
+            let group = |group, leader| wire::RaftGroupStatus { group, leader, ..Default::default() };
+            let split = Some(wire::ShardSplitStatus { shard: 2, parent: 1, blocks_customers });
+            let groups = vec![group(1, 1), group(2, 0)];
+            probed_status(wire::StatusReply { node: 1, groups, split, ..Default::default() }, probes)
+        };
+        let waiting = status_with(false, &[(1, "")]);
+        assert_eq!(problem_codes(&waiting), ["split_waiting"]);
+        assert_eq!(waiting.tolerated_node_failures(), Some(0));
+        assert_eq!(problem_codes(&status_with(true, &[(1, "")])), ["split_blocks_customers"]);
+        let serving = status_with(true, &[(1, ""), (2, "no leader")]);
+        assert_eq!(problem_codes(&serving), ["cannot_commit", "split_blocks_customers"]);
     }
 }

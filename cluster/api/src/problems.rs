@@ -78,9 +78,10 @@ impl ClusterStatus {
 }
 
 fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
+    let serving = status.groups.iter().filter(|group| !status.is_being_created(group));
     let mut problems: Vec<Diagnosis> =
-        status.groups.iter().filter_map(|group| cannot_commit_problem(status, group)).collect();
-    problems.extend(blocking_split_problem(status));
+        serving.filter_map(|group| cannot_commit_problem(status, group)).collect();
+    problems.extend(blocking_split_problem(status).or_else(|| waiting_split_problem(status)));
     if status.has_left {
         problems.push(Diagnosis::new(
             "node_removed",
@@ -136,6 +137,24 @@ fn blocking_split_problem(status: &ClusterStatus) -> Option<Diagnosis> {
         ),
         "this normally takes seconds; if it persists, start the new shard's nodes or run fen cluster cancel-split",
     ))
+}
+
+/// Reports a shard split whose new shard has no leader. The parent still serves the customers who are to move.
+fn waiting_split_problem(status: &ClusterStatus) -> Option<Diagnosis> {
+    let split = status.reply.split.as_ref()?;
+    let is_waiting =
+        |group: &wire::RaftGroupStatus| status.is_being_created(group) && !status.can_commit(group);
+    status.groups.iter().any(is_waiting).then(|| {
+        Diagnosis::new(
+            "split_waiting",
+            format!(
+                "the split of {} is waiting for the replicas of {}, which has no customers yet",
+                group_display_name(split.parent),
+                group_display_name(split.shard)
+            ),
+            "if this persists, start the new shard's nodes or run fen cluster cancel-split",
+        )
+    })
 }
 
 /// Reports each standby site of this cluster that has a replication error.

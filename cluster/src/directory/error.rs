@@ -62,8 +62,12 @@ pub(crate) enum ChangeError {
     SplitInProgress { group: u32 },
     #[error("the next shard is {next}, and a cluster has at most {SHARDS_MAX}")]
     InvalidShardNumber { next: u32 },
-    #[error("a shard needs one or more distinct nodes of the cluster")]
-    InvalidShardNodes,
+    #[error("a shard needs at least one node")]
+    NoShardNodes,
+    #[error("node {node} is listed more than once: a shard's replicas need distinct nodes")]
+    DuplicateShardNode { node: u64 },
+    #[error("node {node} is leaving the cluster and cannot host a new shard")]
+    DepartingShardNode { node: u64 },
     #[error("shard {parent} does not exist or has too few slots to split")]
     NotSplittable { parent: u32 },
     #[error("no split is creating shard {group}")]
@@ -114,7 +118,8 @@ impl ChangeError {
             Self::InvalidClusterSize
             | Self::ZeroNodeId
             | Self::InvalidShardNumber { .. }
-            | Self::InvalidShardNodes => ErrorCause::InvalidInput,
+            | Self::NoShardNodes
+            | Self::DuplicateShardNode { .. } => ErrorCause::InvalidInput,
             Self::TooManyProducts { max } => ErrorCause::LimitExceeded { limit: *max as u64 },
             Self::UnknownNode { node }
             | Self::UnknownNodeToRemove { node }
@@ -131,6 +136,7 @@ impl ChangeError {
             | Self::CannotRemoveLastNode { .. }
             | Self::NodeRemovalNotReady { .. }
             | Self::NoOtherNodeForShard { .. }
+            | Self::DepartingShardNode { .. }
             | Self::NoReplica { .. }
             | Self::ReplicaExists { .. }
             | Self::StaleBalancerPlan

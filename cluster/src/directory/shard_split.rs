@@ -54,13 +54,7 @@ impl Directory {
         if group != next || next > SHARDS_MAX {
             return Err(ChangeError::InvalidShardNumber { next });
         }
-        let mut distinct = nodes.clone();
-        distinct.sort_unstable();
-        distinct.dedup();
-        let is_active = |node: &u64| self.nodes.contains_key(node) && !self.departing_nodes.contains(node);
-        if nodes.is_empty() || distinct.len() != nodes.len() || !nodes.iter().all(is_active) {
-            return Err(ChangeError::InvalidShardNodes);
-        }
+        self.check_new_shard_nodes(&nodes)?;
         let moving_slots = |shard: &&ShardEntry| self.slots_of_shard(shard.group).count();
         let parent = match from {
             0 => self.shards.iter().rev().max_by_key(moving_slots).map_or(0, |shard| shard.group),
@@ -95,6 +89,25 @@ impl Directory {
             retry_on_nodes: Vec::new(),
         });
         self.record_manual_placement(group);
+        Ok(())
+    }
+
+    /// Checks that a new shard's nodes are distinct members of the cluster that are not leaving it.
+    fn check_new_shard_nodes(&self, nodes: &[u64]) -> Result<(), ChangeError> {
+        if nodes.is_empty() {
+            return Err(ChangeError::NoShardNodes);
+        }
+        for (index, &node) in nodes.iter().enumerate() {
+            if !self.nodes.contains_key(&node) {
+                return Err(ChangeError::UnknownTargetNode { node });
+            }
+            if self.departing_nodes.contains(&node) {
+                return Err(ChangeError::DepartingShardNode { node });
+            }
+            if nodes[..index].contains(&node) {
+                return Err(ChangeError::DuplicateShardNode { node });
+            }
+        }
         Ok(())
     }
 
@@ -158,5 +171,26 @@ mod tests {
             assert!(matches!(other, Err(ChangeError::SplitInProgress { group: 3 })));
         }
         assert_eq!(directory, started);
+    }
+
+    #[test]
+    fn rejected_split_names_the_node_and_the_reason() {
+        let entry =
+            |node: u64| NodeEntry { peer_address: format!("p:{node}"), client_address: format!("c:{node}") };
+        let mut directory = Directory::default();
+        let nodes = [(1, entry(1)), (2, entry(2))].into();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 1, replicas: 0 }).unwrap();
+        directory.departing_nodes.insert(2);
+        let before = directory.clone();
+        for (nodes, expected) in [
+            (vec![], "a shard needs at least one node"),
+            (vec![1, 9], "node 9: there is no such node"),
+            (vec![1, 2], "node 2 is leaving the cluster"),
+            (vec![1, 1], "node 1 is listed more than once"),
+        ] {
+            let message = directory.start_shard_split(2, nodes, 0).unwrap_err().to_string();
+            assert!(message.starts_with(expected), "{message}");
+        }
+        assert_eq!(directory, before);
     }
 }

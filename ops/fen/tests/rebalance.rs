@@ -232,6 +232,21 @@ async fn add_shard_with_a_shard_number_is_idempotent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn add_shard_warns_of_fewer_replicas_and_does_not_wait_for_an_unrelated_move() {
+    let mut cluster = ZonedCluster::start("2", "").await;
+    cluster.run("rebalance --pause");
+    cluster.run("add-node node-4.toml");
+    // A file in place of the shards' directory keeps node 4 from creating a replica, which stalls the move.
+    std::fs::write(cluster.nodes.directory().join("node-4/shards"), "").unwrap();
+    cluster.run("move-replica --group 2 --from 1 --to 4 --detach");
+    let output = cluster.run("add-shard --nodes 2 --from 1");
+    assert!(output.contains("warning: the new shard has fewer replicas (1) than shard 1 (3)"), "{output}");
+    assert!(output.contains("the new shard is serving"), "{output}");
+    assert!(!cluster.client.pending_cluster_changes().await.unwrap().is_empty());
+    cluster.pay().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn connection_from_before_the_first_split_reports_several_shards() {
     let cluster = ZonedCluster::start("1", "").await;
     let connection =
@@ -270,6 +285,13 @@ async fn stalled_split_can_be_cancelled_and_restarts_without_a_lost_node() {
     };
 
     start_split(&cluster, 2).await;
+    let without_replicas = cluster.nodes.endpoints(&[4]).join(",");
+    wait_until("a node without replicas reports the split as in progress", async || {
+        let output = cluster.nodes.run(&["cluster", "status", "--json", "--endpoint", &without_replicas]);
+        serde_json::from_slice::<Value>(&output.stdout)
+            .is_ok_and(|status| status["under_way"].as_array().is_some_and(|steps| !steps.is_empty()))
+    })
+    .await;
     assert!(cluster.run("cancel-split").contains("shard 1 keeps all its customers"));
     assert_eq!(cluster.client.rebalance_plan().await.unwrap().shards.len(), 1);
     cluster.pay().await;

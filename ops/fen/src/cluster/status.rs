@@ -114,11 +114,9 @@ pub(super) async fn fetch_status_and_health_findings(
     let (response, findings): (Vec<_>, NodeHealthFindings) = join_all(requests).await.into_iter().unzip();
     let mut overview = ClusterStatus::from_node_responses(reply, response);
     recheck_health(connection, &overview.reply.nodes, &mut overview.healths).await;
-    // No plan is available before bootstrap or while the cluster directory cannot commit, so do not make the
-    // user wait for one.
-    let is_bootstrapped = overview.reply.groups.iter().any(|group| group.group > 0);
+    // No plan is available while the cluster directory cannot commit, so do not make the user wait for one.
     let directory = overview.groups.iter().find(|group| group.group == 0);
-    if is_bootstrapped && directory.is_none_or(|directory| overview.can_commit(directory)) {
+    if directory.is_none_or(|directory| overview.can_commit(directory)) {
         overview.plan = client.pending_cluster_changes().await.unwrap_or_default();
     }
     overview.releases = client.node_versions().await.unwrap_or_default();
@@ -136,17 +134,19 @@ fn payment_availability_summary(overview: &ClusterStatus) -> String {
     if overview.reply.fence.is_some() {
         return "this site is fenced".to_owned();
     }
-    let shards = overview.groups.iter().filter(|group| group.group > 0);
+    let shards = overview.groups.iter().filter(|group| group.group > 0 && !overview.is_being_created(group));
     let (paying, stopped): (Vec<_>, Vec<_>) = shards.partition(|group| overview.can_commit(group));
     let names: Vec<String> = stopped.iter().map(|group| group_display_name(group.group)).collect();
     let split = overview.reply.split.as_ref().filter(|split| split.blocks_customers);
-    match (&paying[..], &stopped[..]) {
-        (_, []) => split.map_or_else(
-            || "customers can pay".to_owned(),
-            |split| format!("some customers of {} cannot pay", group_display_name(split.parent)),
-        ),
-        ([], _) => "CUSTOMERS CANNOT PAY".to_owned(),
-        _ => format!("customers of {} cannot pay", names.join(", ")),
+    let blocked = split
+        .filter(|split| stopped.iter().all(|group| group.group != split.parent))
+        .map(|split| format!("some customers of {} cannot pay", group_display_name(split.parent)));
+    match (&paying[..], &stopped[..], blocked) {
+        ([], [], _) => "the state of the shards is unknown".to_owned(),
+        ([], _, _) => "CUSTOMERS CANNOT PAY".to_owned(),
+        (_, [], blocked) => blocked.unwrap_or_else(|| "customers can pay".to_owned()),
+        (_, _, None) => format!("customers of {} cannot pay", names.join(", ")),
+        (_, _, Some(blocked)) => format!("customers of {} cannot pay; {blocked}", names.join(", ")),
     }
 }
 
@@ -289,5 +289,25 @@ mod tests {
         };
         assert!(verdict(false).ends_with("all is well"));
         assert!(verdict(true).contains("some customers of shard 1 cannot pay"));
+    }
+
+    #[test]
+    fn status_summary_ignores_a_shard_that_is_being_created() {
+        let summary = |blocks_customers, leaders: &[u64]| {
+            let split = Some(wire::ShardSplitStatus { shard: 3, parent: 1, blocks_customers });
+            let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
+            let groups = (1..)
+                .zip(leaders)
+                .map(|(group, leader)| wire::RaftGroupStatus { group, leader: *leader, ..Default::default() })
+                .collect();
+            payment_availability_summary(&ClusterStatus { reply, groups, ..ClusterStatus::default() })
+        };
+        assert_eq!(summary(false, &[1, 1, 0]), "customers can pay");
+        assert_eq!(summary(true, &[1, 1, 0]), "some customers of shard 1 cannot pay");
+        assert_eq!(
+            summary(true, &[1, 0, 0]),
+            "customers of shard 2 cannot pay; some customers of shard 1 cannot pay"
+        );
+        assert_eq!(summary(false, &[]), "the state of the shards is unknown");
     }
 }

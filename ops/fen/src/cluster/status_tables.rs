@@ -19,6 +19,12 @@ pub(super) fn rpo_ms(status: &ClusterStatus, group: u32) -> Option<u64> {
 }
 
 fn format_quorum(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> String {
+    if status.is_being_created(group) && !status.can_commit(group) {
+        return "being created".to_owned();
+    }
+    if group.voters.is_empty() {
+        return String::from(if status.can_commit(group) { "unknown" } else { "LOST" });
+    }
     let (voters, healthy) = (group.voters.len(), status.healthy_voter_count(group));
     let state = match healthy.checked_sub(voters / 2 + 1) {
         None => "LOST",
@@ -30,6 +36,9 @@ fn format_quorum(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Strin
 }
 
 fn format_replicas(group: &wire::RaftGroupStatus) -> String {
+    if group.voters.is_empty() && group.learners.is_empty() {
+        return "unknown".to_owned();
+    }
     let voters = format!("voters {:?}", group.voters);
     if group.learners.is_empty() { voters } else { format!("{voters}, learners {:?}", group.learners) }
 }
@@ -152,6 +161,7 @@ mod tests {
                 group(1, 1, &[1, 2, 3], lags),
                 group(2, 0, &[1, 3, 4], Vec::new()),
                 group(3, 0, &[1, 2, 5], Vec::new()),
+                wire::RaftGroupStatus { group: 4, ..Default::default() },
             ],
             silent: vec![(3, String::new()), (4, String::new())],
             healths: vec![wire::HealthReply { node: 1, archives, ..Default::default() }],
@@ -162,6 +172,7 @@ mod tests {
             "shard 1 node 1 2/3 at risk voters [1, 2, 3] 2 0 2048 3 s node 3 lags by 1,200",
             "shard 2 no leader 1/3 LOST voters [1, 3, 4] 2 0 2048 - -",
             "shard 3 no leader 3/3 STALLED voters [1, 2, 5] 2 0 2048 - -",
+            "shard 4 no leader LOST unknown 0 0 0 - -",
         ];
         assert_eq!(normalized_table_rows(&format_group_table(&status)), expected);
         assert_eq!(
