@@ -4,9 +4,10 @@
 //! becomes a voter only once it has as many keys as the leader. A key that a quorum lacks is therefore gone: it
 //! was destroyed, or the cluster was restored without it.
 
-use super::key_ring::{KeyRef, StoredKey};
+use super::key_ring::{KeyRef, KeyRing, StoredKey};
 use super::protocol::{self, KeyRequest};
 use super::{key_archive, replicates_customer_records, run_blocking};
+use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::NodeContext;
@@ -15,6 +16,7 @@ use crate::peer_request::PeerRequest;
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of_customer};
 use bytes::Bytes;
 use fen_api::ErrorCause;
+use fen_book::home::Slot;
 use fen_customers::SealedEntry;
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -28,6 +30,28 @@ use std::sync::Arc;
 
 /// The maximum number of keys in one message.
 pub(super) const KEYS_PER_MESSAGE_MAX: usize = 1_000;
+
+/// Returns whether a shard serves a slot, or will once the split that creates it completes.
+///
+/// During a split, both shards also have records of the other's slots. No erasure reaches those records, so they
+/// can name keys that were destroyed.
+pub(super) fn needs_keys_of_slot(directory: &Directory, group: GroupId, slot: Slot) -> bool {
+    if directory.active_split().is_some_and(|split| split.new_shard.group == group.0) {
+        directory.is_slot_moving(slot)
+    } else {
+        directory.shard_of_slot(slot) == Some(group)
+    }
+}
+
+fn missing_key_count(
+    ring: &KeyRing,
+    records: &CustomerRecords,
+    directory: &Directory,
+    group: GroupId,
+) -> usize {
+    let slots = records.occupied_slots().filter(|slot| needs_keys_of_slot(directory, group, *slot));
+    slots.map(|slot| ring.missing_keys(records, slot).len()).sum()
+}
 
 impl NodeContext {
     pub(super) async fn serve_key_request(&self, request: KeyRequest) -> Result<Bytes, ServeError> {
@@ -87,10 +111,10 @@ impl NodeContext {
 
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {
         let records = self.read_local_replica_records(group).await?.records;
-        let counting = self.customer_record_state.run_with_key_ring(move |ring| {
-            Ok(records.occupied_slots().map(|slot| ring.missing_keys(&records, slot).len()).sum())
-        });
-        counting.await
+        let directory = self.shard_router.directory();
+        self.customer_record_state
+            .run_with_key_ring(move |ring| Ok(missing_key_count(ring, &records, &directory, group)))
+            .await
     }
 
     /// Returns the nodes that have a replica of a shard or are about to get one.
@@ -287,5 +311,52 @@ impl ShardRouter {
             }
         }
         .boxed()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+    use super::*;
+    use crate::directory::{DirectoryChange, NodeEntry};
+    use crate::shard::customer_records::{CustomerRecordsCommand, EncryptedCustomerRecord, RecordWrite};
+
+    #[test]
+    fn new_shard_needs_only_the_keys_of_moving_customers() {
+        let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
+        let mut directory = Directory::default();
+        directory
+            .apply_change(DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 1, replicas: 0 })
+            .unwrap();
+        directory.apply_change(DirectoryChange::AddShard { group: 2, nodes: vec![1], from: 1 }).unwrap();
+        let [staying, moving] = [false, true].map(|moves| {
+            let customer =
+                (1..100).find(|customer| directory.is_slot_moving(slot_of_customer(*customer)) == moves);
+            let record = CustomerRecordId::for_customer_details(customer.unwrap());
+            StoredKey { record, first_record_version: 1, key: [1; 32] }
+        });
+        let writes = [staying, moving].map(|key| {
+            let record = EncryptedCustomerRecord {
+                version: 1,
+                key_id: key.id(),
+                ciphertext: Bytes::from_static(b"a"),
+                ..EncryptedCustomerRecord::default()
+            };
+            RecordWrite { id: key.record, expected_version: 0, record }
+        });
+        let mut records = CustomerRecords::default();
+        let command =
+            CustomerRecordsCommand { idempotency_key: 1, completes_migration: true, writes: writes.into() };
+        assert!(records.apply(command));
+
+        let dir = tempfile::tempdir().unwrap();
+        let mut ring = KeyRing::load(dir.path()).unwrap();
+        let missing_by_shard = |ring: &KeyRing| {
+            [1, 2].map(|group| missing_key_count(ring, &records, &directory, GroupId(group)))
+        };
+        assert_eq!(missing_by_shard(&ring), [2, 1]);
+        ring.insert(vec![moving]).unwrap();
+        assert_eq!(missing_by_shard(&ring), [1, 0], "the parent may have erased the customer who stays");
     }
 }

@@ -6,6 +6,7 @@
 //! them here.
 
 use super::key_archive::{ArchiveSource, ArchivedKeys, KEY_FILES_PER_SHARD, key_file_number};
+use super::key_exchange::needs_keys_of_slot;
 use super::key_ring::{KeyRef, StoredKey};
 use super::protocol::CustomerLeaderRequest;
 use super::{replicates_customer_records, run_blocking};
@@ -94,6 +95,8 @@ impl KeySyncBacklog {
     }
 
     async fn fetch_missing_keys(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
+        let directory = context.shard_router.directory();
+        self.slots_missing_keys.retain(|slot| needs_keys_of_slot(&directory, group, *slot));
         if self.slots_missing_keys.is_empty() || self.next_fetch_at.is_some_and(|time| Instant::now() < time)
         {
             return Ok(());

@@ -110,9 +110,11 @@ impl NodeContext {
     ) -> Result<(), ServeError> {
         let is_leader =
             self.shard_router.proposer(group).is_some_and(|proposer| proposer.group().status().is_leader);
+        // A shard that a split is creating has records of customers who stay. Indexing would fetch their keys.
+        let is_serving = self.shard_router.directory().slot_count(group) > 0;
         let state = self.customer_record_state.leader_state(group);
         let mut index = state.name_index.lock().await;
-        if is_leader {
+        if is_leader && is_serving {
             return index.refresh(self, group, records).await;
         }
         let dropped = std::mem::take(&mut *index);
