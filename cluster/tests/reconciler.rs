@@ -6,6 +6,7 @@
 use crate::test_cluster;
 
 use bytes::Bytes;
+use fen_api::{Client, ClientOptions};
 use fen_book::CreateTransferStatus;
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::directory::{Directory, DirectoryChange};
@@ -18,7 +19,7 @@ use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use test_cluster::{BANK, TestCluster, customer, pay, post};
+use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
@@ -153,4 +154,33 @@ async fn split_restarts_if_its_copy_lacks_the_release() {
 #[tokio::test(flavor = "multi_thread")]
 async fn split_is_cancelled_if_the_parent_lacks_the_release_too() {
     assert_split_ends_with_shards(start_split_from_outdated_copy().await, &[1]).await;
+}
+
+/// A removed node's directory is frozen, so it would route by the slots from before a later split.
+#[tokio::test(flavor = "multi_thread")]
+async fn removed_node_rejects_ledger_calls_and_clients_fail_over() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let endpoints = [2, 0, 1].map(|index| test_cluster.configs[index].client_address.to_string());
+    let operator = Client::new(&endpoints[..1], CLIENT_OPTIONS).unwrap();
+    operator.remove_node(3).await.unwrap();
+    await_directory(router(&test_cluster, 0), |directory| !directory.nodes.contains_key(&3)).await;
+
+    let options = ClientOptions::new(Duration::from_secs(1), Duration::from_secs(1), None);
+    let client = Client::new(&endpoints[..1], options).unwrap();
+    let rejected = async {
+        while !client
+            .lookup_accounts(&[BANK])
+            .await
+            .is_err_and(|error| error.to_string().contains("has left it"))
+        {
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(TIMEOUT, rejected).await.expect("the removed node rejects ledger calls");
+    operator.status().await.unwrap();
+
+    let client = Client::new(&endpoints, CLIENT_OPTIONS).unwrap();
+    assert_eq!(post(&client, pay(1, BANK, customer(1), 100)).await, CreateTransferStatus::Created);
+    assert_eq!(test_cluster.balance(customer(1)).await, 100);
 }

@@ -28,7 +28,7 @@ use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::node_reports::EventKind;
 use fen_api::{
-    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, ErrorCause, FAIL_FAST_METADATA_KEY,
+    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, FAIL_FAST_METADATA_KEY,
     MERGED_BATCH_METADATA_KEY, RETRIED_METADATA_KEY,
 };
 use fen_net::CertificateId;
@@ -216,10 +216,7 @@ pub(crate) async fn authorise_and_forward_call(
         }
         CallAccess::Unrestricted | CallAccess::DependsOnRequestBody | CallAccess::UnknownCall => Ok(()),
     };
-    let decision = decision.and_then(|()| {
-        let reason = sites::site_rejection_reason(&context, &call);
-        reason.map_or(Ok(()), |reason| Err(ServeError::forbidden(ErrorCause::ReadOnlySite, reason)))
-    });
+    let decision = decision.and_then(|()| sites::check_call_is_served(&context, &call));
     let mut response = match decision {
         Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
         Err(error) => denial_response(headers, error),

@@ -1,11 +1,11 @@
-//! Operator commands for a two-site deployment, and the calls that a fenced site still serves after a
-//! failover.
+//! Operator commands for a two-site deployment, and the calls that a fenced site or a removed node still
+//! serves.
 
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
 use crate::directory::{DirectoryChange, SiteChange, SiteFence};
 use crate::error::ServeError;
-use crate::node::NodeContext;
+use crate::node::{NodeContext, readiness};
 use crate::shard::caller::Caller;
 use axum::http::HeaderValue;
 use axum::response::Response;
@@ -28,13 +28,22 @@ fn is_served_when_fenced(call: &str) -> bool {
         || ["/metrics", "/healthz", "/readyz"].contains(&call)
 }
 
-/// Returns the reason why this site rejects a call, if it does.
-pub(super) fn site_rejection_reason(context: &NodeContext, call: &str) -> Option<String> {
-    context
-        .shard_router
-        .site_fence()
-        .filter(|_| !is_served_when_fenced(call))
-        .map(|fence| fence.rejection_message())
+/// Returns whether a node that has left the cluster serves this call. Its directory is frozen, so it serves nothing
+/// that needs the current list of shards. `fen cluster remove-node` can wait through it.
+fn is_served_after_departure(call: &str) -> bool {
+    is_served_when_fenced(call)
+        && !["Cluster/Verify", "Cluster/VerifyLoans", "Cluster/BeginBackup"].contains(&call)
+}
+
+/// Rejects a call that this site or this node does not serve.
+pub(super) fn check_call_is_served(context: &NodeContext, call: &str) -> Result<(), ServeError> {
+    if let Some(fence) = context.shard_router.site_fence().filter(|_| !is_served_when_fenced(call)) {
+        return Err(ServeError::forbidden(ErrorCause::ReadOnlySite, fence.rejection_message()));
+    }
+    if !is_served_after_departure(call) && readiness::has_departed(context) {
+        return Err(ServeError::not_ready(readiness::DEPARTURE_REASON));
+    }
+    Ok(())
 }
 
 /// Adds a standby site's replication lag to the staleness header of a response.

@@ -7,11 +7,31 @@ use super::NodeContext;
 use super::router::ShardRouter;
 use crate::join::join_all;
 use fen_api::cluster_status::group_display_name;
-use fen_raft::GroupId;
+use fen_net::NodeId;
+use fen_raft::{GroupId, GroupStatus};
 use std::time::Duration;
 
 /// How long a replica may take to apply what its leader has committed.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The reason that a node gives from the start of its removal.
+pub(crate) const DEPARTURE_REASON: &str = "this node is leaving the cluster, or has left it";
+
+/// Whether this node is being removed, or was removed, and takes part in no shard.
+///
+/// The node leaves the directory's group first, so its directory shows neither the moves of its replicas nor the end of
+/// the removal. Only the replicas themselves show whether they have been handed over.
+pub(crate) fn has_departed(context: &NodeContext) -> bool {
+    let (router, node) = (&context.shard_router, context.node_id);
+    router.directory().departing_nodes.contains(&node.0)
+        && !router.proposers().iter().any(|proposer| is_active_voter(&proposer.group().status(), node))
+}
+
+/// Whether a replica has a leader and remains a voter. The joint configuration may be the last entry that a removed
+/// voter receives.
+fn is_active_voter(status: &GroupStatus, node: NodeId) -> bool {
+    status.leader.is_some() && status.next_voters.as_ref().unwrap_or(&status.voters).contains(&node)
+}
 
 /// The reasons why the node is not ready; empty if it is.
 pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
@@ -23,7 +43,7 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
         reasons.push("this node was removed from the cluster: stop it".to_owned());
     } else if directory.departing_nodes.contains(&node) {
         // A removed node stops receiving the directory's log before the entry that completes its removal.
-        reasons.push("this node is leaving the cluster, or has left it".to_owned());
+        reasons.push(DEPARTURE_REASON.to_owned());
     }
     reasons.extend(context.shard_router.site_fence().map(|fence| fence.rejection_message()));
     let health = context.probe_health().await;
