@@ -145,6 +145,19 @@ pub struct DailyLimitResponse {
     /// The generation of the reservation that the command made or took over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub generation: Option<u64>,
+    /// The generation that the reservation had before the command took it over.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub replaced_generation: Option<u64>,
+}
+
+impl DailyLimitResponse {
+    /// Returns whether another attempt may share the reservation that was taken over. `own_generation` is the one that
+    /// this attempt received earlier.
+    pub fn may_be_shared(&self, own_generation: Option<u64>) -> bool {
+        // Attempts that precede the upgrade to generations cannot be distinguished.
+        let spans_upgrade = own_generation.is_none() && self.generation.is_some();
+        spans_upgrade || self.replaced_generation != own_generation
+    }
 }
 
 /// A command whose amounts were reserved against a person's daily limit.
@@ -213,18 +226,24 @@ impl DailyLimitUsageByPerson {
             daily_totals: local_totals(person),
             recent_reservations: Vec::new(),
         });
-        let (outcome, generation) = match order {
+        let (outcome, generation, replaced_generation) = match order {
             DailyLimitCommand::ReserveAmounts { command, expected_totals, amounts, .. } => {
                 let next = assigns_generations.then_some(self.last_generation.unwrap_or(0) + 1);
+                let replaced = person_day.open_reservation(&command).and_then(|open| open.generation);
                 let outcome = person_day.reserve_amounts(command, next, &expected_totals, &amounts);
-                (outcome, next.filter(|_| outcome != DailyLimitOutcome::TotalsChanged))
+                (outcome, next.filter(|_| outcome != DailyLimitOutcome::TotalsChanged), replaced)
             }
             DailyLimitCommand::ReturnUnusedAmounts { command, amounts, generation, .. } => {
-                (person_day.release_reserved_amounts(&command, generation, &amounts), None)
+                (person_day.release_reserved_amounts(&command, generation, &amounts), None, None)
             }
         };
         self.last_generation = generation.or(self.last_generation);
-        DailyLimitResponse { outcome, daily_totals: person_day.daily_totals.clone(), generation }
+        DailyLimitResponse {
+            outcome,
+            daily_totals: person_day.daily_totals.clone(),
+            generation,
+            replaced_generation,
+        }
     }
 }
 
@@ -409,6 +428,42 @@ mod tests {
             assert_eq!(totals_after(&mut sums, retry_day, first), sample_paid_totals(100));
             assert_eq!(totals_after(&mut sums, retry_day, retry), []);
         }
+    }
+
+    fn reserve_for(
+        sums: &mut DailyLimitUsageByPerson,
+        person: &str,
+        assigns_generations: bool,
+    ) -> DailyLimitResponse {
+        let reserve = DailyLimitCommand::ReserveAmounts {
+            person: person.parse().unwrap(),
+            command: "a".to_owned(),
+            expected_totals: Vec::new(),
+            amounts: sample_paid_totals(100),
+        };
+        sums.apply(1, reserve, assigns_generations, |_| Vec::new())
+    }
+
+    #[test]
+    fn only_another_attempt_of_the_command_shares_its_reservation() {
+        for (intervening_person, is_shared) in [("wang", false), ("li", true)] {
+            let mut sums = DailyLimitUsageByPerson::default();
+            let first = reserve_for(&mut sums, "li", true);
+            reserve_for(&mut sums, intervening_person, true);
+            let second = reserve_for(&mut sums, "li", true);
+            assert_eq!(second.outcome, DailyLimitOutcome::AlreadyApplied);
+            assert_eq!(second.may_be_shared(first.generation), is_shared, "{intervening_person}");
+        }
+    }
+
+    #[test]
+    fn reservation_without_a_generation_counts_as_shared_after_the_upgrade() {
+        let mut sums = DailyLimitUsageByPerson::default();
+        let first = reserve_for(&mut sums, "li", false);
+        let second = reserve_for(&mut sums, "li", false);
+        assert!(!second.may_be_shared(first.generation));
+        assert!(!serde_json::to_string(&second).unwrap().contains("generation"));
+        assert!(reserve_for(&mut sums, "li", true).may_be_shared(first.generation));
     }
 
     #[test]

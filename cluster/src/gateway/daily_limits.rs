@@ -163,7 +163,7 @@ impl Gateway {
                 continue;
             }
             let reserve = reserve_command(&allowed, &cached_totals);
-            let DailyLimitResponse { outcome, daily_totals, generation } =
+            let DailyLimitResponse { outcome, daily_totals, generation, .. } =
                 self.submit_daily_limit_command(totals_shard, &reserve, call).await?;
             allowed.totals_before = std::mem::replace(&mut *cached_totals, daily_totals);
             if outcome != DailyLimitOutcome::TotalsChanged {
@@ -208,8 +208,7 @@ impl Gateway {
             match reply.outcome {
                 DailyLimitOutcome::TotalsChanged => totals = reply.daily_totals,
                 DailyLimitOutcome::AlreadyApplied => {
-                    // After a gap in the generations, another attempt may share the reservation.
-                    allowed.is_retry |= reply.generation != allowed.generation.map(|own| own + 1);
+                    allowed.is_retry |= reply.may_be_shared(allowed.generation);
                     allowed.generation = reply.generation;
                     return Ok(());
                 }
