@@ -50,13 +50,18 @@ impl From<ClientError> for ConnectionError {
 }
 
 impl From<CodedError> for ConnectionError {
-    fn from(CodedError { code, cause, error, .. }: CodedError) -> Self {
+    fn from(CodedError { code, cause, is_outcome_unknown, error }: CodedError) -> Self {
         match error {
-            ClientError::Refused(message) => Self::Rejected(RejectedRequest { code, cause, message }),
-            ClientError::Setup(reason) => Self::InvalidConfig(reason),
-            ClientError::NoRoom(_) => {
-                Self::DiskFull(RejectedRequest { code, cause, message: error.to_string() })
+            ClientError::Refused(message) => {
+                Self::Rejected(RejectedRequest { code, cause, message, is_outcome_unknown })
             }
+            ClientError::Setup(reason) => Self::InvalidConfig(reason),
+            ClientError::NoRoom(_) => Self::DiskFull(RejectedRequest {
+                code,
+                cause,
+                message: error.to_string(),
+                is_outcome_unknown,
+            }),
             ClientError::Unreachable { ref endpoints, seconds, ref last } => Self::Unavailable {
                 code,
                 cause,

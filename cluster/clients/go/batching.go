@@ -139,7 +139,7 @@ func (b *batcher) merge(batch []*queuedCall, finished chan struct{}) {
 		b.submitter.transport.pauseMerging(mergePause)
 	}
 	for _, queued := range live {
-		queued.wasRetried = attempt.wasRetried || err != nil
+		queued.wasRetried = attempt.wasRetried || err != nil && !isDefiniteRejection(err)
 		if count := len(queued.records) / recordBytes; err == nil {
 			queued.results, results = results[:count:count], results[count:]
 		}

@@ -10,7 +10,11 @@ type Unreachable struct{ reason string }
 
 func (err *Unreachable) Error() string { return err.reason }
 
-// RequestError reports that the request was rejected as a whole.
+// unknownOutcomeSuffix ends the reason of a rejection that follows a possible execution. Nodes use the same text.
+const unknownOutcomeSuffix = "; the outcome is unknown, because the request may already have been executed " +
+	"in whole or in part: retry it with the same ids"
+
+// RequestError reports that the request was rejected as a whole. Nothing was applied, unless OutcomeUnknown is set.
 type RequestError struct {
 	// Status is the HTTP status: 400 for an invalid request, 401 or 403 for missing permission, 507 for a full disk.
 	Status int `json:"-"`
@@ -23,6 +27,15 @@ type RequestError struct {
 	ProposalID *int64 `json:"proposal"`
 	// ErrorCause is why the request failed, such as missing_role with its fields. It is nil if the node sent no valid cause.
 	ErrorCause *ErrorCause `json:"cause,omitempty"`
+	// OutcomeUnknown is whether the request may have been applied in whole or in part. If so, resolve the cause and retry with the same ids.
+	OutcomeUnknown bool `json:"-"`
+}
+
+// markOutcomeUnknown marks a rejection as a node does if the request may have been executed.
+func (err *RequestError) markOutcomeUnknown() {
+	if !err.OutcomeUnknown && err.ProposalID == nil {
+		err.OutcomeUnknown, err.Reason = true, err.Reason+unknownOutcomeSuffix
+	}
 }
 
 func (err *RequestError) Error() string {

@@ -193,15 +193,19 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 		if ctx.Err() != nil {
 			break
 		}
+		var rejection *RequestError
+		isRejection := errors.As(err, &rejection)
 		if permanent := permanentError(address, err); permanent != nil {
+			if isRejection && state.wasRetried && req.method != http.MethodGet {
+				rejection.markOutcomeUnknown()
+			}
 			return nil, permanent
 		}
 		var network *net.OpError
 		if !errors.As(err, &network) || network.Op != "dial" {
 			state.wasRetried = true
 		}
-		var rejection *RequestError
-		if errors.As(err, &rejection) && rejection.Code == ErrorCodeShardUnavailable {
+		if isRejection && rejection.Code == ErrorCodeShardUnavailable {
 			t.pauseMerging(outageMergePause)
 		}
 		if milliseconds, err := strconv.Atoi(header.Get("Fen-Retry-Ms")); err == nil {
@@ -285,7 +289,7 @@ func (t *transport) exchange(ctx context.Context, address string, req request, s
 		t.followHint(leader)
 	}
 	if response.StatusCode != http.StatusOK {
-		return response.Header, nil, requestError(response.StatusCode, body)
+		return response.Header, nil, requestError(response, body)
 	}
 	return response.Header, body, nil
 }
@@ -340,7 +344,7 @@ func (t *transport) lines(ctx context.Context, picker *nodePicker, path string, 
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
 		body, _ := io.ReadAll(response.Body)
-		return false, requestError(response.StatusCode, body)
+		return false, requestError(response, body)
 	}
 	picker.succeeded()
 	lines := bufio.NewScanner(&watchedReader{response.Body, silence})
@@ -457,9 +461,7 @@ func permanentError(address string, err error) error {
 	var network *net.OpError
 	switch {
 	case errors.As(err, &rejection):
-		// A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown.
-		switch rejection.Status {
-		case 429, 500, 502, 503, 504:
+		if isRetryable(rejection.Status) {
 			return nil
 		}
 		return rejection
@@ -474,7 +476,23 @@ func permanentError(address string, err error) error {
 	return nil
 }
 
-func requestError(status int, body []byte) *RequestError {
+func isRetryable(status int) bool {
+	// A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown.
+	switch status {
+	case 429, 500, 502, 503, 504:
+		return true
+	}
+	return false
+}
+
+// isDefiniteRejection reports whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution.
+func isDefiniteRejection(err error) bool {
+	var rejection *RequestError
+	return errors.As(err, &rejection) && rejection.Code != "" && !isRetryable(rejection.Status) && !rejection.OutcomeUnknown
+}
+
+func requestError(failed *http.Response, body []byte) *RequestError {
+	status := failed.StatusCode
 	var response struct {
 		Error struct {
 			RequestError
@@ -486,6 +504,7 @@ func requestError(status int, body []byte) *RequestError {
 		response.Error.Reason = fmt.Sprintf("status %d: %.200s", status, body)
 	}
 	response.Error.Status = status
+	response.Error.OutcomeUnknown = failed.Header.Get("Fen-Outcome-Unknown") != ""
 	var cause ErrorCause
 	if json.Unmarshal(response.Error.Cause, &cause) == nil && cause.Name != "" {
 		response.Error.ErrorCause = &cause

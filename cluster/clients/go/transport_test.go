@@ -2,6 +2,7 @@ package fen
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,6 +11,13 @@ import (
 	"strings"
 	"testing"
 	"time"
+)
+
+const (
+	// The node responds with 507.
+	full = ErrorCodeDiskFull
+	// Like full, but with Fen-Outcome-Unknown.
+	marked ErrorCode = "marked"
 )
 
 // mockNode replaces a client's HTTP transport and its clocks. It responds to transfers with 503 and the next code in errors, and accepts
@@ -46,7 +54,17 @@ func (node *mockNode) RoundTrip(request *http.Request) (*http.Response, error) {
 		if len(node.errors) > 0 {
 			status, body = http.StatusServiceUnavailable, fmt.Sprintf(`{"error": {"reason": "mock", "code": %q}}`, node.errors[0])
 			header.Set("Fen-Retry-Ms", strconv.Itoa(node.retryDelayMs))
+			code := node.errors[0]
 			node.errors = node.errors[1:]
+			switch code {
+			case drop:
+				return nil, io.ErrUnexpectedEOF
+			case marked:
+				header.Set("Fen-Outcome-Unknown", "true")
+				fallthrough
+			case full:
+				status, body = http.StatusInsufficientStorage, `{"error": {"reason": "mock", "code": "disk_full"}}`
+			}
 		}
 	}
 	return &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(body))}, nil
@@ -132,6 +150,33 @@ func TestRetriesBackOffExponentiallyFromTheDelayThatTheNodeRequests(t *testing.T
 		node.pay(rejections...)
 		if !reflect.DeepEqual(node.backoffsMs, expected) {
 			t.Errorf("backoffs with Fen-Retry-Ms %d: got %v, want %v", retryDelayMs, node.backoffsMs, expected)
+		}
+	}
+}
+
+func TestRejectionHasAnUnknownOutcomeOnlyAfterAPossibleExecution(t *testing.T) {
+	for _, codes := range [][]ErrorCode{{full}, {marked}, {drop, full}, {ErrorCodeOverloaded, full}} {
+		node := newMockNode(t)
+		node.errors = codes
+		_, err := node.client.CreateTransfers(context.Background(), []Transfer{{ID: ToID(1)}})
+		var rejection *RequestError
+		if !errors.As(err, &rejection) || rejection.Code != full || rejection.OutcomeUnknown != (codes[0] != full) {
+			t.Errorf("%v: got %#v", codes, err)
+		} else if strings.HasSuffix(err.Error(), "with the same ids") != (len(codes) > 1) {
+			t.Errorf("%v: got the message %q", codes, err)
+		}
+	}
+}
+
+func TestEachMergedCallInheritsAnUnknownOutcome(t *testing.T) {
+	for _, code := range []ErrorCode{full, marked, drop} {
+		node, calls := newMockNode(t), []*queuedCall{sampleQueuedCall(), sampleQueuedCall()}
+		node.errors = []ErrorCode{code}
+		node.client.batcher.merge(calls, make(chan struct{}))
+		for _, queued := range calls {
+			if queued.wasRetried != (code != full) {
+				t.Errorf("%s: wasRetried is %v", code, queued.wasRetried)
+			}
 		}
 	}
 }

@@ -94,7 +94,9 @@ func read[T any](ctx context.Context, client *Client, route route, args invocati
 	var refused *Refused
 	var rejection *RequestError
 	if call.wasRetried && route.isNotIdempotent && (errors.As(err, &refused) || errors.As(err, &rejection) && rejection.ProposalID == nil) {
-		err = &Unreachable{"the outcome is unknown: a response was lost, and the retry was rejected: " + err.Error()}
+		// The suffix recommends a retry, which is not safe here.
+		reason := strings.TrimSuffix(err.Error(), unknownOutcomeSuffix)
+		err = &Unreachable{"the outcome is unknown: a response was lost, and the retry was rejected: " + reason}
 	}
 	return result, err
 }

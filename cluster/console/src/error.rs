@@ -28,6 +28,8 @@ enum RemedyHint {
     CorrectInput,
     /// Retry. The operation was executed at most once.
     Retry,
+    /// Check whether the operation took effect before entering it again.
+    CheckOutcome,
     /// Go to another page.
     GoToOtherPage,
     /// Reload the page.
@@ -90,11 +92,14 @@ impl Error {
         }
     }
 
-    fn from_rejected_request(RejectedRequest { code, message, .. }: RejectedRequest) -> Self {
+    fn from_rejected_request(rejected: RejectedRequest) -> Self {
+        let RejectedRequest { code, message, is_outcome_unknown, .. } = rejected;
         if code == ErrorCode::PermissionDenied {
             return Self::forbidden(message);
         }
-        Self { pending_proposal_id: code.pending_proposal_id(), ..Self::bad_request(message) }
+        let remedy_hint =
+            if is_outcome_unknown { RemedyHint::CheckOutcome } else { RemedyHint::CorrectInput };
+        Self { pending_proposal_id: code.pending_proposal_id(), remedy_hint, ..Self::bad_request(message) }
     }
 
     /// Returns the id of the proposal that the request was stored as, if any.
@@ -128,6 +133,7 @@ impl RemedyHint {
         match self {
             Self::CorrectInput => text.hint_correct,
             Self::Retry => text.hint_retry,
+            Self::CheckOutcome => text.hint_check_outcome,
             Self::GoToOtherPage => text.hint_check_address,
             Self::Reload => text.hint_reload,
             Self::ObtainRequiredRole => text.hint_grants,
@@ -168,6 +174,18 @@ impl From<ClientError> for Error {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn rejection_with_an_unknown_outcome_does_not_claim_that_nothing_changed() {
+        for (is_outcome_unknown, hint) in
+            [(false, RemedyHint::CorrectInput), (true, RemedyHint::CheckOutcome)]
+        {
+            let (code, message) = (ErrorCode::InvalidRequest, "detail".to_owned());
+            let rejected = RejectedRequest { code, cause: None, message, is_outcome_unknown };
+            let error = Error::from(ConnectionError::Rejected(rejected));
+            assert_eq!((error.http_status, error.remedy_hint), (StatusCode::BAD_REQUEST, hint));
+        }
+    }
 
     #[test]
     fn full_disk_and_timeout_suggest_a_retry_whatever_the_message() {

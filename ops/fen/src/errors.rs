@@ -123,11 +123,13 @@ impl From<ConnectionError> for Failure {
         let failure = match error {
             ConnectionError::Rejected(rejected) => {
                 Self::rejected(i18n::render_rejected_request(rejected.code.name(), &rejected.message))
+                    .with_unknown_outcome(rejected.is_outcome_unknown)
             }
             ConnectionError::InvalidCursor(reason) => Self::usage(format!("--after: {reason}"))
                 .with_help(text!("cli-common-pass-cursor-that-previous-page-printed")),
             ConnectionError::InvalidConfig(reason) => Self::usage(reason),
-            ConnectionError::DiskFull(rejected) => crate::connect::disk_full_failure(rejected.message),
+            ConnectionError::DiskFull(rejected) => crate::connect::disk_full_failure(rejected.message)
+                .with_unknown_outcome(rejected.is_outcome_unknown),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
             ConnectionError::Unavailable { tried_addresses, elapsed_seconds, last_error, .. } => {
                 let message = translate!(

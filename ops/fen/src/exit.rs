@@ -54,8 +54,8 @@ const COMMANDS_WITH_ONLY_LEDGER_ARGS: [&str; 10] = [
 enum WriteOutcome {
     /// The write may have taken effect. The arguments, if any, make a retry idempotent.
     Unknown { retry_arguments: Option<Box<str>> },
-    /// The request was rejected as a whole, but an earlier attempt of the client may have taken effect. Only the
-    /// message says whether there was one.
+    /// The request was rejected as a whole, and no possible execution was reported. Nodes of release 0.3.0 and
+    /// earlier never report one.
     LastAttemptRejected { retry_arguments: Box<str> },
     /// The write took effect, and a later step failed.
     Succeeded,
@@ -150,10 +150,19 @@ impl Failure {
         Self { error_code, rejection_status: Some(status.into()), ..self }
     }
 
+    /// Records whether a rejected request may have been executed in whole or in part.
+    #[must_use]
+    pub(crate) fn with_unknown_outcome(self, is_outcome_unknown: bool) -> Self {
+        let outcome = is_outcome_unknown.then_some(WriteOutcome::Unknown { retry_arguments: None });
+        Self { write_outcome: outcome.map(Box::new), ..self }
+    }
+
     /// Marks the failure of a write that was sent. If the write may have taken effect, the failure reports the
     /// arguments, if any, that make a retry idempotent.
     #[must_use]
     pub(crate) fn after_sending(self, retry_arguments: Option<&str>) -> Self {
+        let is_reported_as_unknown =
+            matches!(self.write_outcome.as_deref(), Some(WriteOutcome::Unknown { .. }));
         let is_unknown = match self.error_code {
             Some(ErrorCode::DiskFull | ErrorCode::InvalidRequest) => false,
             Some(ErrorCode::Unavailable) => true,
@@ -163,7 +172,7 @@ impl Failure {
         let is_request_rejected = self.rejection_status.is_none()
             && !matches!(self.error_code, None | Some(ErrorCode::AwaitingApproval { .. }));
         let retry_arguments = retry_arguments.map(Box::<str>::from);
-        let outcome = if is_unknown {
+        let outcome = if is_unknown || is_reported_as_unknown {
             Some(WriteOutcome::Unknown { retry_arguments })
         } else {
             retry_arguments

@@ -178,7 +178,7 @@ pub(crate) fn new_short_id_in_account_slot(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_api::ClientError;
+    use fen_api::{ClientError, CodedError};
     use fen_connection::ConnectionError;
     use fen_ledger::LedgerError;
 
@@ -214,6 +214,20 @@ mod tests {
         }
         let rejected = Failure::rejected("detail").with_status("account_not_found");
         assert_eq!(rejected.clone().after_sending(Some("--id 7")), rejected);
+    }
+
+    #[test]
+    fn rejection_after_a_possible_execution_has_an_unknown_outcome() {
+        for error in [ClientError::Refused("detail".into()), ClientError::NoRoom("detail".into())] {
+            let definite = failed_write(error.clone().into());
+            let mut coded = CodedError::from(error);
+            coded.is_outcome_unknown = true;
+            let error = ConnectionError::from(coded);
+            assert_eq!(Failure::from(error.clone()).to_json()["error"]["outcome"], "unknown");
+            let (failure, mut expected) = (failed_write(error), definite.to_json());
+            expected["error"]["outcome"] = json!("unknown");
+            assert_eq!((failure.exit(), failure.to_json()), (definite.exit(), expected));
+        }
     }
 
     #[test]

@@ -38,6 +38,10 @@ public final class Unit {
     private static final String DROP = "drop";
     /** Like {@link #DROP}, but at the call's deadline. */
     private static final String LATE = "late";
+    /** The node responds with 507. */
+    private static final String FULL = "disk_full";
+    /** Like {@link #FULL}, but with {@code Fen-Outcome-Unknown}. */
+    private static final String MARKED = "marked";
 
     /** The mock nodes a, b and c respond with 503 and the next of these codes, and accept requests once there is none. */
     private final Queue<String> errors = new ConcurrentLinkedQueue<>();
@@ -81,6 +85,8 @@ public final class Unit {
         System.setProperty("sun.net.httpserver.maxIdleConnections", "1000");
         List<Test> tests = List.of(
                 Unit::callsAreNotMergedWhileAShardIsReportedAsUnavailable,
+                Unit::rejectionHasAnUnknownOutcomeOnlyAfterAPossibleExecution,
+                Unit::mergedRequestFailsDefinitelyOnlyWithAnUnmarkedRejection,
                 Unit::otherErrorsDoNotPauseMerging,
                 Unit::shorterPauseDoesNotEndALongerOne,
                 Unit::nodeTimesOutBeforeTheAttempt,
@@ -121,6 +127,28 @@ public final class Unit {
             expect(isPausedAfter(ATTEMPT_SECONDS), "merging resumed before the next report");
         }
         expect(!isPausedAfter(3), "merging did not resume after the outage");
+    }
+
+    private void rejectionHasAnUnknownOutcomeOnlyAfterAPossibleExecution() {
+        for (List<String> codes : List.of(List.of(FULL), List.of(MARKED), List.of(DROP, FULL), List.of("overloaded", FULL))) {
+            errors.addAll(codes);
+            Throwable failure = batcher.submit(transfer(SCRIPTED), true).handle((results, error) -> error).join();
+            FenException.RequestRefused rejection = (FenException.RequestRefused) failure;
+            expectEqual(List.of(rejection.status, rejection.code, rejection.outcomeUnknown), List.of(507, FULL, !codes.get(0).equals(FULL)));
+            expectEqual(rejection.getMessage().endsWith("with the same ids"), codes.size() > 1);
+        }
+    }
+
+    private void mergedRequestFailsDefinitelyOnlyWithAnUnmarkedRejection() {
+        for (String code : List.of(FULL, MARKED, DROP, "overloaded")) {
+            errors.add(code);
+            try {
+                transport.sendMerged(transport.mergeTarget(), Transport.Request.packed(Records.Kind.TRANSFERS, transfer(SCRIPTED), true), call);
+                expect(false, "the request succeeded");
+            } catch (FenException error) {
+                expectEqual(Transport.isDefiniteRejection(error), code.equals(FULL));
+            }
+        }
     }
 
     private void otherErrorsDoNotPauseMerging() {
@@ -339,6 +367,11 @@ public final class Unit {
         } else if (code.equals(DROP) || code.equals(LATE)) {
             call.startedNs -= code.equals(LATE) ? TIMEOUT.toNanos() : 0;
             exchange.close();
+        } else if (code.equals(FULL) || code.equals(MARKED)) {
+            if (code.equals(MARKED)) {
+                exchange.getResponseHeaders().set("Fen-Outcome-Unknown", "true");
+            }
+            respond(exchange, 507, "{\"error\": {\"field\": \"\", \"reason\": \"mock\", \"code\": \"disk_full\"}}");
         } else {
             String reason = code.equals(SHARD) ? "shard 7 is unavailable" : "mock";
             exchange.getResponseHeaders().set("Fen-Retry-Ms", "50");

@@ -1,6 +1,10 @@
 import type { ErrorCause } from "./models.js";
 import type { Results } from "./records.js";
 
+/** Ends the reason of a rejection that follows a possible execution. Nodes use the same text. */
+export const UNKNOWN_OUTCOME_SUFFIX =
+  "; the outcome is unknown, because the request may already have been executed in whole or in part: retry it with the same ids";
+
 /** The base class of all errors that a call can throw. Invalid arguments throw `RangeError` or `TypeError` instead. */
 export class FenError extends Error {
   override name = "FenError";
@@ -11,7 +15,7 @@ export class Unreachable extends FenError {
   override name = "Unreachable";
 }
 
-/** The request was rejected as a whole. */
+/** The request was rejected as a whole. Nothing was applied, unless `outcomeUnknown` is set. */
 export class RequestError extends FenError {
   override name = "RequestError";
 
@@ -27,6 +31,8 @@ export class RequestError extends FenError {
     readonly proposalId?: number,
     /** Why the request failed, such as `missing_role` with its fields. Undefined if the node sent no valid cause. */
     readonly errorCause?: ErrorCause,
+    /** Whether the request may have been applied in whole or in part. If so, resolve the cause and retry with the same ids. */
+    readonly outcomeUnknown = false,
   ) {
     super(field ? `${field}: ${reason}` : reason);
   }

@@ -9,7 +9,7 @@ import { FenError, Incomplete, RequestError, Unreachable } from "./errors.js";
 import { exactJson } from "./exact.js";
 import { BATCH_MAX, RECORD_BYTES, RESULT_BYTES, Results, pack, read, unpackResults } from "./records.js";
 import type { JsonRecord, Kind } from "./records.js";
-import { Call, parseJson } from "./transport.js";
+import { Call, isDefiniteRejection, parseJson } from "./transport.js";
 import type { Request, Transport } from "./transport.js";
 
 /** The number of requests from the queue that may be in flight before further calls wait. */
@@ -101,8 +101,8 @@ export class Submitter {
         merged.set(queued, results.slice(start, end) as Results);
         start = end;
       }
-    } catch {
-      attempt.wasRetried = true;
+    } catch (error) {
+      attempt.wasRetried ||= !isDefiniteRejection(error);
       this.transport.pauseMerging(MERGE_PAUSE_MS);
     }
     for (const { call } of live) {

@@ -4,7 +4,7 @@ import * as https from "node:https";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { decode, encode } from "./codec.js";
-import { FenError, RequestError, Unreachable } from "./errors.js";
+import { FenError, RequestError, UNKNOWN_OUTCOME_SUFFIX, Unreachable } from "./errors.js";
 import { ErrorCode } from "./models.js";
 import type { ErrorCause } from "./models.js";
 
@@ -205,13 +205,15 @@ export class Transport {
       const address = picker.startAttempt();
       try {
         const response = await this.exchange(address, request, call, Math.min(remaining(), this.retryMs(ATTEMPT_MS)));
-        if (!RETRYABLE_STATUSES.includes(response.status)) {
-          const body = checked(response);
+        if (response.status === 200) {
           picker.succeeded();
-          return body;
+          return response.body;
+        }
+        const rejection = requestError(response);
+        if (!RETRYABLE_STATUSES.includes(response.status)) {
+          throw call.wasRetried && request.method !== "GET" ? withUnknownOutcome(rejection) : rejection;
         }
         call.wasRetried = true;
-        const rejection = requestError(response);
         this.lastError = `${address}: ${rejection.reason}`;
         if (rejection.code === ErrorCode.shard_unavailable) {
           this.pauseMerging(OUTAGE_MERGE_PAUSE_MS);
@@ -235,6 +237,7 @@ export class Transport {
   async makeContact(call: Call): Promise<void> {
     if (!this.hasResponded) {
       await this.send({ method: "GET", path: "/v1/records/statuses" }, call);
+      call.wasRetried = false;
     }
   }
 
@@ -452,12 +455,26 @@ async function readAll(response: http.IncomingMessage): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-function requestError({ status, body }: Response): RequestError {
+/** Whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution. */
+export function isDefiniteRejection(error: unknown): boolean {
+  return error instanceof RequestError && Boolean(error.code) && !RETRYABLE_STATUSES.includes(error.status) && !error.outcomeUnknown;
+}
+
+/** Marks a rejection as a node does if the request may have been executed. */
+function withUnknownOutcome(error: RequestError): RequestError {
+  if (error.outcomeUnknown || error.proposalId !== undefined) {
+    return error;
+  }
+  return new RequestError(error.status, error.field, error.reason + UNKNOWN_OUTCOME_SUFFIX, error.code, undefined, error.errorCause, true);
+}
+
+function requestError({ status, headers, body }: Response): RequestError {
+  const isUnknown = "fen-outcome-unknown" in headers;
   try {
     const { error } = JSON.parse(body.toString()) as ErrorBody;
-    return new RequestError(status, error.field, error.reason, error.code, error.proposal, errorCause(error.cause));
+    return new RequestError(status, error.field, error.reason, error.code, error.proposal, errorCause(error.cause), isUnknown);
   } catch {
-    return new RequestError(status, "", body.toString().slice(0, 200) || "empty response");
+    return new RequestError(status, "", body.toString().slice(0, 200) || "empty response", "", undefined, undefined, isUnknown);
   }
 }
 

@@ -1,6 +1,6 @@
 /** Runs the generated methods: builds the request, reports rejections and pending approvals, and follows pages. */
 import { decode, encode } from "./codec.js";
-import { FenError, Refused, RequestError, Unreachable } from "./errors.js";
+import { FenError, Refused, RequestError, UNKNOWN_OUTCOME_SUFFIX, Unreachable } from "./errors.js";
 import { Call, parseJson } from "./transport.js";
 import type { Request, Transport } from "./transport.js";
 
@@ -90,7 +90,9 @@ export class TypedCalls {
     } catch (error) {
       const isRejection = error instanceof Refused || (error instanceof RequestError && error.proposalId === undefined);
       if (isRejection && call.wasRetried && route.isIdempotent === false) {
-        throw new Unreachable(`the outcome is unknown: a response was lost, and the retry was rejected: ${error.message}`);
+        // The suffix recommends a retry, which is not safe here.
+        const reason = error.message.replace(UNKNOWN_OUTCOME_SUFFIX, "");
+        throw new Unreachable(`the outcome is unknown: a response was lost, and the retry was rejected: ${reason}`);
       }
       throw error;
     }

@@ -8,7 +8,7 @@ import type { AddressInfo } from "node:net";
 import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import timers from "node:timers/promises";
-import { Client } from "fen-client";
+import { Client, RequestError } from "fen-client";
 
 const [RECORD_BYTES, RESULT_BYTES] = [128, 16];
 const [ATTEMPT_MS, TIMEOUT_MS] = [12_000, 30_000];
@@ -22,6 +22,10 @@ const SHARD = "shard_unavailable";
 const DROP = "drop";
 /** Like `DROP`, but at the call's deadline. */
 const LATE = "late";
+/** The node responds with 507. */
+const FULL = "disk_full";
+/** Like `FULL`, but with `Fen-Outcome-Unknown`. */
+const MARKED = "marked";
 
 let nowMs = 0;
 performance.now = (): number => nowMs;
@@ -67,6 +71,9 @@ class MockCluster {
     } else if (code === DROP || code === LATE) {
       nowMs += code === LATE ? TIMEOUT_MS : 0;
       response.destroy();
+    } else if (code === FULL || code === MARKED) {
+      response.writeHead(507, code === MARKED ? { "fen-outcome-unknown": "true" } : {});
+      response.end(JSON.stringify({ error: { field: "", reason: "mock", code: FULL } }));
     } else {
       const reason = code === SHARD ? "shard 7 is unavailable" : "mock";
       response.writeHead(503, { "fen-retry-ms": 50 }).end(JSON.stringify({ error: { field: "", reason, code } }));
@@ -74,7 +81,7 @@ class MockCluster {
   }
 
   private async nextError(isMerged: boolean): Promise<string | undefined> {
-    return isMerged ? this.beforeMergedFailure?.().then(() => "unavailable") : this.errors.shift();
+    return isMerged && this.beforeMergedFailure ? this.beforeMergedFailure().then(() => "unavailable") : this.errors.shift();
   }
 }
 
@@ -117,6 +124,31 @@ testWithCluster("calls are not merged while a shard is reported as unavailable",
   }
   nowMs += 3_000;
   assert.equal(await merges(client, cluster), true);
+});
+
+async function rejection(client: Client): Promise<RequestError> {
+  const error = await pay(client).catch((error: unknown) => error);
+  assert.ok(error instanceof RequestError);
+  return error;
+}
+
+testWithCluster("a rejection has an unknown outcome only after a possible execution", async (client, cluster) => {
+  for (const errors of [[FULL], [MARKED], [DROP, FULL], ["overloaded", FULL]]) {
+    cluster.errors = [...errors];
+    const error = await rejection(client);
+    assert.deepEqual([error.status, error.code, error.outcomeUnknown], [507, FULL, errors[0] !== FULL]);
+    assert.equal(error.message.endsWith("with the same ids"), errors.length > 1);
+  }
+});
+
+testWithCluster("each merged call inherits an unknown outcome", async (client, cluster) => {
+  for (const first of [FULL, MARKED, DROP]) {
+    cluster.errors = [first, FULL, FULL];
+    const errors = await Promise.all([rejection(client), rejection(client)]);
+    assert.deepEqual(errors.map((error) => error.outcomeUnknown), [first !== FULL, first !== FULL]);
+    nowMs += 5_000;
+  }
+  assert.equal(cluster.mergedRequests, 3);
 });
 
 testWithCluster("other errors do not pause merging", async (client, cluster) => {

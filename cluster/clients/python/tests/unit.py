@@ -13,7 +13,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 from typing import Any
 from unittest import mock
 
-from fen_client import AsyncClient, Client, Transfer, Unreachable
+from fen_client import AsyncClient, Client, RequestError, Transfer, Unreachable
 from fen_client.aio import _REQUESTS_MAX
 from fen_client.records import RECORD_BYTES, RESULT_BYTES, pack_only
 from fen_client.steps import run
@@ -28,6 +28,10 @@ DROP = "drop"
 """The node closes the connection without a response."""
 LATE = "late"
 """Like `DROP`, but at the call's deadline."""
+FULL = "disk_full"
+"""The node responds with 507."""
+MARKED = "marked"
+"""Like `FULL`, but with `Fen-Outcome-Unknown`."""
 
 
 class MockCluster:
@@ -101,15 +105,21 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(200, success)
         elif code == LATE:
             cluster.now += TIMEOUT_SECONDS
+        elif code in (FULL, MARKED):
+            self.respond(
+                507, json.dumps({"error": {"field": "", "reason": "mock", "code": FULL}}).encode(), is_unknown=code == MARKED
+            )
         elif code != DROP:
             reason = "shard 7 is unavailable" if code == SHARD else "mock"
             self.respond(503, json.dumps({"error": {"field": "", "reason": reason, "code": code}}).encode())
 
-    def respond(self, status: int, body: bytes) -> None:
+    def respond(self, status: int, body: bytes, *, is_unknown: bool = False) -> None:
         self.server.cluster.fail_fast.add(self.headers["Fen-Fail-Fast"])
         self.send_response_only(status)
         self.send_header("Content-Length", str(len(body)))
         self.send_header("Fen-Retry-Ms", "50")
+        if is_unknown:
+            self.send_header("Fen-Outcome-Unknown", "true")
         self.end_headers()
         self.wfile.write(body)
 
@@ -156,6 +166,24 @@ class OutageTest(unittest.TestCase):
     def merges(self) -> bool:
         """The check that the batchers of `Client` and `AsyncClient` make for each call."""
         return bool(self.client._submitter.may_merge(submission()))
+
+    def test_rejection_has_an_unknown_outcome_only_after_a_possible_execution(self) -> None:
+        for errors in ([FULL], [MARKED], [DROP, FULL], ["overloaded", FULL]):
+            with self.assertRaises(RequestError) as raised:
+                self.pay(*errors)
+            error = raised.exception
+            self.assertEqual((error.status, error.code, error.outcome_unknown), (507, FULL, errors != [FULL]))
+            self.assertEqual(str(error).endswith("with the same ids"), len(errors) > 1)
+
+    def test_each_merged_call_inherits_an_unknown_outcome(self) -> None:
+        for first in (FULL, MARKED, DROP):
+            self.cluster.errors = [first, FULL, FULL]
+            calls = [submission(), submission()]
+            run(self.client._submitter.send_merged(calls))
+            for call in calls:
+                with self.assertRaises(RequestError) as raised:
+                    run(self.client._submitter.finish(call))
+                self.assertEqual(raised.exception.outcome_unknown, first != FULL)
 
     def test_calls_are_not_merged_while_a_shard_is_reported_as_unavailable(self) -> None:
         for _ in range(3):

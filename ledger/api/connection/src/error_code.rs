@@ -96,7 +96,7 @@ impl ErrorCode {
     }
 }
 
-/// A request that would be rejected again. It was not executed, unless the message states that the outcome is unknown.
+/// A request that would be rejected again. It was not executed, unless [`Self::is_outcome_unknown`] is set.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 #[error("{message}")]
 pub struct RejectedRequest {
@@ -106,6 +106,8 @@ pub struct RejectedRequest {
     pub cause: Option<Box<ErrorCause>>,
     /// The human-readable reason for the rejection.
     pub message: String,
+    /// Whether an earlier attempt or a part of the request may have been executed. The message also states this.
+    pub is_outcome_unknown: bool,
 }
 
 impl From<RejectedRequest> for String {

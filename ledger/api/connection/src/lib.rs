@@ -145,6 +145,7 @@ impl ConnectionError {
             code: ErrorCode::InvalidRequest,
             cause: None,
             message: message.into(),
+            is_outcome_unknown: false,
         })
     }
 

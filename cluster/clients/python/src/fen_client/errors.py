@@ -8,6 +8,11 @@ if TYPE_CHECKING:
     from .models import ErrorCause
     from .records import Results
 
+UNKNOWN_OUTCOME_SUFFIX = (
+    "; the outcome is unknown, because the request may already have been executed in whole or in part: retry it with the same ids"
+)
+"""Ends the reason of a rejection that follows a possible execution. Nodes use the same text."""
+
 
 class FenError(Exception):
     """The base class of all errors that a call can raise. Invalid arguments raise `ValueError` or `TypeError` instead."""
@@ -18,7 +23,7 @@ class Unreachable(FenError):
 
 
 class RequestError(FenError):
-    """The request was rejected as a whole."""
+    """The request was rejected as a whole. Nothing was applied, unless `outcome_unknown` is set."""
 
     def __init__(
         self,
@@ -29,6 +34,7 @@ class RequestError(FenError):
         code: str = "",
         proposal_id: int | None = None,
         error_cause: ErrorCause | None = None,
+        outcome_unknown: bool = False,
     ) -> None:
         super().__init__(f"{field}: {reason}" if field else reason)
         self.status = status
@@ -42,6 +48,8 @@ class RequestError(FenError):
         """The id of the approval request, if `code` is `awaiting_approval`."""
         self.error_cause = error_cause
         """Why the request failed, such as `missing_role` with its fields. `None` if the node sent no valid cause."""
+        self.outcome_unknown = outcome_unknown
+        """Whether the request may have been applied in whole or in part. If so, resolve the cause and retry with the same ids."""
 
 
 class Incomplete(FenError):

@@ -10,7 +10,7 @@ from . import chains
 from .errors import FenError, Incomplete, RequestError, Unreachable
 from .records import RECORD_BYTES, RESULT_BYTES, Account, Result, Results, Transfer, unpack_results
 from .steps import Steps
-from .transport import Call, Request, Transport, parse_json
+from .transport import Call, Request, Transport, is_definite_rejection, parse_json
 
 _MERGE_PAUSE_SECONDS = 5.0
 """How long merging stays off after a merged request has failed."""
@@ -63,8 +63,10 @@ class Submitter:
         try:
             body = self._transport.send_merged(Request("POST", "/v1/records/transfers", records, _PACKED), merged)
             results = _unpack(records, body, self._status_names["transfers"])
-        except Exception:
+        except Exception as error:
             self._transport.pause_merging(_MERGE_PAUSE_SECONDS)
+            for submission in submissions:
+                submission.call.was_retried = merged.was_retried or not is_definite_rejection(error)
             return
         start = 0
         for submission in submissions:

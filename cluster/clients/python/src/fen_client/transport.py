@@ -20,7 +20,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from .codec import encode
-from .errors import FenError, RequestError, Unreachable
+from .errors import UNKNOWN_OUTCOME_SUFFIX, FenError, RequestError, Unreachable
 from .models import ErrorCause, ErrorCode
 from .process import PerProcess
 from .steps import Steps, Wait
@@ -203,9 +203,9 @@ class Transport:
                 if response.status == 200:
                     picker.succeeded()
                     return body
-                rejection = _request_error(response.status, body)
+                rejection = _request_error(response, body)
                 if response.status not in RETRYABLE_STATUSES:
-                    raise rejection
+                    raise _with_unknown_outcome(rejection) if call.was_retried and request.method != "GET" else rejection
                 call.was_retried = True
                 self._last_error = f"{address}: {rejection.reason}"
                 if rejection.code == ErrorCode.SHARD_UNAVAILABLE:
@@ -220,6 +220,7 @@ class Transport:
         """Waits for a first response from any node, so that `FIRST_CONTACT_SECONDS` does not end a slow first operation."""
         if not self._has_responded:
             yield from self.send(Request("GET", "/v1/records/statuses"), call)
+            call.was_retried = False
 
     def pause_merging(self, seconds: float) -> None:
         """Makes calls be sent separately for at least this long."""
@@ -449,14 +450,36 @@ def _tls_context(folder: Path) -> ssl.SSLContext:
     return context
 
 
-def _request_error(status: int, body: bytes) -> RequestError:
+def is_definite_rejection(error: Exception) -> bool:
+    """Whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution."""
+    return (
+        isinstance(error, RequestError)
+        and bool(error.code)
+        and error.status not in RETRYABLE_STATUSES
+        and not error.outcome_unknown
+    )
+
+
+def _with_unknown_outcome(error: RequestError) -> RequestError:
+    """Marks a rejection as a node does if the request may have been executed."""
+    if error.outcome_unknown or error.proposal_id is not None:
+        return error
+    reason = error.reason + UNKNOWN_OUTCOME_SUFFIX
+    return RequestError(error.status, error.field, reason, code=error.code, error_cause=error.error_cause, outcome_unknown=True)
+
+
+def _request_error(response: http.client.HTTPResponse, body: bytes) -> RequestError:
+    status, is_unknown = response.status, "Fen-Outcome-Unknown" in response.headers
     try:
         error = json.loads(body)["error"]
         field, reason = str(error["field"]), str(error["reason"])
         code, cause = error.get("code", ""), _error_cause(error.get("cause"))
-        return RequestError(status, field, reason, code=code, proposal_id=error.get("proposal"), error_cause=cause)
+        proposal_id = error.get("proposal")
+        return RequestError(
+            status, field, reason, code=code, proposal_id=proposal_id, error_cause=cause, outcome_unknown=is_unknown
+        )
     except (ValueError, KeyError, TypeError):
-        return RequestError(status, "", body.decode(errors="replace")[:200] or "empty response")
+        return RequestError(status, "", body.decode(errors="replace")[:200] or "empty response", outcome_unknown=is_unknown)
 
 
 def _error_cause(value: Any) -> ErrorCause | None:
@@ -475,4 +498,4 @@ def _error_cause(value: Any) -> ErrorCause | None:
 def _checked(response: http.client.HTTPResponse, body: bytes) -> bytes:
     if response.status == 200:
         return body
-    raise _request_error(response.status, body)
+    raise _request_error(response, body)

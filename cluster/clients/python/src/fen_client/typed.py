@@ -9,7 +9,7 @@ from typing import Any, Generic, Literal, NoReturn, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
 from .codec import decode, encode
-from .errors import FenError, Refused, RequestError, Unreachable
+from .errors import UNKNOWN_OUTCOME_SUFFIX, FenError, Refused, RequestError, Unreachable
 from .steps import Steps
 from .transport import Call, Request, Transport, parse_json
 
@@ -89,7 +89,9 @@ def read(transport: Transport, invocation: Invocation, model: type[T], call: Cal
     except (Refused, RequestError) as error:
         is_pending = isinstance(error, RequestError) and error.proposal_id is not None
         if call.was_retried and not route.is_idempotent and not is_pending:
-            raise Unreachable(f"the outcome is unknown: a response was lost, and the retry was rejected: {error}") from error
+            # The suffix recommends a retry, which is not safe here.
+            reason = str(error).removesuffix(UNKNOWN_OUTCOME_SUFFIX)
+            raise Unreachable(f"the outcome is unknown: a response was lost, and the retry was rejected: {reason}") from error
         raise
     return result
 

@@ -135,7 +135,7 @@ final class Batcher {
             byte[] body = transport.sendMerged(address, Request.packed(Kind.TRANSFERS, records.array(), true), attempt);
             return submitter.unpack(Kind.TRANSFERS, records.array(), body);
         } catch (RuntimeException error) {
-            attempt.wasRetried = true;
+            attempt.wasRetried |= !Transport.isDefiniteRejection(error);
             transport.pauseMerging(MERGE_PAUSE_NS);
             return null;
         } finally {

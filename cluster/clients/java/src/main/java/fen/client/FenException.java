@@ -24,8 +24,11 @@ public class FenException extends RuntimeException {
         }
     }
 
-    /** The request was rejected as a whole. */
+    /** The request was rejected as a whole. Nothing was applied, unless {@link #outcomeUnknown} is set. */
     public static final class RequestRefused extends FenException {
+        /** Ends the reason of a rejection that follows a possible execution. Nodes use the same text. */
+        static final String UNKNOWN_OUTCOME_SUFFIX = "; the outcome is unknown, because the request may already have been executed "
+                + "in whole or in part: retry it with the same ids";
         private static final long serialVersionUID = 1;
         /** The HTTP status: 400 for an invalid request, 401 or 403 for missing permission, 507 for a full disk. */
         public final int status;
@@ -39,8 +42,10 @@ public class FenException extends RuntimeException {
         public final Long proposalId;
         /** Why the request failed, such as {@code missing_role} with its fields. Null if the node sent no valid cause. */
         public final transient ErrorCause errorCause;
+        /** Whether the request may have been applied in whole or in part. If so, resolve the cause and retry with the same ids. */
+        public final boolean outcomeUnknown;
 
-        RequestRefused(int status, String field, String reason, String code, Long proposalId, ErrorCause errorCause) {
+        RequestRefused(int status, String field, String reason, String code, Long proposalId, ErrorCause errorCause, boolean outcomeUnknown) {
             super(field.isEmpty() ? reason : field + ": " + reason);
             this.status = status;
             this.field = field;
@@ -48,6 +53,15 @@ public class FenException extends RuntimeException {
             this.code = code;
             this.proposalId = proposalId;
             this.errorCause = errorCause;
+            this.outcomeUnknown = outcomeUnknown;
+        }
+
+        /** Marks a rejection as a node does if the request may have been executed. */
+        RequestRefused withUnknownOutcome() {
+            if (outcomeUnknown || proposalId != null) {
+                return this;
+            }
+            return new RequestRefused(status, field, reason + UNKNOWN_OUTCOME_SUFFIX, code, null, errorCause, true);
         }
 
         /** Whether the error has this constant of {@code ErrorCode}. */

@@ -159,7 +159,9 @@ final class Invocation {
         } catch (FenException.Refused | FenException.RequestRefused error) {
             boolean isPending = error instanceof FenException.RequestRefused refused && refused.proposalId != null;
             if (call.wasRetried && !isIdempotent && !isPending) {
-                throw new FenException.Unreachable("the outcome is unknown: a response was lost, and the retry was rejected: " + error.getMessage());
+                // The suffix recommends a retry, which is not safe here.
+                String message = error.getMessage().replace(FenException.RequestRefused.UNKNOWN_OUTCOME_SUFFIX, "");
+                throw new FenException.Unreachable("the outcome is unknown: a response was lost, and the retry was rejected: " + message);
             }
             throw error;
         }

@@ -210,13 +210,15 @@ final class Transport {
             }
             try {
                 HttpResponse<byte[]> response = exchange(picker.startAttempt(), request, call, Math.min(remaining, retryMs(ATTEMPT_MS)));
-                if (!RETRYABLE_STATUSES.contains(response.statusCode())) {
-                    byte[] body = checked(response);
+                if (response.statusCode() == 200) {
                     picker.succeeded();
-                    return body;
+                    return response.body();
+                }
+                FenException.RequestRefused rejection = rejection(response, response.body());
+                if (!RETRYABLE_STATUSES.contains(response.statusCode())) {
+                    throw call.wasRetried && !request.method.equals("GET") ? rejection.withUnknownOutcome() : rejection;
                 }
                 call.wasRetried = true;
-                FenException.RequestRefused rejection = rejection(response.statusCode(), response.body());
                 if (rejection.is(ErrorCode.SHARD_UNAVAILABLE)) {
                     pauseMerging(OUTAGE_MERGE_PAUSE_NS);
                 }
@@ -288,6 +290,7 @@ final class Transport {
     void makeContact(Call call) {
         if (!hasResponded) {
             send(Request.STATUSES, call);
+            call.wasRetried = false;
         }
     }
 
@@ -332,7 +335,7 @@ final class Transport {
                 return body;
             }
             try (body) {
-                FenException rejection = rejection(response.statusCode(), body.readAllBytes());
+                FenException rejection = rejection(response, body.readAllBytes());
                 if (RETRYABLE_STATUSES.contains(response.statusCode())) {
                     throw new IOException(rejection.getMessage(), rejection);
                 }
@@ -479,18 +482,26 @@ final class Transport {
         if (response.statusCode() == 200) {
             return response.body();
         }
-        throw rejection(response.statusCode(), response.body());
+        throw rejection(response, response.body());
     }
 
-    private static FenException.RequestRefused rejection(int status, byte[] body) {
+    /** Whether a failed attempt applied nothing. Nodes that send no error codes do not report partial execution. */
+    static boolean isDefiniteRejection(RuntimeException error) {
+        return error instanceof FenException.RequestRefused rejection && rejection.code != null && !rejection.code.isEmpty()
+                && !RETRYABLE_STATUSES.contains(rejection.status) && !rejection.outcomeUnknown;
+    }
+
+    private static FenException.RequestRefused rejection(HttpResponse<?> response, byte[] body) {
+        int status = response.statusCode();
+        boolean isUnknown = response.headers().firstValue("Fen-Outcome-Unknown").isPresent();
         try {
             Map<String, Object> error = Json.object(Json.object(body).get("error"));
             Long proposalId = error.get("proposal") == null ? null : Json.wide(error, "proposal").longValueExact();
             return new FenException.RequestRefused(status, (String) error.get("field"), (String) error.get("reason"),
-                    (String) error.getOrDefault("code", ""), proposalId, errorCause(error.get("cause")));
+                    (String) error.getOrDefault("code", ""), proposalId, errorCause(error.get("cause")), isUnknown);
         } catch (RuntimeException notJson) {
             String reason = "status " + status + ": " + new String(body, StandardCharsets.UTF_8);
-            return new FenException.RequestRefused(status, "", reason, "", null, null);
+            return new FenException.RequestRefused(status, "", reason, "", null, null, isUnknown);
         }
     }
 

@@ -17,7 +17,7 @@ public sealed interface WriteResult<T> {
     record PendingApproval<T>(long proposalId, String message) implements WriteResult<T> {
         @Override
         public T check() {
-            throw new FenException.RequestRefused(403, "", message, "awaiting_approval", proposalId, null);
+            throw new FenException.RequestRefused(403, "", message, "awaiting_approval", proposalId, null, false);
         }
     }
 }
