@@ -10,7 +10,7 @@ mod reads;
 
 pub use error::PeerRequestError;
 pub(crate) use reads::to_wire_documents;
-pub use reads::{ShardQuery, ShardReportRequest};
+pub use reads::{ShardQuery, ShardReportRequest, SlotCheckedQuery};
 
 use crate::compat_0_2_0_3::{decode_denial, encode_denial};
 use crate::entry_batch::PackedCommand;

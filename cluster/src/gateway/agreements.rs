@@ -84,7 +84,7 @@ impl Gateway {
         } else {
             Behaviour::V3
         };
-        let directory = self.directory_supporting_behaviour(required, call).await?;
+        let directory = self.directory_for_product_change(required, call).await?;
         if let Some(status) = product.first_validation_error() {
             return Ok(status_to_wire_result(status));
         }
@@ -179,7 +179,7 @@ impl Gateway {
                 .iter()
                 .any(|operation| operation.act.is_bank_wide() || lifts_bank_account_restriction(operation))
             {
-                self.check_no_shard_added(directory)?;
+                self.confirm_no_shard_added(directory, call).await?;
             }
         }
         Ok(results)

@@ -1,6 +1,8 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
+use super::new_shards::shards_of_home;
 use super::{CallContext, Gateway, LookupRestriction, malformed_response, not_bootstrapped_error};
+use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::join::join_all;
@@ -76,13 +78,13 @@ impl Gateway {
         Ok(shards.into_iter().zip(responses).collect())
     }
 
-    /// Sends the same query to all shards concurrently.
+    /// Sends the same query to all shards concurrently. The responses cover every customer, even during a split.
     pub(super) fn query_all_shards<'a>(
         &'a self,
         query: &'a ShardQuery,
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
-        Box::pin(async move { self.query_shards(self.home_shards(u128::MAX)?, query, call).await })
+        Box::pin(async move { self.query_shards_of_home(Home::Everywhere, &|_| query.clone(), call).await })
     }
 
     /// Queries all shards, but omits unresponsive ones if the other responses make the result certain.
@@ -92,8 +94,27 @@ impl Gateway {
         is_certain: IsResultDetermined<'_>,
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
-        let reads = self.prepare_shard_reads(&self.home_shards(u128::MAX)?, query, call);
-        self.node_context.shard_router.gather_shard_reads(reads, is_certain).await
+        let router = &self.node_context.shard_router;
+        loop {
+            let directory = router.directory();
+            let shards = shards_of_home(&directory, Home::Everywhere)?;
+            let mut reads: Vec<PendingShardRead<'_>> = Vec::with_capacity(shards.len());
+            for group in &shards {
+                reads.push((*group, self.read_part(&directory, *group, query.clone(), call)));
+            }
+            let result = router.gather_shard_reads(reads, is_certain).await;
+            if matches!(result, Err(ServeError::Busy)) {
+                // A result that is certain without the new shard must not wait for a split.
+                let reads = self.prepare_shard_reads(&shards, query, call);
+                let responses = router.gather_shard_reads(reads, is_certain).await?;
+                if is_certain(&responses) {
+                    return Ok(responses);
+                }
+            }
+            if let Some(responses) = self.unless_shard_added(&directory, result, call).await? {
+                return Ok(responses);
+            }
+        }
     }
 
     /// Queries all shards and omits those that are down, unless all are. For data that every shard has, and for
@@ -135,23 +156,7 @@ impl Gateway {
         &self,
         ids: &wire::Ids,
     ) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
-        let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
-        for (index, id) in ids.ids.iter().enumerate() {
-            match home::home(AccountId::new(records::u128_from_wire(Some(*id)))) {
-                Home::Slot(slot) => {
-                    let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error)?;
-                    indexes.entry(group).or_default().push(index);
-                }
-                Home::Everywhere => {
-                    for shard in &directory.shards {
-                        indexes.entry(GroupId(shard.group)).or_default().push(index);
-                    }
-                }
-                Home::Inherited => {}
-            }
-        }
-        Ok(indexes)
+        indexes_by_shard(&self.node_context.shard_router.directory(), ids)
     }
 
     /// Queries each shard for the accounts that it may hold.
@@ -161,12 +166,31 @@ impl Gateway {
         make_query: fn(wire::Ids) -> ShardQuery,
         call: &CallContext,
     ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
-        let requests = self.indexes_by_shard(ids)?.into_iter().map(|(group, indexes)| async move {
-            let ids = wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() };
-            let response = self.read_shard(group, &make_query(ids), call).await?;
-            Ok((indexes, peer_request::decode_message(response)?))
-        });
-        require_all_shard_results(join_all(requests).await)
+        // A shard rejects a query for a customer who has moved, but cannot detect that a bank account has another part.
+        let has_bank_account = ids.ids.iter().any(|id| home_of_wire_id(Some(*id)) == Home::Everywhere);
+        loop {
+            let directory = self.node_context.shard_router.directory();
+            let routed_with: &Directory = &directory;
+            let requests =
+                indexes_by_shard(routed_with, ids)?.into_iter().map(|(group, indexes)| async move {
+                    let query =
+                        make_query(wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() });
+                    let response = if has_bank_account {
+                        self.read_part(routed_with, group, query, call).await?
+                    } else {
+                        self.read_shard(group, &query, call).await?
+                    };
+                    Ok((indexes, peer_request::decode_message(response)?))
+                });
+            let result: Result<Vec<(Vec<usize>, M)>, ServeError> =
+                require_all_shard_results(join_all(requests).await);
+            if !has_bank_account {
+                return result;
+            }
+            if let Some(parts) = self.unless_shard_added(routed_with, result, call).await? {
+                return Ok(parts);
+            }
+        }
     }
 
     pub(super) async fn lookup_accounts(
@@ -178,7 +202,14 @@ impl Gateway {
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
         let parts = match self.accounts_at_consistent_cut(ids, call).await? {
             Some(parts) => parts,
-            None => self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?,
+            None => {
+                let parts = self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?;
+                // A split has spread the accounts over several shards, so the retry needs a cut.
+                if call.wants_consistent_snapshot && parts.len() > 1 {
+                    return Err(ServeError::Busy);
+                }
+                parts
+            }
         };
         let requires_every_part = call.lookup_restriction == Some(LookupRestriction::CompleteAccounts);
         let mut incomplete = Vec::new();
@@ -502,14 +533,20 @@ impl Gateway {
 
     /// Returns the shards that hold an account or a part of it.
     pub(super) fn home_shards(&self, account: u128) -> Result<Vec<GroupId>, ServeError> {
-        let directory = self.node_context.shard_router.directory();
-        let shards: Vec<GroupId> = match home::home(AccountId::new(account)) {
-            Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
-            Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
-            // No account has such an id, which any shard can confirm.
-            Home::Inherited => directory.shards.iter().take(1).map(|shard| GroupId(shard.group)).collect(),
-        };
-        if shards.is_empty() { Err(not_bootstrapped_error()) } else { Ok(shards) }
+        shards_of_home(&self.node_context.shard_router.directory(), home::home(AccountId::new(account)))
+    }
+
+    /// Queries the shard of a customer account, or every part of one of the bank's own accounts.
+    async fn query_account_parts(
+        &self,
+        account: u128,
+        query: &ShardQuery,
+        call: &CallContext,
+    ) -> Result<ShardResponses, ServeError> {
+        if home::home(AccountId::new(account)) == Home::Everywhere {
+            return self.query_all_shards(query, call).await;
+        }
+        self.query_shards(self.home_shards(account)?, query, call).await
     }
 
     /// Returns an account's transfers. For an internal bank account, merges those of all its parts in
@@ -522,19 +559,18 @@ impl Gateway {
         Self::set_audit_subject(|| {
             describe_accounts(&wire::Ids { ids: filter.account_id.into_iter().collect() })
         });
-        let (query, shards) = (
-            &ShardQuery::AccountTransfers(filter),
-            self.home_shards(records::u128_from_wire(filter.account_id))?,
-        );
-        let requests = shards.iter().map(|home| self.read_shard(*home, query, call));
+        let (account, query) =
+            (records::u128_from_wire(filter.account_id), ShardQuery::AccountTransfers(filter));
+        let responses = self.query_account_parts(account, &query, call).await?;
+        let has_several_parts = responses.len() > 1;
         let mut found: Vec<wire::FoundTransfer> = Vec::new();
-        for response in join_all(requests).await {
-            found.extend(peer_request::decode_message::<wire::Transfers>(response?)?.found);
+        for (_group, response) in responses {
+            found.extend(peer_request::decode_message::<wire::Transfers>(response)?.found);
         }
         if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {
             found.retain(|found| found.transfer.is_none_or(|transfer| scope.allows_transfer(&transfer)));
         }
-        if shards.len() > 1 {
+        if has_several_parts {
             found.sort_by_key(|found| found.transfer.map_or(0, |transfer| transfer.timestamp));
             order_and_limit(&mut found, filter.reversed, filter.limit);
         }
@@ -576,15 +612,44 @@ impl Gateway {
         query: &ShardQuery,
         call: &CallContext,
     ) -> Result<Bytes, ServeError> {
-        match &self.home_shards(account)?[..] {
-            [home] => self.read_shard(*home, query, call).await,
-            _several => Err(ServeError::invalid(
-                ErrorCause::SpansShards,
-                "internal bank accounts have a part on every shard: use a statement to get the \
-                 balance after each entry",
-            )),
+        if self.home_shards(account)?.len() == 1
+            && let [(_group, response)] = &self.query_account_parts(account, query, call).await?[..]
+        {
+            return Ok(response.clone());
+        }
+        Err(ServeError::invalid(
+            ErrorCause::SpansShards,
+            "internal bank accounts have a part on every shard: use a statement to get the \
+             balance after each entry",
+        ))
+    }
+}
+
+pub(super) fn home_of_wire_id(account: Option<wire::Uint128>) -> Home {
+    home::home(AccountId::new(records::u128_from_wire(account)))
+}
+
+/// Groups the indexes of the ids by the shards that may hold them.
+fn indexes_by_shard(
+    directory: &Directory,
+    ids: &wire::Ids,
+) -> Result<BTreeMap<GroupId, Vec<usize>>, ServeError> {
+    let mut indexes: BTreeMap<GroupId, Vec<usize>> = BTreeMap::new();
+    for (index, id) in ids.ids.iter().enumerate() {
+        match home_of_wire_id(Some(*id)) {
+            Home::Slot(slot) => {
+                let group = directory.shard_of_slot(slot).ok_or_else(not_bootstrapped_error)?;
+                indexes.entry(group).or_default().push(index);
+            }
+            Home::Everywhere => {
+                for shard in &directory.shards {
+                    indexes.entry(GroupId(shard.group)).or_default().push(index);
+                }
+            }
+            Home::Inherited => {}
         }
     }
+    Ok(indexes)
 }
 
 /// Returns whether the responses to a [`ShardQuery::Transfers`] have the payer's record of every id.

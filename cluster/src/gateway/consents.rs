@@ -82,6 +82,6 @@ impl Gateway {
         Arc::new(Caller::cluster_internal().with_fail_fast(Caller::current_fails_fast()))
             .run_in_scope(self.submit_routed_commands(copies, kind::AGREEMENTS, encode, call))
             .await?;
-        self.check_no_shard_added(directory)
+        self.confirm_no_shard_added(directory, call).await
     }
 }

@@ -10,9 +10,9 @@
 use super::transfer_search::{is_payer_record, search_responding_shards};
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
-use crate::gateway::all_shards::sum_bank_account_parts;
+use crate::gateway::all_shards::{home_of_wire_id, sum_bank_account_parts};
 use crate::join::join_all;
-use crate::node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, require_all_shard_results};
+use crate::node::router::gather::DUPLICATE_ID_SEARCH_WAIT;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::OwningCustomer;
 use fen_access::Operation;
@@ -160,30 +160,6 @@ impl ExportCursor {
 }
 
 impl Gateway {
-    /// Sends each shard its own query. If `only` is set, just that shard is queried.
-    async fn query_each_shard(
-        &self,
-        only: Option<GroupId>,
-        query: &(dyn Fn(u32) -> ShardQuery + Sync),
-        call: &CallContext,
-    ) -> Result<Vec<(u32, bytes::Bytes)>, ServeError> {
-        let directory = self.context().shard_router.directory();
-        if !directory.is_initialised() {
-            return Err(super::not_bootstrapped_error());
-        }
-        let mut queries = Vec::new();
-        for shard in &directory.shards {
-            let group = GroupId(shard.group);
-            if only.is_none_or(|only| only == group) {
-                let query = query(group.0);
-                queries.push(async move {
-                    self.read_shard(group, &query, call).await.map(|part| (group.0, part))
-                });
-            }
-        }
-        require_all_shard_results(join_all(queries).await)
-    }
-
     fn require_known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
         let group = GroupId(shard);
         match self.context().shard_router.directory().shard_entry(group) {
@@ -240,25 +216,24 @@ impl Gateway {
         let (search, _period) =
             search::decode_transfer_search(&request).map_err(ServeError::invalid_input)?;
         let customer = search.customer_account();
-        let customer_shard = match customer {
-            Some(account) => self.home_shards(account.get())?.first().copied(),
-            None => None,
-        };
         let query_for_shard = |shard: u32| {
             // A customer's records keep their timestamps if a split moves the customer between two pages.
             let shard = customer.and(last).map_or(shard, |last| last.shard);
             let after = SearchCursor::start_timestamp_for_shard(last, shard, request.newest_first);
             ShardQuery::SearchTransfers(wire::TransferSearch { after, ..request.clone() })
         };
-        let responses = self.query_each_shard(customer_shard, &query_for_shard, call).await?;
-        if let Some((account, group)) = customer.zip(customer_shard) {
+        let responses = self
+            .query_shards_of_home(customer.map_or(Home::Everywhere, home), &query_for_shard, call)
+            .await?;
+        let first_shard = responses.first().map(|(group, _)| *group);
+        if let Some((account, group)) = customer.zip(first_shard) {
             // A shard finds nothing for a customer who has moved, because earlier releases search all shards. This
             // lookup returns `Busy` in that case.
             let ids = wire::Ids { ids: records::u128_to_wire(account.get()).into_iter().collect() };
             self.read_shard(group, &ShardQuery::Accounts(ids), call).await?;
         }
         let (mut found, mut errors) = (Vec::new(), Vec::new());
-        for (shard, response) in responses {
+        for (GroupId(shard), response) in responses {
             let part: wire::FoundTransfers = peer_request::decode_message(response)?;
             errors.extend(part.faults.iter().map(|error| format!("shard {shard}: {error}")));
             let with_position =
@@ -290,12 +265,12 @@ impl Gateway {
         };
         let mut found = Vec::new();
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
-        let directory = self.context().shard_router.directory();
-        let customer_shard =
-            request.customer.and_then(|customer| directory.shard_of_slot(OwningCustomer(customer).slot()?));
         // The highest customer number is also that of the bank, whose accounts are on every shard.
-        let customer_shard = customer_shard.filter(|_| request.customer != Some(u64::MAX));
-        for (shard, response) in self.query_each_shard(customer_shard, &query_for_shard, call).await? {
+        let customer = request.customer.filter(|customer| *customer != u64::MAX);
+        let searched = customer
+            .and_then(|customer| OwningCustomer(customer).slot())
+            .map_or(Home::Everywhere, Home::Slot);
+        for (GroupId(shard), response) in self.query_shards_of_home(searched, &query_for_shard, call).await? {
             let part: wire::ShardAccountSearchResult = peer_request::decode_message(response)?;
             let with_position =
                 |account: wire::Account| (SearchCursor { timestamp: account.timestamp, shard }, account);
@@ -347,15 +322,12 @@ impl Gateway {
             }
         }
         let query = ShardQuery::Turnover(request);
-        let groups = match request.account_id {
-            Some(id) => self.home_shards(records::u128_from_wire(Some(id)))?,
-            None => self.home_shards(u128::MAX)?,
-        };
-        let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
+        let searched = request.account_id.map_or(Home::Everywhere, |id| home_of_wire_id(Some(id)));
+        let responses = self.query_shards_of_home(searched, &|_| query.clone(), call).await?;
         let mut lines: BTreeMap<_, Turnover> = BTreeMap::new();
         let mut total = Turnovers::default();
-        for (group, response) in groups.iter().zip(join_all(queries).await) {
-            let part = peer_request::decode_message(response?)?;
+        for (group, response) in responses {
+            let part = peer_request::decode_message(response)?;
             let part = search::decode_turnover_totals(&part).ok_or_else(malformed_response)?;
             for line in part.lines {
                 let sum = lines.entry((line.date, line.ledger, line.code)).or_insert(Turnover {
@@ -397,7 +369,7 @@ impl Gateway {
         let mut cursor = if request.after.is_empty() {
             // A request that starts after the last record returns only the end position.
             let mut end_record_by_shard = BTreeMap::new();
-            for (shard, response) in self.query_each_shard(None, &|_| part(u64::MAX, None), call).await? {
+            for (GroupId(shard), response) in self.query_all_shards(&part(u64::MAX, None), call).await? {
                 let exported: wire::ShardExportPage = peer_request::decode_message(response)?;
                 end_record_by_shard.insert(shard, exported.below_record);
             }
@@ -447,14 +419,13 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::MerkleTreeHeads, ServeError> {
         let query = ShardQuery::Head(request);
-        let groups = match request.shard {
-            0 => self.home_shards(u128::MAX)?,
-            shard => vec![self.require_known_shard(shard)?],
+        let responses = match request.shard {
+            0 => self.query_all_shards(&query, call).await?,
+            shard => self.query_shards(vec![self.require_known_shard(shard)?], &query, call).await?,
         };
-        let queries = groups.iter().map(|group| self.read_shard(*group, &query, call));
         let (mut heads, scope) = (Vec::new(), self.caller_reading_scope(Operation::ReadHeads));
-        for response in join_all(queries).await {
-            let mut head: wire::MerkleTreeHead = peer_request::decode_message(response?)?;
+        for (_group, response) in responses {
+            let mut head: wire::MerkleTreeHead = peer_request::decode_message(response)?;
             // A root hash reveals no customer data, but currency totals are returned only to callers who may
             // read them.
             head.ledgers.retain(|totals| {

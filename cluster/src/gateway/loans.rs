@@ -82,13 +82,13 @@ impl Gateway {
             ledger: product.ledger.get(),
             encoded_command_hex: HEXLOWER.encode(&command),
         };
-        let mut directory = self.directory_supporting_behaviour(product.required_behaviour(), call).await?;
+        let mut directory = self.directory_for_product_change(product.required_behaviour(), call).await?;
         if let Some(status) = product_rejection(&directory, product) {
             return Ok(result_of(status.name()));
         }
         let accounts = Role::ALL.iter().map(|role| control_account(product.id, *role).get());
         if directory.latest_product(product.id).is_none() && self.any_account_exists(accounts, call).await? {
-            // The accounts may be those of an earlier version that this node's copy of the directory lacks.
+            // The accounts may be those of a version that another caller has just registered.
             directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
             let is_new = directory.latest_product(product.id).is_none();
             let collision = is_new.then_some(ProductStatus::ControlAccountExists);
@@ -104,7 +104,8 @@ impl Gateway {
         Ok(result_of(status.name()))
     }
 
-    /// Returns the current version of each product, or `None` for an unknown one.
+    /// Returns the current version of each product, or `None` for an unknown one. It reads this node's copy of the
+    /// directory, so it needs no quorum but may miss a recent change.
     pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
         let directory = self.node_context.shard_router.directory();
         let look_up = |id: &ProductId| {

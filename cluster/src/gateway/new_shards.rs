@@ -1,6 +1,12 @@
-//! Detects that a split added a shard while a request that must reach all shards was in flight.
+//! Detects that a split added a shard that a request for all shards was not sent to.
 //!
-//! A shard that is being split rejects bank-wide agreements, consent copies and new bank accounts. Such a change therefore
+//! **Reads.** A gateway takes the list of shards from its copy of the cluster directory. The copy may predate a split, and
+//! a parent stops reporting its departing customers before the directory lists their new shard. Each part of a bank-wide
+//! read therefore carries the number of slots that the same copy assigns to the shard, and a shard that serves a different
+//! number returns `Busy`. The gateway then waits briefly for a newer directory and repeats the whole read. A read that
+//! meets no split does not need the directory's quorum.
+//!
+//! **Writes.** A shard that is being split rejects bank-wide agreements, consent copies and new bank accounts. Such a change therefore
 //! arrives either before the split, and the new shard inherits it, or afterwards. In the second case the gateway may have
 //! routed it without the new shard, so the request fails with a retryable error, and the retry completes the change.
 //!
@@ -10,18 +16,178 @@
 //! A command that was authorised on one shard has no daily allowance, and no shard counts a cross-shard transfer. If the
 //! first split completes before such a command is routed, it fails with a retryable error before it is submitted.
 //!
-//! **Limits.** The check reads this node's copy of the directory, so it misses a split that the copy does not show yet.
+//! **Limits.** Shards check slot counts from behaviour version 6. Before that, a read misses a split that this node's copy of
+//! the directory does not show when the read ends.
 
-use super::Gateway;
+use super::{CallContext, Gateway};
 use crate::directory::Directory;
 use crate::error::ServeError;
+use crate::join::join_all;
+use crate::node::router::gather::{ShardResponses, require_all_shard_results};
+use crate::peer_request::{ShardQuery, SlotCheckedQuery};
 use crate::shard::caller::Caller;
+use bytes::Bytes;
+use fen_book::Behaviour;
+use fen_book::home::Home;
+use fen_raft::GroupId;
+use futures_util::future::BoxFuture;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// How long a request waits for the directory to list a new shard.
+const NEW_SHARD_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Gateway {
-    /// Returns a retryable error if the cluster has a shard that `routed_with` lacks. Call it after the shards have responded.
+    /// Returns a retryable error if this node knows a shard that `routed_with` lacks. Call it after the shards have responded.
     pub(super) fn check_no_shard_added(&self, routed_with: &Directory) -> Result<(), ServeError> {
         check_same_shards(routed_with, &self.node_context.shard_router.directory())
     }
+
+    /// Like [`Gateway::check_no_shard_added`], but also detects a split that this node has missed. It needs every shard, so
+    /// it suits only commands that were sent to all of them.
+    pub(super) fn confirm_no_shard_added<'a>(
+        &'a self,
+        routed_with: &'a Directory,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<(), ServeError>> {
+        Box::pin(async move {
+            if checks_slot_counts(routed_with) {
+                let call = call.with_leader_only_reads();
+                self.read_parts(routed_with, Home::Everywhere, &|_| ShardQuery::BusinessDate, &call).await?;
+            } else {
+                self.try_refresh_directory(new_shard_deadline(call)).await;
+            }
+            self.check_no_shard_added(routed_with)
+        })
+    }
+
+    /// Reads one shard's part of a result. Returns `Busy` if the shard's slots are not those in `directory`.
+    pub(super) fn read_part<'a>(
+        &'a self,
+        directory: &Directory,
+        group: GroupId,
+        query: ShardQuery,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
+        let query = with_slot_check(directory, group, query);
+        Box::pin(async move { self.read_shard(group, &query, call).await })
+    }
+
+    /// Reads the part of each shard that `directory` lists for `home`. `query` receives the shard's number.
+    pub(super) async fn read_parts(
+        &self,
+        directory: &Directory,
+        home: Home,
+        query: &(dyn Fn(u32) -> ShardQuery + Sync),
+        call: &CallContext,
+    ) -> Result<ShardResponses, ServeError> {
+        let shards = shards_of_home(directory, home)?;
+        let mut reads = Vec::with_capacity(shards.len());
+        for group in &shards {
+            reads.push(self.read_part(directory, *group, query(group.0), call));
+        }
+        let responses = require_all_shard_results(join_all(reads).await)?;
+        Ok(shards.into_iter().zip(responses).collect())
+    }
+
+    /// Like [`Gateway::read_parts`], but repeats the read if a split has added a shard.
+    pub(super) fn query_shards_of_home<'a>(
+        &'a self,
+        home: Home,
+        query: &'a (dyn Fn(u32) -> ShardQuery + Sync),
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
+        Box::pin(async move {
+            loop {
+                let directory = self.node_context.shard_router.directory();
+                let result = self.read_parts(&directory, home, query, call).await;
+                if let Some(responses) = self.unless_shard_added(&directory, result, call).await? {
+                    return Ok(responses);
+                }
+            }
+        })
+    }
+
+    /// Returns the result of a read that was routed with `routed_with`, or `None` if the cluster has gained a shard and
+    /// the caller must repeat the read.
+    pub(super) async fn unless_shard_added<T>(
+        &self,
+        routed_with: &Directory,
+        result: Result<T, ServeError>,
+        call: &CallContext,
+    ) -> Result<Option<T>, ServeError> {
+        match result {
+            Ok(value) => {
+                let is_complete =
+                    checks_slot_counts(routed_with) || self.check_no_shard_added(routed_with).is_ok();
+                Ok(is_complete.then_some(value))
+            }
+            Err(ServeError::Busy) => Box::pin(self.await_new_shard(routed_with, call)).await.map(|()| None),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Waits briefly for a shard that `routed_with` lacks. Returns `Busy` if there is none and no split is in progress.
+    async fn await_new_shard(&self, routed_with: &Directory, call: &CallContext) -> Result<(), ServeError> {
+        let (router, deadline) = (&self.node_context.shard_router, new_shard_deadline(call));
+        if self.check_no_shard_added(routed_with).is_ok() {
+            self.try_refresh_directory(deadline).await;
+        }
+        let known_count = routed_with.shards.len();
+        let is_decided = move |directory: &Directory| {
+            directory.shards.len() > known_count || directory.active_split().is_none()
+        };
+        router.wait_for_directory(is_decided, deadline).await;
+        let current: Arc<Directory> = router.directory();
+        if current.shards.len() > known_count {
+            return Ok(());
+        }
+        Err(current.active_split().map_or(ServeError::Busy, |split| {
+            ServeError::not_ready(format!(
+                "the split of shard {} is in progress, and new shard {} is not serving its customers yet",
+                split.parent_shard, split.new_shard.group
+            ))
+        }))
+    }
+
+    /// Updates this node's copy of the directory, unless the directory has no quorum until the deadline.
+    async fn try_refresh_directory(&self, deadline: Instant) {
+        drop(self.node_context.shard_router.read_latest_directory(deadline).await);
+    }
+}
+
+/// Returns when to stop waiting for the directory. Half of the call's remaining time is left for the rest of the request.
+fn new_shard_deadline(call: &CallContext) -> Instant {
+    let now = Instant::now();
+    now + NEW_SHARD_TIMEOUT.min(call.deadline.saturating_duration_since(now) / 2)
+}
+
+/// Returns whether every node can decode [`ShardQuery::SlotChecked`], which was added together with consistent cuts.
+fn checks_slot_counts(directory: &Directory) -> bool {
+    Behaviour::new(directory.behaviour_version).reads_consistent_cuts()
+}
+
+/// Adds the shard's slot count in `directory` to a query, if the cluster supports that.
+pub(super) fn with_slot_check(directory: &Directory, group: GroupId, query: ShardQuery) -> ShardQuery {
+    if !checks_slot_counts(directory) {
+        return query;
+    }
+    ShardQuery::SlotChecked(SlotCheckedQuery {
+        slot_count: directory.slot_count(group),
+        query: Box::new(query),
+    })
+}
+
+/// Returns the shards that hold the accounts of `home`, or parts of them.
+pub(super) fn shards_of_home(directory: &Directory, home: Home) -> Result<Vec<GroupId>, ServeError> {
+    let shards: Vec<GroupId> = match home {
+        Home::Slot(slot) => directory.shard_of_slot(slot).into_iter().collect(),
+        Home::Everywhere => directory.shards.iter().map(|shard| GroupId(shard.group)).collect(),
+        // No account has such an id, which any shard can confirm.
+        Home::Inherited => directory.shards.iter().take(1).map(|shard| GroupId(shard.group)).collect(),
+    };
+    if shards.is_empty() { Err(super::not_bootstrapped_error()) } else { Ok(shards) }
 }
 
 /// Returns a retryable error if the caller's daily limit was left to a single shard, but `routed_with` has several.
@@ -39,7 +205,6 @@ fn check_same_shards(routed_with: &Directory, current: &Directory) -> Result<(),
 mod tests {
     use super::*;
     use crate::directory::{DirectoryChange, NodeEntry};
-    use std::sync::Arc;
 
     fn after_change(directory: &Directory, change: DirectoryChange) -> Directory {
         let mut changed = directory.clone();
@@ -66,6 +231,18 @@ mod tests {
                 );
             };
             caller.run_in_scope(checks).await;
+        }
+    }
+
+    #[test]
+    fn slot_counts_are_sent_only_once_every_node_can_decode_them() {
+        let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
+        let found = DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 2, replicas: 0 };
+        let mut directory = after_change(&Directory::default(), found);
+        let checked = SlotCheckedQuery { slot_count: 2_048, query: Box::new(ShardQuery::Portfolio) };
+        for (version, expected) in [(5, ShardQuery::Portfolio), (6, ShardQuery::SlotChecked(checked))] {
+            directory.behaviour_version = version;
+            assert_eq!(with_slot_check(&directory, GroupId(1), ShardQuery::Portfolio), expected);
         }
     }
 

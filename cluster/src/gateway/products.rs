@@ -5,8 +5,24 @@ use super::{CallContext, Gateway};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
+use fen_book::Behaviour;
+use std::sync::Arc;
 
 impl Gateway {
+    /// Returns the directory against which to check a product. The read is linearizable, because a stale copy could show
+    /// a superseded version as current, and a change back to that version would be skipped.
+    pub(super) async fn directory_for_product_change(
+        &self,
+        needs: Behaviour,
+        call: &CallContext,
+    ) -> Result<Arc<Directory>, ServeError> {
+        let cached = self.directory_supporting_behaviour(needs, call).await?;
+        if !cached.is_initialised() {
+            return Ok(cached);
+        }
+        self.node_context.shard_router.read_latest_directory(call.deadline).await
+    }
+
     /// Registers a product in every shard's catalog, after which agreements under it are accepted on any
     /// shard. `new` is the content to authorise first, or `None` if the cluster directory already has the
     /// product.
@@ -22,6 +38,8 @@ impl Gateway {
             router
                 .submit_directory_change(&DirectoryChange::PutProduct(entry.clone()), call.deadline)
                 .await?;
+            // Until this node has the new entry, an identical earlier version would be taken for it.
+            router.read_latest_directory(call.deadline).await?;
         }
         let is_registered = |directory: &Directory| {
             let index = directory.products.iter().rposition(|product| product == entry);

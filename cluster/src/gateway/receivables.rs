@@ -7,7 +7,7 @@
 //!
 //! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
 //! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale on
-//! the same shard, or before the shard's next day-end chunk.
+//! the same shard, or by day-end: payments that day-end ordered before the shard's next chunk, and sales after it.
 
 use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects;
@@ -17,6 +17,7 @@ use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::confirmed_receivable_id;
+use crate::shard::reads::RECEIVABLE_PAYMENTS_MAX;
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
@@ -76,6 +77,19 @@ fn is_paid(status: CreateTransferStatus) -> bool {
         return true;
     }
     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists)
+}
+
+/// Removes the payments for sales, which a day-end chunk does not depend on. A full list is kept as it is, because
+/// payments that day-end ordered may be queued behind it.
+fn retain_day_end_payments(due: &mut Vec<Transfer>) {
+    if due.len() < RECEIVABLE_PAYMENTS_MAX {
+        due.retain(|payment| {
+            matches!(
+                payment.code.get(),
+                CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE
+            )
+        });
+    }
 }
 
 /// Overwrites a command's result status.
@@ -246,7 +260,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let shards: BTreeSet<GroupId> = sales.iter().map(|(_, group, _)| *group).collect();
-        let payments = self.pay_for_receivables_on_shards(Some(shards.into_iter().collect()), call).await?;
+        let payments =
+            self.pay_for_receivables_on_shards(Some(shards.into_iter().collect()), |_| {}, call).await?;
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
@@ -358,23 +373,26 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        self.pay_for_receivables_on_shards(None, call).await
+        self.pay_for_receivables_on_shards(None, |_| {}, call).await
     }
 
-    /// Makes the payments that one shard is waiting for. This must precede each day-end chunk: the sender of the previous
-    /// chunk may have failed before making them, and a later day could take their funds.
+    /// Makes the payments that one shard's day-end has ordered. This must precede each day-end chunk: the sender of the
+    /// previous chunk may have failed before making them, and a later day could take their funds.
     pub(crate) async fn pay_for_receivables_of_shard(
         &self,
         group: GroupId,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        Box::pin(self.pay_for_receivables_on_shards(Some(vec![group]), call)).await.map(drop)
+        Box::pin(self.pay_for_receivables_on_shards(Some(vec![group]), retain_day_end_payments, call))
+            .await
+            .map(drop)
     }
 
-    /// Makes the payments that the given shards, or all of them, are waiting for.
+    /// Makes the payments that the given shards, or all of them, are waiting for and that `select` leaves in the list.
     async fn pay_for_receivables_on_shards(
         &self,
         only: Option<Vec<GroupId>>,
+        select: fn(&mut Vec<Transfer>),
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
         let mut payments = PaymentStatusesById::new();
@@ -394,7 +412,9 @@ impl Gateway {
                     .iter()
                     .filter_map(|found| found.transfer.as_ref())
                     .map(records::decode_transfer);
-                let due: Vec<Transfer> = due.collect::<Result<_, _>>().map_err(|_| malformed_response())?;
+                let mut due: Vec<Transfer> =
+                    due.collect::<Result<_, _>>().map_err(|_| malformed_response())?;
+                select(&mut due);
                 if due.is_empty() {
                     continue;
                 }
@@ -498,5 +518,24 @@ impl Gateway {
         let body = Bytes::from(AgreementCommand::Orders(orders).encode());
         self.submit_to_shard(group, kind::AGREEMENTS, body, call).await?;
         Ok(payments)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::Code;
+
+    #[test]
+    fn day_end_chunk_waits_for_sales_only_if_they_may_hide_its_own_payments() {
+        let payment = |code| Transfer { code: Code::new(code), ..Transfer::default() };
+        let ordered = [CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, RULE_REMAINDER_TRANSFER_CODE].map(payment);
+        let mut due = vec![payment(SALE_CODE)];
+        due.extend(ordered);
+        retain_day_end_payments(&mut due);
+        assert_eq!(due, ordered);
+        let mut full = vec![payment(SALE_CODE); RECEIVABLE_PAYMENTS_MAX];
+        retain_day_end_payments(&mut full);
+        assert_eq!(full.len(), RECEIVABLE_PAYMENTS_MAX);
     }
 }

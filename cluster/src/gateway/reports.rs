@@ -2,8 +2,10 @@
 
 use super::all_shards::{describe_ids, sum_bank_account_parts};
 use super::merged_statement::{self, ShardCursors, ShardStatementPage};
+use super::new_shards::shards_of_home;
 use super::reading_scope::ReadingScope;
 use super::{CallContext, Gateway, malformed_response};
+use crate::directory::Directory;
 use crate::directory::command_content::read_operation_for_report;
 use crate::error::ServeError;
 use crate::join::join_all;
@@ -12,6 +14,8 @@ use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
 use fen_access::Operation;
 use fen_api::{records, reports, wire};
+use fen_book::AccountId;
+use fen_book::home::{Home, home};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_json::report::{Report, ReportDocument, ReportDocuments, ReportOwner, ReportSubject};
 use fen_json::responses::MinorUnits;
@@ -123,26 +127,39 @@ impl Gateway {
         if !self.is_account_in_scope(account, call).await? {
             return Ok(wire::Statement::default());
         }
-        match &self.home_shards(account)?[..] {
-            [shard] => {
-                decode_shard_response(self.read_shard(*shard, &ShardQuery::Statement(request), call).await?)
+        if home(AccountId::new(account)) != Home::Everywhere {
+            let shard = self.home_shards(account)?[0];
+            return decode_shard_response(
+                self.read_shard(shard, &ShardQuery::Statement(request), call).await?,
+            );
+        }
+        loop {
+            let directory = self.node_context.shard_router.directory();
+            let result = Box::pin(self.bank_account_statement(&directory, request.clone(), call)).await;
+            if let Some(page) = self.unless_shard_added(&directory, result, call).await? {
+                return Ok(page);
             }
-            shards => self.merged_statement(shards, request, call).await,
         }
     }
 
-    async fn merged_statement(
+    async fn bank_account_statement(
         &self,
-        shards: &[GroupId],
+        directory: &Directory,
         request: wire::StatementRequest,
         call: &CallContext,
     ) -> Result<wire::Statement, ServeError> {
+        let shards = shards_of_home(directory, Home::Everywhere)?;
+        if let [only] = shards[..] {
+            return decode_shard_response(
+                self.read_part(directory, only, ShardQuery::Statement(request), call).await?,
+            );
+        }
         let limit = if request.limit == 0 { LINES_MAX } else { request.limit.min(LINES_MAX) };
         let limit = usize::try_from(limit).unwrap_or(usize::MAX);
         let (mut request, valued_on) = merged_statement::to_booking_date_request(request);
         let (mut lines, mut errors) = (Vec::new(), Vec::new());
         loop {
-            let pages = self.fetch_shard_pages(shards, &request, call).await?;
+            let pages = self.fetch_shard_pages(directory, &shards, &request, call).await?;
             let page = merged_statement::merge_page(pages, &request, valued_on.as_ref(), limit - lines.len());
             let mut page = page.map_err(ServeError::invalid_input)?;
             lines.append(&mut page.lines);
@@ -158,6 +175,7 @@ impl Gateway {
     /// Fetches each shard's part of a page.
     async fn fetch_shard_pages(
         &self,
+        directory: &Directory,
         shards: &[GroupId],
         request: &wire::StatementRequest,
         call: &CallContext,
@@ -168,8 +186,9 @@ impl Gateway {
             let after = cursors.cursor_of_shard(shard.0);
             let query =
                 wire::StatementRequest { after: after.clone().unwrap_or_default(), ..request.clone() };
-            let page: wire::Statement =
-                decode_shard_response(self.read_shard(*shard, &ShardQuery::Statement(query), call).await?)?;
+            let page: wire::Statement = decode_shard_response(
+                self.read_part(directory, *shard, ShardQuery::Statement(query), call).await?,
+            )?;
             // The shard's balance at the start of its page is the closing balance of what was already
             // returned.
             let before = match cursors.prior_balances_request(shard.0, request) {

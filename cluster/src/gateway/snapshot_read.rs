@@ -43,6 +43,7 @@ use fen_book::{AccountId, Amount, Behaviour, EVENTS_MAX};
 use fen_ledger::reports::TrialBalanceLine;
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
+use prost::Message;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -116,17 +117,31 @@ impl Gateway {
         request: wire::GeneralLedgerRequest,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
+        loop {
+            let directory = self.node_context.shard_router.directory();
+            let result = Box::pin(self.try_general_ledger_parts(&directory, request, call)).await;
+            if let Some(parts) = self.unless_shard_added(&directory, result, call).await? {
+                return Ok(parts);
+            }
+        }
+    }
+
+    async fn try_general_ledger_parts(
+        &self,
+        directory: &Directory,
+        request: wire::GeneralLedgerRequest,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
         let query = ShardQuery::GeneralLedger(request);
         let cut = match request.as_of {
             None => self.totals_at_consistent_cut(ShardQuery::GeneralLedgerAtCut, call).await?,
             Some(_past_day) => None,
         };
         let Some(cut) = cut else {
-            let directory = self.node_context.shard_router.directory();
             let is_upgraded = Behaviour::new(directory.behaviour_version).reads_consistent_cuts();
             let mut parts = match request.as_of.filter(|_| is_upgraded) {
-                Some(day) => self.past_general_ledger_parts(&directory, day, call).await?,
-                None => self.query_all_shards_and_decode(&query, call).await?,
+                Some(day) => self.past_general_ledger_parts(directory, day, call).await?,
+                None => self.read_totals_without_cut(directory, &query, call).await?,
             };
             // Clearing accounts are netted only once the cluster is upgraded, so that until then nodes of all
             // releases report the same lines. A day that was closed before the upgrade keeps its original
@@ -159,7 +174,9 @@ impl Gateway {
             }
             let query =
                 ShardQuery::PastGeneralLedger(PastDayRequest { day, slots: slots.as_bytes().to_vec() });
-            reads.push(async move { self.read_shard(group, &query, call).await.map(|part| (group, part)) });
+            reads.push(async move {
+                self.read_part(directory, group, query, call).await.map(|part| (group, part))
+            });
         }
         if reads.is_empty() {
             return Err(super::not_bootstrapped_error());
@@ -173,8 +190,34 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
+        loop {
+            let directory = self.node_context.shard_router.directory();
+            let result = Box::pin(self.try_ledger_totals_by_shard(&directory, call)).await;
+            if let Some(parts) = self.unless_shard_added(&directory, result, call).await? {
+                return Ok(parts);
+            }
+        }
+    }
+
+    /// Reads each shard separately. Returns `Busy` after a split, because the next attempt may need a cut.
+    async fn read_totals_without_cut<M: Message + Default>(
+        &self,
+        directory: &Directory,
+        query: &ShardQuery,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, M)>, ServeError> {
+        let responses =
+            self.read_parts(directory, Home::Everywhere, &|_| query.clone(), call).await?.into_iter();
+        responses.map(|(group, response)| Ok((group, peer_request::decode_message(response)?))).collect()
+    }
+
+    async fn try_ledger_totals_by_shard(
+        &self,
+        directory: &Directory,
+        call: &CallContext,
+    ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
         let Some(cut) = self.totals_at_consistent_cut(ShardQuery::TotalsAtCut, call).await? else {
-            return self.query_all_shards_and_decode(&ShardQuery::Totals, call).await;
+            return self.read_totals_without_cut(directory, &ShardQuery::Totals, call).await;
         };
         let part = |(group, part): (GroupId, ShardStateAtCut)| {
             let accounts: Result<Vec<_>, _> = part.accounts.iter().map(records::decode_account).collect();

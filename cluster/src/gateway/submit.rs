@@ -119,7 +119,7 @@ impl Gateway {
             }
         };
         if creates_bank_account {
-            self.check_no_shard_added(&directory)?;
+            self.confirm_no_shard_added(&directory, call).await?;
         }
         Ok(reply)
     }

@@ -1,7 +1,9 @@
 //! Searches all shards for transfers by id, without depending on shards that do not have them.
 //!
-//! **Invariant.** An id is reported as missing only if every shard has responded.
+//! **Invariant.** An id is reported as missing only if every shard has responded, and none of them has been
+//! split since this node's copy of the cluster directory.
 
+use super::new_shards::with_slot_check;
 use super::{malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
@@ -54,14 +56,23 @@ pub(super) async fn search_responding_shards(
         return Err(not_bootstrapped_error());
     }
     let wire_ids = ids.iter().map(|id| records::u128_to_wire(id.get()).unwrap_or_default()).collect();
-    let request = PeerRequest::Read(ShardQuery::Transfers(wire::Ids { ids: wire_ids }));
+    let query = ShardQuery::Transfers(wire::Ids { ids: wire_ids });
+    let request = PeerRequest::Read(query.clone());
     let mut responses = FuturesUnordered::new();
     for shard in &directory.shards {
         let (group, request) = (GroupId(shard.group), &request);
+        let checked = PeerRequest::Read(with_slot_check(&directory, group, query.clone()));
         omitted.insert(group);
-        responses.push(async move { (group, router.request_from_leader(group, request, deadline).await) });
+        responses.push(async move {
+            let result = router.request_from_leader(group, &checked, deadline).await;
+            if !matches!(result, Err(ServeError::Busy)) {
+                return (group, result, false);
+            }
+            // The transfers that a split shard still has must not wait for the new shard.
+            (group, router.request_from_leader(group, request, deadline).await, true)
+        });
     }
-    let (mut first_error, mut grace_end) = (None, None::<Instant>);
+    let (mut first_error, mut grace_end, mut may_lack_shard) = (None, None::<Instant>, false);
     loop {
         let next = match grace_end {
             Some(end) => timeout_at(end, responses.next()).await.unwrap_or_default(),
@@ -69,8 +80,9 @@ pub(super) async fn search_responding_shards(
         };
         match next {
             None => break,
-            Some((_, Err(error))) => first_error = first_error.or(Some(error)),
-            Some((group, Ok(response))) => {
+            Some((_, Err(error), _)) => first_error = first_error.or(Some(error)),
+            Some((group, Ok(response), may_be_split)) => {
+                may_lack_shard |= may_be_split;
                 let part = peer_request::decode_message(response.bytes)?;
                 add_matches(&mut found, group, part)?;
                 omitted.remove(&group);
@@ -85,6 +97,7 @@ pub(super) async fn search_responding_shards(
     match first_error {
         // An overloaded shard is still serving, so the caller retries instead of leaving it out.
         Some(error) if grace_end.is_none() || !error.is_outcome_unknown() => Err(error),
+        None if may_lack_shard && grace_end.is_none() => Err(ServeError::Busy),
         Some(_) | None => Ok((found, omitted)),
     }
 }

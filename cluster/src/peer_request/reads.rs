@@ -59,6 +59,34 @@ impl QueryMessage for ShardReportRequest {
     }
 }
 
+/// A query that a shard serves only if it has the expected number of slots; see `gateway/new_shards.rs`.
+#[derive(Clone, PartialEq, Debug)]
+pub struct SlotCheckedQuery {
+    /// The number of slots that the sender's cluster directory assigns to the shard.
+    pub slot_count: u32,
+    /// The query. It must not be a slot-checked query itself.
+    pub query: Box<ShardQuery>,
+}
+
+impl QueryMessage for SlotCheckedQuery {
+    fn put(&self, bytes: &mut BytesMut) {
+        bytes.put_u32_le(self.slot_count);
+        self.query.encode(NAMED_QUERIES_SINCE_PROTOCOL, bytes);
+    }
+
+    fn parse(mut bytes: Bytes) -> Result<Self, PeerRequestError> {
+        if bytes.len() < 6 {
+            return Err(PeerRequestError::TruncatedQuery);
+        }
+        let (slot_count, tag) = (bytes.get_u32_le(), bytes.get_u8());
+        // Nesting would make the depth of the recursion depend on the input.
+        if bytes[1..].starts_with(b"SlotChecked") {
+            return Err(PeerRequestError::UnknownQueryName("SlotChecked".to_owned()));
+        }
+        Ok(Self { slot_count, query: Box::new(ShardQuery::decode(tag, bytes)?) })
+    }
+}
+
 /// Converts a report's results to the message in which they are sent to another node or to a client.
 pub(crate) fn to_wire_documents(documents: ReportDocuments) -> wire::FoundLoans {
     let message =
@@ -81,7 +109,7 @@ macro_rules! queries {
         impl ShardQuery {
             /// Returns whether the query is slow on a large book.
             pub(crate) fn is_slow_query(&self) -> bool {
-                let cost = match self {
+                let cost = match self.without_slot_check() {
                     $(Self::$name { .. } => QueryCost::$cost,)*
                 };
                 cost != QueryCost::Quick
@@ -89,7 +117,7 @@ macro_rules! queries {
 
             /// Returns whether the query blocks commands on the replica that serves it.
             pub(crate) fn blocks_commands(&self) -> bool {
-                let cost = match self {
+                let cost = match self.without_slot_check() {
                     $(Self::$name { .. } => QueryCost::$cost,)*
                 };
                 cost == QueryCost::BlocksStateMachine
@@ -226,6 +254,9 @@ queries! {
     BlocksStateMachine TotalsAtCut(request: CutRequest);
     /// The payees' side of transfers that were in flight at a cut. Returns [`InFlightTransfers`].
     Slow PayeeSides(request: InFlightTransfers);
+    /// Runs another query, and has its cost and its response. Fails with `Busy` if the shard serves a different number
+    /// of slots. Since behaviour version 6.
+    Quick SlotChecked(request: SlotCheckedQuery);
     /// Returns [`wire::Portfolio`].
     BlocksStateMachine Portfolio = 80;
     /// Returns [`wire::DayEndStatus`].
@@ -270,6 +301,10 @@ impl From<Report> for ShardQuery {
 }
 
 impl ShardQuery {
+    fn without_slot_check(&self) -> &Self {
+        if let Self::SlotChecked(checked) = self { &checked.query } else { self }
+    }
+
     /// Encodes the query for a node that uses `protocol`. A query that has no number in that protocol is sent
     /// by name, and the node rejects it.
     pub(super) fn encode(&self, protocol: u16, bytes: &mut BytesMut) {
@@ -342,6 +377,24 @@ mod tests {
             Err(PeerRequestError::UnknownQueryName("Alien".to_owned()))
         );
         assert!(ShardQuery::decode(NAMED_QUERY_TAG, Bytes::from_static(b"\x09Port")).is_err());
+    }
+
+    #[test]
+    fn slot_checked_query_round_trips_with_its_cost_and_cannot_be_nested() {
+        let check =
+            |query| ShardQuery::SlotChecked(SlotCheckedQuery { slot_count: 7, query: Box::new(query) });
+        let round_trip = |query: &ShardQuery| {
+            let mut bytes = BytesMut::new();
+            query.encode(NAMED_QUERIES_SINCE_PROTOCOL, &mut bytes);
+            ShardQuery::decode(bytes.get_u8(), bytes.freeze())
+        };
+        for query in [ShardQuery::Portfolio, ShardQuery::AuditBehind(7), ShardQuery::BusinessDate] {
+            let checked = check(query.clone());
+            assert_eq!(round_trip(&checked), Ok(checked.clone()));
+            assert_eq!(checked.is_slow_query(), query.is_slow_query());
+            assert_eq!(checked.blocks_commands(), query.blocks_commands());
+            assert!(round_trip(&check(checked)).is_err());
+        }
     }
 
     #[test]

@@ -23,7 +23,7 @@ pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 use crate::error::ServeError;
 use crate::peer_request::cut::PastDayRequest;
 use crate::peer_request::local_responses::respond_with_json;
-use crate::peer_request::{PeerRequest, ShardQuery};
+use crate::peer_request::{PeerRequest, ShardQuery, SlotCheckedQuery};
 use crate::shard::books::ShardLedger;
 use crate::shard::books::cut::{ConsistentReadContent, sum_by_ledger};
 use crate::shard::cross_shard_transfer::steps::LegDecision;
@@ -53,7 +53,7 @@ use zerocopy::{FromBytes, IntoBytes};
 const IDS_PER_LOOKUP_MAX: usize = EVENTS_MAX;
 
 /// Maximum number of receivable payments returned at once.
-const RECEIVABLE_PAYMENTS_MAX: usize = 1_024;
+pub(crate) const RECEIVABLE_PAYMENTS_MAX: usize = 1_024;
 
 /// The replica that serves a read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -191,6 +191,7 @@ impl ShardReader<'_> {
                 self.read_at_consistent_cut(request, ConsistentReadContent::LedgerTotals).boxed()
             }
             ShardQuery::PayeeSides(request) => self.read_payee_sides_at_cut(request).boxed(),
+            ShardQuery::SlotChecked(checked) => self.read_with_slot_check(checked).boxed(),
             ShardQuery::Portfolio => self.read_loan_portfolio().boxed(),
             ShardQuery::DayEndStatus => self.day_end_status().boxed(),
             ShardQuery::Feed(request) => self.read_feed_page(request).boxed(),
@@ -210,6 +211,25 @@ impl ShardReader<'_> {
             ShardQuery::SegmentPiece(request) => self.read_verified_segment_chunk(request).boxed(),
             ShardQuery::BackupPiece(request) => self.read_backup_chunk(request).boxed(),
         }
+    }
+
+    /// Runs a query, and returns `Busy` unless the shard served the expected number of slots throughout.
+    ///
+    /// The number only decreases, so a check afterwards detects a split that the sender has missed. A check beforehand
+    /// detects a split that this replica has missed, which a linearizable read cannot.
+    async fn read_with_slot_check(&self, checked: SlotCheckedQuery) -> Result<Bytes, ServeError> {
+        if self.replica_choice == ReadReplicaChoice::LocalReplica {
+            self.check_slot_count(checked.slot_count).await?;
+        }
+        let response = self.dispatch_query(*checked.query).await?;
+        self.check_slot_count(checked.slot_count).await?;
+        Ok(response)
+    }
+
+    async fn check_slot_count(&self, expected: u32) -> Result<(), ServeError> {
+        let served = self.proposer.group().read_local(|machine| machine.books().routing_slot_count()).await?;
+        // A shard that was never split has no count.
+        if served == 0 || served == expected { Ok(()) } else { Err(ServeError::Busy) }
     }
 
     /// Reads from the state machine and encodes the result as a protobuf message.
