@@ -242,6 +242,8 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         if let (Some(first), None, true) = (first, directory.last_closed_day, directory.shards.len() > 1)
             && let Some(previous_day) = first.get().checked_sub(1)
+            // If this node has missed the first date, a day-end would close every day up to this effective date.
+            && self.node_context.shard_router.read_latest_directory(call.deadline).await?.last_closed_day.is_none()
         {
             // Runs as the cluster itself, so the caller needs no permission to close days.
             let opening = Box::pin(self.run_day_end(BusinessDate::new(previous_day), call));
