@@ -96,7 +96,7 @@ fn render_shards_table(messages: &Operators, cluster_status: &ClusterStatus) -> 
         vec![
             html! { (group_display_name(group.group)) },
             html! {
-                @if !cluster_status.can_commit(group) { span.bad-word { (messages.stopped) } }
+                @if !cluster_status.can_commit(group) && !cluster_status.is_being_created(group) { span.bad-word { (messages.stopped) } }
                 @else if group.leader == 0 { (messages.no_leader) }
                 @else { (messages.node) " " (group.leader) }
             },

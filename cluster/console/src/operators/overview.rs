@@ -119,7 +119,10 @@ fn latest_samples(
 
 fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) -> Vec<(&'a str, Markup)> {
     let cluster_status = &cluster_report.standing;
-    let shards = cluster_status.groups.iter().filter(|group| group.group > 0);
+    let shards = cluster_status
+        .groups
+        .iter()
+        .filter(|group| group.group > 0 && !cluster_status.is_being_created(group));
     let committing = shards.clone().filter(|group| cluster_status.can_commit(group)).count();
     let healths = &cluster_status.healths;
     let transfer_rate: u64 =
