@@ -4,9 +4,9 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
+use crate::test_cluster::CNY;
 
 use bytes::Bytes;
-use fen_api::Client;
 use fen_api::{Client, ClientOptions};
 use fen_book::home::{SLOTS, Slots};
 use fen_book::{Account, AccountId, Code, CreateTransferStatus, QueryFilter, TransferId};
