@@ -9,11 +9,20 @@ use fen_access::audit::AuditQuery;
 use fen_access::issue::generate_key_and_csr;
 use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Proposal, Role};
-use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, wire};
+use fen_api::wire::batches_server::Batches;
+use fen_api::wire::cluster_server::Cluster;
+use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, payment_files, wire};
 use fen_book::non_money::NonMoneyCommand;
+use fen_book::payment_files::BatchOperation;
 use fen_book::{AccountId, CreateTransferStatus, LimitChange};
+use fen_cluster::entry_batch::PackedCommand;
+use fen_cluster::peer_request::PeerRequest;
+use fen_cluster::shard::cross_shard_transfer::steps::kind::REPLACE_GRANTS;
+use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
 use fen_ledger::Change;
 use fen_net::{CertificateAuthority, SHARED_NODE_DNS_NAME};
+use fen_raft::GroupId;
+use serde_json::json;
 use std::time::Duration;
 use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
 
@@ -207,4 +216,96 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
             .unwrap_err()
             .contains("auditor")
     );
+}
+
+/// Starts a cluster that enforces these grants, and those of the security officers `sun` and `wu`.
+async fn enforcing_cluster(ca: &CertificateAuthority, grants: &[(&str, Role)]) -> TestCluster {
+    let test_cluster = TestCluster::bootstrap(1, Some(ca)).await;
+    test_cluster.open_accounts(&[BANK]).await;
+    let sun = client(&test_cluster, ca, "sun");
+    for (name, role) in [("sun", Role::SecurityOfficer), ("wu", Role::SecurityOfficer)].iter().chain(grants) {
+        access_request(&sun, grant(name, *role, Scope::default())).await.unwrap();
+    }
+    access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
+    for node in test_cluster.nodes.iter().flatten() {
+        let router = &node.context().shard_router;
+        let is_enforced = |directory: &fen_cluster::directory::Directory| {
+            directory.access_control.enforcement_mode() == fen_access::EnforcementMode::Enforced
+        };
+        assert!(router.wait_for_directory(is_enforced, deadline).await);
+    }
+    test_cluster
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn node_that_missed_a_revocation_neither_changes_nor_exports_customers() {
+    let ca = CertificateAuthority::create().unwrap();
+    let roles =
+        [("li", Role::Teller), ("li", Role::LoanOfficer), ("li", Role::Auditor), ("bo", Role::Teller)];
+    let test_cluster = enforcing_cluster(&ca, &roles).await;
+    let [revoked, teller] = ["li", "bo"].map(|name| client(&test_cluster, &ca, name));
+    let rename = |customer: u64, name: &str| {
+        json!(CustomerRequest::Change(vec![(
+            customer,
+            CustomerDetails::default().with(DetailField::Name, name)
+        )]))
+    };
+    let send = async |client: &Client, request: serde_json::Value| {
+        access_request(client, AccessControlRequest::CustomerFileRequest(request)).await
+    };
+    send(&revoked, rename(1, "Anna")).await.unwrap();
+
+    // Only the shard receives the revocation, so the directory of every node is stale.
+    let update = r#"{"version":1000,"is_last":true,"is_closed":true,"changed":[{"who":"person/li"}]}"#;
+    let command = PeerRequest::SubmitCommand(PackedCommand { kind: REPLACE_GRANTS, body: update.into() });
+    let router = &test_cluster.nodes[0].as_ref().unwrap().context().shard_router;
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
+    router.request_from_leader(GroupId(1), &command, deadline).await.unwrap();
+
+    for config in &test_cluster.configs {
+        let revoked = client_of(&[config.client_address.to_string()], &ca, "li");
+        for request in [
+            rename(1, "Bea"),
+            json!(CustomerRequest::Erase(1)),
+            json!(CustomerRequest::SetPaymentPurpose { payment: 7, payer: 1, text: "Rent".to_owned() }),
+            json!(CustomerRequest::ExportBucket(0)),
+            json!({ "export": 0 }),
+        ] {
+            let reason = send(&revoked, request.clone()).await.unwrap_err();
+            assert!(reason.contains("person/li"), "{request}: {reason}");
+        }
+    }
+    send(&teller, rename(2, "Carl")).await.unwrap();
+    let reply = send(&teller, json!(CustomerRequest::Names(vec![1, 2]))).await.unwrap();
+    let AccessReply::CustomerFileReply(names) = reply else { panic!("{reply:?}") };
+    let expected =
+        fen_customers::CustomerReply::Names(vec![Some("Anna".to_owned()), Some("Carl".to_owned())]);
+    assert_eq!(names, json!(expected));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requests_admitted_under_outdated_grants_must_be_retried() {
+    let ca = CertificateAuthority::create().unwrap();
+    let roles = [("li", Role::Operator), ("li", Role::PaymentFileSubmitter)];
+    let test_cluster = enforcing_cluster(&ca, &roles).await;
+    let [sun, wu] = ["sun", "wu"].map(|name| client(&test_cluster, &ca, name));
+    let gateway = test_cluster.nodes[0].as_ref().unwrap().gateway();
+    // The caller is admitted before the revocation, as on a node that has missed it.
+    let calls = Box::pin(async {
+        let revocation = AccessCommand::Revoke { principal: parse_principal("li"), role: None };
+        access_request(&sun, AccessControlRequest::GrantOrRevokeRole(revocation)).await.unwrap_err();
+        approve(&wu, &proposals(&wu).await.pop().unwrap()).await.unwrap();
+        let file = payment_files::encode_payment_file_command(&BatchOperation::Enter(Box::default()));
+        let fence = wire::FenceSiteRequest { cluster: "c0ffee".to_owned(), site: "b".to_owned(), term: 1 };
+        let (chunk, query) = (wire::RemittanceTextChunk::default(), wire::RemittanceTextQuery::default());
+        [
+            Batches::order(gateway, tonic::Request::new(file)).await.unwrap_err().code(),
+            Batches::keep_texts(gateway, tonic::Request::new(chunk)).await.unwrap_err().code(),
+            Batches::erase_texts(gateway, tonic::Request::new(query)).await.unwrap_err().code(),
+            Cluster::fence(gateway, tonic::Request::new(fence)).await.unwrap_err().code(),
+        ]
+    });
+    let codes = gateway.run_as_principal(&parse_principal("li"), calls).await;
+    assert_eq!(codes, [tonic::Code::ResourceExhausted; 4]);
 }

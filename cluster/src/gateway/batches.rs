@@ -70,6 +70,10 @@ async_service! {
             if !self.node_context.shard_router.directory().is_initialised() {
                 return Err(to_grpc_status(not_bootstrapped_error()));
             }
+            if matches!(command, BatchOperation::Enter(_) | BatchOperation::Instruct(_)) {
+                // The registry checks the role and the daily limit again, but not the limit for a single amount.
+                self.check_grants_unchanged(&call).await.map_err(to_grpc_status)?;
+            }
             let command = self
                 .authorize_batch_command(command)
                 .and_then(|command| self.apply_amount_limit(command))
@@ -104,6 +108,7 @@ async_service! {
         async fn keep_texts(&self, request: Request<wire::RemittanceTextChunk>) -> RpcReply<wire::RemittanceTextWriteResult> {
             let call = CallContext::from_metadata(request.metadata());
             let chunk = request.into_inner();
+            self.check_grants_unchanged(&call).await.map_err(to_grpc_status)?;
             self.check_file_scope(Operation::KeepTexts, chunk.key, &call).await.map_err(to_grpc_status)?;
             let command = RemittanceTextsRequest::Store(chunk);
             Ok(Response::new(self.node_context.shard_router.apply_texts_on_all_nodes(&command, call.deadline).await))
@@ -139,6 +144,7 @@ async_service! {
         async fn erase_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::RemittanceTextWriteResult> {
             let call = CallContext::from_metadata(request.metadata());
             let query = request.into_inner();
+            self.check_grants_unchanged(&call).await.map_err(to_grpc_status)?;
             self.check_file_scope(Operation::EraseTexts, query.key, &call).await.map_err(to_grpc_status)?;
             let command = RemittanceTextsRequest::Erase(query);
             Ok(Response::new(self.node_context.shard_router.apply_texts_on_all_nodes(&command, call.deadline).await))

@@ -11,13 +11,15 @@ use crate::directory::command_content::CommandContent;
 use crate::error::ServeError;
 use crate::join::try_join_all;
 use crate::peer_request::{self, ShardQuery};
+use crate::shard::customer_records::slot_of_customer;
 use crate::shard::kind;
 use fen_access::request::AccessReply;
 use fen_access::{AccessDenial, Operation};
 use fen_api::wire;
-use fen_book::{Account, AccountOpening};
+use fen_book::{Account, AccountOpening, Behaviour};
 use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest};
 use fen_ledger::lookup::customer_of;
+use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
@@ -113,6 +115,7 @@ impl Gateway {
                 | CustomerRequest::ExportBucket(_) => {
                     let unfiltered =
                         self.node_context.execute_customer_request(request.clone(), call.deadline).await?;
+                    self.reauthorize_current_caller(operation)?;
                     self.filter_visible(&request, unfiltered, call).await
                 }
             }
@@ -130,6 +133,7 @@ impl Gateway {
         let request = CustomerRequest::Find { text: text.clone(), limit };
         Self::set_audit_subject(|| describe_request_subject(&request));
         let mut results = self.node_context.search_customers(text, limit, call.deadline).await?;
+        self.reauthorize_current_caller(Operation::ReadNames)?;
         let unfiltered = CustomerReply::Found(std::mem::take(&mut results.found));
         if let CustomerReply::Found(visible) = self.filter_visible(&request, unfiltered, call).await? {
             results.found = visible;
@@ -150,6 +154,7 @@ impl Gateway {
                 self.authorize_current_caller(Operation::BackUp)?;
                 Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::ExportBucket(cursor)));
                 let page = self.node_context.export_customers(cursor, call.deadline).await?;
+                self.reauthorize_current_caller(Operation::BackUp)?;
                 Ok(json!(page))
             }
         }
@@ -161,19 +166,19 @@ impl Gateway {
         request: CustomerRequest,
         call: &CallContext,
     ) -> Result<CustomerReply, ServeError> {
+        let customer_ids: Vec<u64> = match &request {
+            CustomerRequest::Change(changes) => changes.iter().map(|(customer, _)| *customer).collect(),
+            CustomerRequest::Erase(customer) | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
+                vec![*customer]
+            }
+            CustomerRequest::Names(_)
+            | CustomerRequest::ReadPaymentPurposes(_)
+            | CustomerRequest::Find { .. }
+            | CustomerRequest::Read(_)
+            | CustomerRequest::ExportBucket(_) => Vec::new(),
+        };
+        self.check_latest_grants(operation, &customer_ids, call).await?;
         if let Some(scope) = self.caller_reading_scope(operation) {
-            let customer_ids: Vec<u64> = match &request {
-                CustomerRequest::Change(changes) => changes.iter().map(|(customer, _)| *customer).collect(),
-                CustomerRequest::Erase(customer)
-                | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
-                    vec![*customer]
-                }
-                CustomerRequest::Names(_)
-                | CustomerRequest::ReadPaymentPurposes(_)
-                | CustomerRequest::Find { .. }
-                | CustomerRequest::Read(_)
-                | CustomerRequest::ExportBucket(_) => Vec::new(),
-            };
             let lookup = CustomerRequest::Names(customer_ids.clone());
             let CustomerReply::Names(names) =
                 self.node_context.execute_customer_request(lookup, call.deadline).await?
@@ -193,6 +198,34 @@ impl Gateway {
             }
         }
         self.node_context.execute_customer_request(request, call.deadline).await
+    }
+
+    /// Checks that the caller still holds the role for a change, even if this node has missed a revocation. It needs
+    /// only the customers' shards, if those store the records.
+    async fn check_latest_grants(
+        &self,
+        operation: Operation,
+        customers: &[u64],
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        if !self.are_grants_enforced() {
+            return Ok(());
+        }
+        let router = &self.node_context.shard_router;
+        let directory = router.directory();
+        if !Behaviour::new(directory.behaviour_version).authorises_reads_on_shards() {
+            return self.check_grants_unchanged(call).await;
+        }
+        let mut shards = BTreeSet::new();
+        for customer in customers {
+            shards.extend(directory.shard_of_slot(slot_of_customer(*customer)).map(|group| group.0));
+        }
+        let mut checks = Vec::new();
+        for shard in shards {
+            checks.push(router.check_change_against_grants(GroupId(shard), operation, call.deadline));
+        }
+        try_join_all(checks).await?;
+        self.reauthorize_current_caller(operation)
     }
 
     /// Returns a request for approval if a command opens an account that would reveal a customer's details to

@@ -150,6 +150,8 @@ impl Gateway {
                 format!("this is cluster {cluster_id}, not {}: nothing was changed", request.cluster);
             return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("cluster"), reason)));
         }
+        // Unlike a promotion, a fence is logged without its caller.
+        self.check_grants_unchanged(call).await.map_err(to_grpc_status)?;
         let fence = SiteFence { new_primary_site: request.site, site_failover_count: request.term };
         self.change_site(SiteChange::Fence(fence), call).await.map_err(to_grpc_status)?;
         self.record_operator_action("site fenced: it no longer serves clients");

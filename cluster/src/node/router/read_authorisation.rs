@@ -5,16 +5,20 @@
 //! read. A shard with newer grants rejects a reader who has lost the role. If the role has a scope, which only the
 //! gateway can apply, the read is retried until the gateway has caught up.
 //!
+//! The log entry that changes a customer record has no caller, so the gateway precedes it with a read that is checked
+//! in the same way ([`ShardRouter::check_change_against_grants`]).
+//!
 //! **Limit.** A replica that serves a stale read uses the grants that it has applied.
 
 use super::ShardRouter;
 use crate::error::ServeError;
-use crate::peer_request::{CallerContext, PeerRequest};
+use crate::peer_request::{CallerContext, PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::{EnforcementMode, Operation, Permission, Principal, ShardGrants};
 use fen_book::Behaviour;
 use fen_raft::GroupId;
 use std::sync::Arc;
+use tokio::time::Instant;
 
 /// Separates the principal from the operation in a [`CallerContext`]. Neither contains a space.
 const PRINCIPAL_OPERATION_SEPARATOR: &str = " reads ";
@@ -35,6 +39,21 @@ pub(super) fn can_return_customer_data(request: &PeerRequest) -> bool {
             | PeerRequest::StaleRead(_)
             | PeerRequest::FollowerRead(_)
             | PeerRequest::CustomerRecords(_)
+    )
+}
+
+/// Returns whether a shard checks this request of an operation. The check follows the request, so a request that
+/// changes something never qualifies.
+fn is_checked_by_shard(operation: Operation, request: &PeerRequest) -> bool {
+    if matches!(operation, Operation::ChangeNames | Operation::EraseCustomer | Operation::KeepTexts) {
+        return matches!(request, PeerRequest::Read(ShardQuery::BusinessDate));
+    }
+    if operation == Operation::BackUp {
+        return matches!(request, PeerRequest::CustomerRecords(_));
+    }
+    matches!(
+        operation.permission(),
+        Permission::ReadCustomers | Permission::FollowChangeFeed | Permission::ReadAggregates
     )
 }
 
@@ -86,16 +105,32 @@ impl ShardRouter {
         let directory = self.directory();
         let is_checked = directory.access_control.enforcement_mode() == EnforcementMode::Enforced
             && Behaviour::new(directory.behaviour_version).authorises_reads_on_shards()
-            && matches!(
-                operation.permission(),
-                Permission::ReadCustomers | Permission::FollowChangeFeed | Permission::ReadAggregates
-            );
+            && is_checked_by_shard(operation, request);
         let principal = caller.principal.clone().filter(|_| is_checked)?;
         Some(AuthorisedRead {
             principal,
             operation,
             grants_version: directory.access_control.grants_version(),
         })
+    }
+
+    /// Checks the current caller against a shard's latest grants before they change its customer records. This
+    /// node's grants may advance meanwhile, so the gateway must authorise the caller again afterwards.
+    pub(crate) async fn check_change_against_grants(
+        &self,
+        group: GroupId,
+        operation: Operation,
+        deadline: Instant,
+    ) -> Result<(), ServeError> {
+        let Some(caller) = Caller::current().filter(|caller| !caller.has_second_user_approval) else {
+            return Ok(());
+        };
+        // The caller's own record names the first operation of the call, which may be another one.
+        let reader = Caller::new(caller.principal.clone(), caller.auth_method, caller.remote_ip)
+            .with_fail_fast(Caller::current_fails_fast());
+        reader.record_operation(operation, String::new);
+        let request = PeerRequest::Read(ShardQuery::BusinessDate);
+        Arc::new(reader).run_in_scope(self.request_from_leader(group, &request, deadline)).await.map(drop)
     }
 
     /// Checks a read that this node's replica has just served, so its grants are at least as new as the data.
@@ -115,7 +150,6 @@ impl ShardRouter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::peer_request::ShardQuery;
 
     fn read(name: &str, grants_version: u32) -> AuthorisedRead {
         AuthorisedRead {
