@@ -6,7 +6,7 @@
 //! are looked up for each reader.
 //!
 //! A proposal whose execution was interrupted keeps the status `released` until an approver approves it again. A denial
-//! ends a proposal only if no part of it can have been executed.
+//! ends a proposal only if no part of it can have been executed, or if the proposal has expired.
 
 use super::effects::{AffectedObjects, VisibleAccountsAndLoans, effects_of_grant};
 use super::{CallContext, Gateway};
@@ -37,13 +37,32 @@ struct ProposalOutcome {
     effect: Effect,
 }
 
+impl ProposalOutcome {
+    fn unknown(rejection: &str) -> Self {
+        let description = format!("{rejection}; an earlier attempt may have taken effect");
+        Self { description, effect: Effect::Unknown }
+    }
+}
+
 /// Whether any part of an approved proposal took effect.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Effect {
     Applied,
     NotApplied,
-    /// The ledger rejected the retry of a command that has no ids, so another retry would not reveal the outcome.
+    /// The ledger rejected the retry of a command that has no ids, so another retry would not reveal the outcome, or
+    /// the retry of an expired proposal was denied.
     Unknown,
+}
+
+/// Returns whether an error rejects a request as such, so that a retry would get the same error.
+fn is_denial(error: &ServeError) -> bool {
+    matches!(
+        error,
+        ServeError::InvalidRequest(_)
+            | ServeError::Forbidden(_)
+            | ServeError::NeedsApproval(_)
+            | ServeError::AwaitingApproval { .. }
+    )
 }
 
 /// Summarises how often each status occurred, and whether any of them indicates success.
@@ -345,7 +364,14 @@ impl Gateway {
                 .proposals()
                 .get(id)
                 .is_none_or(|current| current.state != own_approval);
-        let outcome = Box::pin(self.execute_as_maker(maker, decoded, is_repeat, call)).await?;
+        let is_expired = at >= proposal.expires_at_ms;
+        let outcome = match Box::pin(self.execute_as_maker(maker, decoded, is_repeat, call)).await {
+            // The denial may be permanent, and an approved proposal cannot be withdrawn.
+            Err(error) if is_repeat && is_expired && is_denial(&error) => {
+                ProposalOutcome::unknown(&error.to_string())
+            }
+            result => result?,
+        };
         self.record_proposal_outcome(&directory, (&proposal, &approver), outcome, call).await
     }
 
@@ -362,23 +388,13 @@ impl Gateway {
         let result = Box::pin(maker.clone().run_in_scope(self.execute_approved(decoded, call))).await;
         let may_have_executed = is_repeat || maker.may_have_executed();
         match result {
-            Err(
-                error @ (ServeError::InvalidRequest(_)
-                | ServeError::Forbidden(_)
-                | ServeError::NeedsApproval(_)
-                | ServeError::AwaitingApproval { .. }),
-            ) if !may_have_executed => {
+            Err(error) if is_denial(&error) && !may_have_executed => {
                 Ok(ProposalOutcome { description: error.to_string(), effect: Effect::NotApplied })
             }
             Ok(outcome) if outcome.effect == Effect::NotApplied => {
                 // Without ids, the ledger may reject a command precisely because an earlier attempt applied it.
                 let is_uncertain = !is_idempotent && (is_repeat || maker.was_retried());
-                if !is_uncertain {
-                    return Ok(outcome);
-                }
-                let description =
-                    format!("{}; an earlier attempt may have taken effect", outcome.description);
-                Ok(ProposalOutcome { description, effect: Effect::Unknown })
+                Ok(if is_uncertain { ProposalOutcome::unknown(&outcome.description) } else { outcome })
             }
             result => {
                 if may_have_executed || result.is_ok() {

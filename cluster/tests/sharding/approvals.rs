@@ -415,6 +415,14 @@ async fn check_interrupted_approval(shards: u32) {
     router.submit_directory_change(&change, deadline).await.unwrap();
     assert_eq!(post(&chief, batch[0]).await, Status::Created);
 
+    // A copy is approved just before it expires, and is interrupted too.
+    let (expired, hash, by) = (untouched + 1, proposal.approval_hash(), "chief".parse().unwrap());
+    let mut copy = proposal;
+    copy.expires_at_ms = at + 1;
+    for change in [AccessChange::Propose(copy), AccessChange::ApproveProposal { id: expired, hash, by, at }] {
+        router.submit_directory_change(&DirectoryChange::Access(Box::new(change)), deadline).await.unwrap();
+    }
+
     let revocation = AccessCommand::Revoke { principal: "clerk".parse().unwrap(), role: None };
     access_request(&sun, AccessControlRequest::GrantOrRevokeRole(revocation)).await.unwrap_err();
     approve_latest_proposal(&wu).await;
@@ -425,6 +433,10 @@ async fn check_interrupted_approval(shards: u32) {
     assert_eq!((denied.code, denied.is_outcome_unknown), (ErrorCode::PermissionDenied, true), "{denied}");
     let view = proposal_view(&chief, interrupted).await;
     assert_eq!((view.proposal.status_at(at), view.may_approve, view.may_withdraw), ("released", true, false));
+    let closed = approve(&chief, expired).await.unwrap_err();
+    assert!(closed.is_outcome_unknown, "{closed}");
+    assert!(closed.to_string().contains("an earlier attempt may have taken effect"), "{closed}");
+    assert_eq!(proposal_view(&chief, expired).await.proposal.status_at(at), "refused");
 
     access_request(&sun, grant("clerk", Role::Teller, small)).await.unwrap_err();
     approve_latest_proposal(&wu).await;
