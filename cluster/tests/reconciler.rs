@@ -6,10 +6,13 @@
 use crate::test_cluster;
 
 use bytes::Bytes;
-use fen_api::Client;
 use fen_api::{Client, ClientOptions};
 use fen_book::home::{SLOTS, Slots};
-use fen_book::{Account, AccountId, Code, CreateTransferStatus, QueryFilter, TransferId};
+use fen_book::reversal::reversal_id_after_rejections;
+use fen_book::{
+    Account, AccountId, Code, CreateTransferStatus, LimitChange, QueryFilter, Transfer, TransferFlags,
+    TransferId,
+};
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::directory::{Directory, DirectoryChange};
 use fen_cluster::entry_batch::PackedCommand;
@@ -21,7 +24,7 @@ use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
+use test_cluster::{BANK, CLIENT_OPTIONS, CNY, TestCluster, customer, pay, post};
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
@@ -225,6 +228,19 @@ async fn bank_wide_requests_fail_instead_of_omitting_a_shard_that_the_gateway_ha
         .create_accounts(&[Account { id, ledger: CNY, code: Code::new(1), ..Account::default() }])
         .await
         .unwrap_err();
+
+    // The parent alone would accept these commands, or reject them for good.
+    client.set_limits(&[LimitChange { account_id: BANK, limit: 5.into() }]).await.unwrap_err();
+    let reversal_id = reversal_id_after_rejections(TransferId::new(1), 0);
+    let reversal = Transfer { user_data_128: 1, ..pay(reversal_id.get(), staying, BANK, 100) };
+    client.create_transfers(&[reversal]).await.unwrap_err();
+    let void = Transfer {
+        id: TransferId::new(3),
+        pending_id: TransferId::new(4),
+        flags: TransferFlags::VOID_PENDING_TRANSFER,
+        ..Transfer::default()
+    };
+    client.create_transfers(&[void]).await.unwrap_err();
 
     // Requests that the parent can complete alone are unaffected.
     assert_eq!(post(&test_cluster.client, pay(2, BANK, staying, 100)).await, CreateTransferStatus::Created);

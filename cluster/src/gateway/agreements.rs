@@ -3,9 +3,10 @@
 //! withdrawals are then copied to all shards; see `consents.rs`.
 
 use super::consents::{check_withdrawal_accounts, split_after_withdrawals};
+use super::customer_closing::account_of_customer_closure;
 use super::locate::{should_locate_by_home_shard, split_at_id_conflicts};
 use super::microfinance::may_involve_other_shards;
-use super::receivables::is_sale;
+use super::receivables::{as_receivable_command, is_sale};
 use super::split_authorisation::authorises_on_shards;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::command_content::CommandContent;
@@ -29,7 +30,7 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Behaviour, BusinessDate};
 use fen_json::report::Report;
 use fen_raft::GroupId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Returns a deposit product's key in the cluster directory, which cannot collide with a loan product's id.
 fn deposit_product_key(id: u128) -> String {
@@ -84,10 +85,11 @@ impl Gateway {
         } else {
             Behaviour::V3
         };
-        let directory = self.directory_for_product_change(required, call).await?;
+        self.directory_supporting_behaviour(required, call).await?;
         if let Some(status) = product.first_validation_error() {
             return Ok(status_to_wire_result(status));
         }
+        let directory = self.directory_for_product_change(required, call).await?;
         let command = AgreementCommand::PutProduct(Box::new(product.clone())).encode();
         let (id, ledger) = (deposit_product_key(product.id), product.ledger.get());
         let entry = ProductEntry { id, ledger, encoded_command_hex: HEXLOWER.encode(&command) };
@@ -139,6 +141,9 @@ impl Gateway {
         operations: &[AgreementOperation],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
+        for group in shards_assumed_unsplit(directory, operations) {
+            self.confirm_slots_of_shard(directory, group, call).await?;
+        }
         let is_sharded = directory.shards.len() > 1;
         if is_sharded && let Some(debtor) = self.bank_debtor_of_new_command(operations, call).await? {
             return Err(bank_account_error(debtor, ""));
@@ -433,6 +438,30 @@ impl Gateway {
         }
         Ok(results)
     }
+}
+
+/// Returns the shards for which the operations skip a cross-shard check that a split of the shard would require.
+fn shards_assumed_unsplit(directory: &Directory, operations: &[AgreementOperation]) -> BTreeSet<GroupId> {
+    if let [only] = &directory.shards[..] {
+        let depends_on_single_shard = |operation: &AgreementOperation| {
+            as_receivable_command(operation).is_some()
+                || may_involve_other_shards(operation)
+                || account_of_customer_closure(operation).is_some()
+                || (home(operation.account_id) == Home::Everywhere && !operation.act.is_bank_wide())
+        };
+        return operations
+            .iter()
+            .any(depends_on_single_shard)
+            .then_some(GroupId(only.group))
+            .into_iter()
+            .collect();
+    }
+    let shard = |account: AccountId| directory.shard_of_slot(home(account).slot()?);
+    let shard_with_local_holder = |operation: &AgreementOperation| {
+        let (claim, group) = (as_receivable_command(operation)?, shard(operation.account_id)?);
+        claim.act.holders().into_iter().any(|holder| shard(holder) == Some(group)).then_some(group)
+    };
+    operations.iter().filter_map(shard_with_local_holder).collect()
 }
 
 /// Returns whether an operation releases a hold or ends a rule on one of the bank's own accounts. Any shard can have

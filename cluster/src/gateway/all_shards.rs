@@ -1,6 +1,6 @@
 //! Scatter-gather reads: each shard is queried for the data that it may hold, and the responses are merged.
 
-use super::new_shards::shards_of_home;
+use super::new_shards::{checks_slot_counts, shards_of_home, with_slot_check};
 use super::{CallContext, Gateway, LookupRestriction, malformed_response, not_bootstrapped_error};
 use crate::directory::Directory;
 use crate::error::ServeError;
@@ -125,20 +125,50 @@ impl Gateway {
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
         Box::pin(async move {
-            let shards = self.home_shards(u128::MAX)?;
-            let mut responses = ShardResponses::new();
-            if shards.len() > 1 {
-                let mut reads = Vec::with_capacity(shards.len());
-                for read in self.prepare_shard_reads(&shards, query, call) {
-                    reads.push(self.node_context.shard_router.read_unless_shard_down(read));
-                }
-                let results = join_all(reads).await;
-                for (group, result) in shards.iter().zip(results) {
-                    responses.extend(result.transpose()?.map(|response| (*group, response)));
-                }
+            let router = &self.node_context.shard_router;
+            let directory = router.directory();
+            let checked = |group: GroupId| with_slot_check(&directory, group, query.clone());
+            let result = self.read_reachable_parts(&directory, &checked, call).await;
+            if !matches!(result, Err(ServeError::Busy)) || !checks_slot_counts(&directory) {
+                return result;
             }
-            if responses.is_empty() { self.query_shards(shards, query, call).await } else { Ok(responses) }
+            // A new shard that the directory does not list yet is omitted, like one that is down.
+            self.try_refresh_directory(call).await;
+            let refreshed = router.directory();
+            self.read_reachable_parts(&refreshed, &|_| query.clone(), call).await
         })
+    }
+
+    /// Reads from each shard in `directory`, and omits those that are down, unless all are.
+    async fn read_reachable_parts(
+        &self,
+        directory: &Directory,
+        query: &(dyn Fn(GroupId) -> ShardQuery + Sync),
+        call: &CallContext,
+    ) -> Result<ShardResponses, ServeError> {
+        let shards = shards_of_home(directory, Home::Everywhere)?;
+        let queries: Vec<ShardQuery> = shards.iter().copied().map(query).collect();
+        let mut responses = ShardResponses::new();
+        if shards.len() > 1 {
+            let mut reads = Vec::with_capacity(shards.len());
+            for (index, group) in shards.iter().enumerate() {
+                let read = self.read_shard(*group, &queries[index], call);
+                reads.push(self.node_context.shard_router.read_unless_shard_down((*group, read)));
+            }
+            let results = join_all(reads).await;
+            for (group, result) in shards.iter().zip(results) {
+                responses.extend(result.transpose()?.map(|response| (*group, response)));
+            }
+        }
+        if !responses.is_empty() {
+            return Ok(responses);
+        }
+        let mut reads = Vec::with_capacity(shards.len());
+        for (index, group) in shards.iter().enumerate() {
+            reads.push(self.read_shard(*group, &queries[index], call));
+        }
+        let responses = require_all_shard_results(join_all(reads).await)?;
+        Ok(shards.into_iter().zip(responses).collect())
     }
 
     /// Sends a query to all shards and decodes each response as `M`.

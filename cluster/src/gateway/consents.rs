@@ -74,7 +74,8 @@ impl Gateway {
                 copies.extend(directory.shards.iter().map(|shard| (GroupId(shard.group), copy.clone())));
             }
         }
-        if copies.is_empty() || !Behaviour::new(directory.behaviour_version).copies_consent_withdrawals() {
+        let required = Behaviour::first_with_rule(Behaviour::copies_consent_withdrawals);
+        if copies.is_empty() || !self.is_behaviour_active(required, call).await? {
             return Ok(());
         }
         let encode = |operations| AgreementCommand::Orders(operations).encode();

@@ -21,7 +21,7 @@ use std::sync::Arc;
 const ACCOUNTS_PER_PAGE: u32 = 100;
 
 /// Returns the customer's account if the command closes a customer.
-fn account_of_customer_closure(order: &AgreementOperation) -> Option<AccountId> {
+pub(super) fn account_of_customer_closure(order: &AgreementOperation) -> Option<AccountId> {
     let AgreementAction::SetCustomer(record) = &order.act else { return None };
     (record.state == CustomerState::Closed).then_some(order.account_id)
 }

@@ -4,7 +4,8 @@
 //! command's amounts are reserved there before it is executed, conditional on the totals it was authorised
 //! against ([`allowed_sums`](fen_access::allowed_sums)), and released if the ledger rejects it. This costs
 //! one extra log entry, but only for users whose grants have a daily limit and only on a cluster with several
-//! shards. No other payments wait for it.
+//! shards. No other payments wait for it. With one shard, such a user's command costs one read instead, which
+//! confirms that the shard has not been split.
 //!
 //! **Invariant.** Two concurrent calls, on any nodes, never consume the same remaining allowance.
 
@@ -105,6 +106,9 @@ impl Gateway {
         let first = directory.shards.first().map(|shard| GroupId(shard.group));
         // A single shard enforces the limit by itself.
         let totals_shard = first.filter(|_| has_limit && directory.shards.len() > 1);
+        if has_limit {
+            self.confirm_if_single_shard(directory, call).await?;
+        }
         if let Some(caller) = Caller::current() {
             caller.set_relies_on_single_shard(has_limit && totals_shard.is_none());
         }

@@ -8,7 +8,8 @@
 //! resumes from the last position it processed misses nothing. A slow reader applies backpressure: at most
 //! one page per shard plus two more are buffered for it. If a shard rejects the position, that error is
 //! delivered before anything else. An idle stream sends empty pages as keep-alives. The reader is
-//! authorised again for each page, so a stream ends when its role is revoked or narrowed.
+//! authorised again for each page, so a stream ends when its role is revoked or narrowed. A stream that does not
+//! follow reports its end only after confirming that a split has not added a shard.
 
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
@@ -37,6 +38,10 @@ const EMPTY_FEED_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum delay before retrying a busy or unavailable shard.
 const FEED_RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
+/// How long a stream that does not follow retries a busy shard.
+const BUSY_SHARD_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a stream waits for the shards, or for the directory, to confirm the list of shards.
+const SHARD_LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
 
@@ -87,14 +92,24 @@ fn shard_numbers(directory: &Directory) -> BTreeSet<u32> {
     directory.shards.iter().map(|shard| shard.group).collect()
 }
 
-/// Reads a page, and retries while the shard is busy. In follow mode it also retries while the shard is unavailable,
-/// because a leader will be elected.
+fn shards_changed_error() -> ServeError {
+    ServeError::concurrent_change("the cluster's set of shards has changed: resume from the last position")
+}
+
+/// Reads a page, and retries for a limited time while the shard is busy. In follow mode it retries without a limit, and
+/// also while the shard is unavailable, because a leader will be elected.
 async fn read_page_with_retry<F: Future<Output = ShardFeedPage>>(
     is_following: bool,
     read: impl Fn() -> F,
 ) -> ShardFeedPage {
+    let deadline = Instant::now() + BUSY_SHARD_TIMEOUT;
     let is_retryable = |error: &ServeError| {
-        matches!(error, ServeError::Busy) || (is_following && error.is_outcome_unknown())
+        let is_busy = matches!(error, ServeError::Busy);
+        if is_following {
+            is_busy || error.is_outcome_unknown()
+        } else {
+            is_busy && Instant::now() < deadline
+        }
     };
     let backoff = RetryBackoff::start_with_minimum(FEED_RETRY_DELAY_MIN);
     loop {
@@ -127,15 +142,15 @@ impl Gateway {
         let cursor = FeedCursor::parse(&request.from)
             .map_err(|error| ServeError::invalid(ErrorCause::for_field_path("from"), error))?;
         let changes = self.node_context.shard_router.subscribe_to_directory();
-        let shards = shard_numbers(&changes.borrow());
+        let directory: Arc<Directory> = changes.borrow().clone();
+        let shards = shard_numbers(&directory);
         if shards.is_empty() {
             return Err(not_bootstrapped_error());
         }
-        if let Some(unknown) = cursor.0.keys().find(|shard| !shards.contains(shard)) {
-            return Err(ServeError::invalid(
-                ErrorCause::for_field_path("from"),
-                format!("invalid feed position: shard {unknown} does not exist in this cluster"),
-            ));
+        let (pages, pages_rx) = mpsc::channel(1);
+        if let Some(unknown) = cursor.0.keys().copied().find(|shard| !shards.contains(shard)) {
+            task::spawn(self.clone().reject_unknown_shard(unknown, pages));
+            return Ok(pages_rx);
         }
         let (parts_tx, parts) = mpsc::channel(1);
         for shard in &shards {
@@ -148,15 +163,47 @@ impl Gateway {
                 None => task::spawn(stream),
             };
         }
-        let (pages, pages_rx) = mpsc::channel(1);
-        let (gateway, ledger) = (self.clone(), request.ledger);
+        let checks = PageChecks {
+            gateway: self.clone(),
+            directory,
+            ledger: request.ledger,
+            is_following: request.follow,
+        };
         let merged = MergedFeed { cursor, shards, caught_up_shards: BTreeSet::new() };
-        let stream = merge(merged, parts, changes, pages, move || gateway.authorise_feed(ledger));
+        let stream = merge(merged, parts, changes, pages, checks);
         match Caller::current() {
             Some(caller) => task::spawn(caller.run_in_scope(stream)),
             None => task::spawn(stream),
         };
         Ok(pages_rx)
+    }
+
+    /// Ends a feed whose position names a shard that this node does not know. The error is retryable unless the latest
+    /// directory lacks the shard too.
+    async fn reject_unknown_shard(self, shard: u32, pages: mpsc::Sender<ShardFeedPage>) {
+        let deadline = Instant::now() + SHARD_LIST_TIMEOUT;
+        let error = match self.node_context.shard_router.read_latest_directory(deadline).await {
+            Ok(latest) if shard_numbers(&latest).contains(&shard) => shards_changed_error(),
+            Ok(_latest) => ServeError::invalid(
+                ErrorCause::for_field_path("from"),
+                format!("invalid feed position: shard {shard} does not exist in this cluster"),
+            ),
+            Err(error) => error,
+        };
+        // The reader may have disconnected.
+        let _send_result = pages.send(Err(error)).await;
+    }
+
+    /// Returns an error if the cluster has a shard that `started_with` lacks. It needs the directory's quorum only if the
+    /// shards cannot confirm their slots.
+    async fn confirm_feed_shards(&self, started_with: &Directory) -> Result<(), ServeError> {
+        let call = CallContext::with_timeout(Some(SHARD_LIST_TIMEOUT), false);
+        if self.confirm_no_shard_added(started_with, &call).await.is_err()
+            && self.check_no_shard_added(started_with).is_ok()
+        {
+            self.node_context.shard_router.read_latest_directory(Instant::now() + SHARD_LIST_TIMEOUT).await?;
+        }
+        self.check_no_shard_added(started_with).map_err(|_busy| shards_changed_error())
     }
 
     /// Checks that the current grants allow the caller to read the feed of a ledger, or of all ledgers.
@@ -225,6 +272,25 @@ impl Gateway {
     }
 }
 
+/// The checks that a page must pass before it is delivered.
+struct PageChecks {
+    gateway: Gateway,
+    /// The directory from which the feed took its shards.
+    directory: Arc<Directory>,
+    ledger: Option<u32>,
+    is_following: bool,
+}
+
+impl PageChecks {
+    async fn check(&self, page: ShardFeedPage) -> ShardFeedPage {
+        let page = self.gateway.authorise_feed(self.ledger).and(page)?;
+        if page.is_end && !self.is_following {
+            self.gateway.confirm_feed_shards(&self.directory).await?;
+        }
+        Ok(page)
+    }
+}
+
 /// The state of the merged stream.
 struct MergedFeed {
     cursor: FeedCursor,
@@ -282,10 +348,10 @@ async fn merge(
     mut parts: mpsc::Receiver<(u32, ShardFeedPage)>,
     mut changes: watch::Receiver<Arc<Directory>>,
     pages: mpsc::Sender<ShardFeedPage>,
-    authorise: impl Fn() -> Result<(), ServeError>,
+    checks: PageChecks,
 ) {
     for page in merged.receive_first_pages(&mut parts).await {
-        let page = authorise().and(page);
+        let page = checks.check(page).await;
         let is_error = page.is_err();
         if pages.send(page).await.is_err() || is_error {
             return;
@@ -302,12 +368,12 @@ async fn merge(
                 if is_same {
                     continue;
                 }
-                Err(ServeError::concurrent_change("the cluster's set of shards has changed: resume from the last position"))
+                Err(shards_changed_error())
             }
             () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive_page()),
             () = pages.closed() => return,
         };
-        let merged_page = authorise().and(merged_page);
+        let merged_page = checks.check(merged_page).await;
         let is_error = merged_page.is_err();
         if pages.send(merged_page).await.is_err() || is_error {
             return;
@@ -336,6 +402,8 @@ mod tests {
         }
         let unavailable = || std::future::ready(Err(ServeError::timed_out()));
         assert!(read_page_with_retry(false, unavailable).await.is_err());
+        let busy = || std::future::ready(Err(ServeError::Busy));
+        assert_eq!(read_page_with_retry(false, busy).await, Err(ServeError::Busy));
     }
 
     #[test]

@@ -188,6 +188,8 @@ impl Gateway {
         }
         if is_sharded {
             self.cache_opened_loans(orders, &results);
+        } else if results.iter().any(may_be_found_on_another_shard) {
+            self.confirm_if_single_shard(&directory, call).await?;
         }
         Ok(results)
     }
@@ -241,15 +243,30 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         if let (Some(first), None, true) = (first, directory.last_closed_day, directory.shards.len() > 1)
-            && let Some(previous_day) = first.get().checked_sub(1)
             // If this node has missed the first date, a day-end would close every day up to this effective date.
             && self.node_context.shard_router.read_latest_directory(call.deadline).await?.last_closed_day.is_none()
+            // A first loan or deposit before the first split sets a date that the directory does not record.
+            && let Some(previous_day) = self.earliest_business_date(call).await?.unwrap_or(first).get().checked_sub(1)
         {
             // Runs as the cluster itself, so the caller needs no permission to close days.
             let opening = Box::pin(self.run_day_end(BusinessDate::new(previous_day), call));
             Arc::new(Caller::cluster_internal()).run_in_scope(opening).await?;
         }
         self.move_allowance_to_first_business_date(call).await
+    }
+
+    /// Returns the earliest business date of any shard, or `None` if no shard has one.
+    async fn earliest_business_date(&self, call: &CallContext) -> Result<Option<BusinessDate>, ServeError> {
+        let call = call.with_leader_only_reads();
+        let mut dates = Vec::new();
+        for (_group, response) in self.query_all_shards(&ShardQuery::BusinessDate, &call).await? {
+            if response.is_empty() {
+                continue;
+            }
+            let bytes = <[u8; 4]>::try_from(&response[..]).map_err(|_| malformed_response())?;
+            dates.push(i32::from_le_bytes(bytes));
+        }
+        Ok(dates.into_iter().min().map(BusinessDate::new))
     }
 
     /// Returns the shards that would receive these events.
@@ -349,10 +366,10 @@ impl Gateway {
         loans_max: u32,
         call: &CallContext,
     ) -> Result<wire::DayEndStepResult, ServeError> {
-        let mut directory = self.node_context.shard_router.directory();
-        if !directory.is_initialised() {
+        if !self.node_context.shard_router.directory().is_initialised() {
             return Err(not_bootstrapped_error());
         }
+        let mut directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let is_new = directory.last_closed_day.is_none_or(|closed| closed < through.get());
         if is_new {
             self.node_context
@@ -423,6 +440,19 @@ impl Gateway {
             }
         }
     }
+}
+
+/// Returns whether a shard rejected a loan event because it lacks the loan or the event that it refers to, possibly
+/// in an earlier attempt.
+fn may_be_found_on_another_shard(result: &wire::Result) -> bool {
+    [
+        LoanStatus::LoanNotFound,
+        LoanStatus::EventNotFound,
+        LoanStatus::ChargeNotFound,
+        LoanStatus::IdAlreadyFailed,
+    ]
+    .iter()
+    .any(|status| status.name() == result.name)
 }
 
 /// Decodes the responses to a [`ShardQuery::LoansHere`].

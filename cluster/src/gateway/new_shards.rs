@@ -16,11 +16,16 @@
 //! A command that was authorised on one shard has no daily allowance, and no shard counts a cross-shard transfer. If the
 //! first split completes before such a command is routed, it fails with a retryable error before it is submitted.
 //!
-//! **Limits.** Shards check slot counts from behaviour version 6. Before that, a read misses a split that this node's copy of
-//! the directory does not show when the read ends.
+//! **Skipped checks.** A gateway skips its cross-shard checks for accounts that share a shard in its copy of the directory.
+//! If a command's result depends on that, the gateway first confirms the shard's slot count, at the cost of one read. It
+//! does the same before it reports that the only shard lacks a reservation or a loan. Plain transfers need neither.
+//!
+//! **Limits.** Shards check slot counts from behaviour version 6. Before that, a request misses a split that this node's copy
+//! of the directory does not show when the request ends. A confirmation before a command is a separate read, so it misses a
+//! split that completes between the two.
 
 use super::{CallContext, Gateway};
-use crate::directory::Directory;
+use crate::directory::{Directory, ShardSplit};
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::gather::{ShardResponses, require_all_shard_results};
@@ -37,6 +42,8 @@ use tokio::time::Instant;
 
 /// How long a request waits for the directory to list a new shard.
 const NEW_SHARD_TIMEOUT: Duration = Duration::from_secs(2);
+/// How long a request waits for the directory's quorum if it can continue without it.
+const DIRECTORY_REFRESH_TIMEOUT: Duration = Duration::from_millis(200);
 
 impl Gateway {
     /// Returns a retryable error if this node knows a shard that `routed_with` lacks. Call it after the shards have responded.
@@ -56,10 +63,37 @@ impl Gateway {
                 let call = call.with_leader_only_reads();
                 self.read_parts(routed_with, Home::Everywhere, &|_| ShardQuery::BusinessDate, &call).await?;
             } else {
-                self.try_refresh_directory(new_shard_deadline(call)).await;
+                self.try_refresh_directory(call).await;
             }
             self.check_no_shard_added(routed_with)
         })
+    }
+
+    /// Returns a retryable error if a shard has given away slots that `routed_with` assigns to it.
+    pub(super) fn confirm_slots_of_shard<'a>(
+        &'a self,
+        routed_with: &'a Directory,
+        group: GroupId,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<(), ServeError>> {
+        Box::pin(async move {
+            if !checks_slot_counts(routed_with) {
+                return Ok(());
+            }
+            let call = call.with_leader_only_reads();
+            let result = self.read_part(routed_with, group, ShardQuery::BusinessDate, &call).await;
+            self.unless_shard_added(routed_with, result, &call).await?.map(drop).ok_or(ServeError::Busy)
+        })
+    }
+
+    /// Returns a retryable error if `routed_with` has a single shard, and that shard has been split.
+    pub(super) async fn confirm_if_single_shard(
+        &self,
+        routed_with: &Directory,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let [only] = &routed_with.shards[..] else { return Ok(()) };
+        self.confirm_slots_of_shard(routed_with, GroupId(only.group), call).await
     }
 
     /// Reads one shard's part of a result. Returns `Busy` if the shard's slots are not those in `directory`.
@@ -128,22 +162,22 @@ impl Gateway {
         }
     }
 
-    /// Waits briefly for a shard that `routed_with` lacks. Returns `Busy` if there is none and no split is in progress.
+    /// Waits briefly for a shard that `routed_with` lacks. Returns `Busy` if there is none and no split is about to add one.
     async fn await_new_shard(&self, routed_with: &Directory, call: &CallContext) -> Result<(), ServeError> {
         let (router, deadline) = (&self.node_context.shard_router, new_shard_deadline(call));
-        if self.check_no_shard_added(routed_with).is_ok() {
-            self.try_refresh_directory(deadline).await;
+        if checks_slot_counts(routed_with) && self.check_no_shard_added(routed_with).is_ok() {
+            self.try_refresh_directory(call).await;
         }
         let known_count = routed_with.shards.len();
         let is_decided = move |directory: &Directory| {
-            directory.shards.len() > known_count || directory.active_split().is_none()
+            directory.shards.len() > known_count || split_in_handover(directory).is_none()
         };
         router.wait_for_directory(is_decided, deadline).await;
         let current: Arc<Directory> = router.directory();
         if current.shards.len() > known_count {
             return Ok(());
         }
-        Err(current.active_split().map_or(ServeError::Busy, |split| {
+        Err(split_in_handover(&current).map_or(ServeError::Busy, |split| {
             ServeError::not_ready(format!(
                 "the split of shard {} is in progress, and new shard {} is not serving its customers yet",
                 split.parent_shard, split.new_shard.group
@@ -151,10 +185,16 @@ impl Gateway {
         }))
     }
 
-    /// Updates this node's copy of the directory, unless the directory has no quorum until the deadline.
-    async fn try_refresh_directory(&self, deadline: Instant) {
+    /// Updates this node's copy of the directory, unless the directory has no quorum.
+    pub(super) async fn try_refresh_directory(&self, call: &CallContext) {
+        let deadline = new_shard_deadline(call).min(Instant::now() + DIRECTORY_REFRESH_TIMEOUT);
         drop(self.node_context.shard_router.read_latest_directory(deadline).await);
     }
+}
+
+/// Returns the split in progress, if its parent may have stopped serving the departing customers.
+fn split_in_handover(directory: &Directory) -> Option<&ShardSplit> {
+    directory.active_split().filter(|split| split.is_fully_replicated)
 }
 
 /// Returns when to stop waiting for the directory. Half of the call's remaining time is left for the rest of the request.
@@ -164,7 +204,7 @@ fn new_shard_deadline(call: &CallContext) -> Instant {
 }
 
 /// Returns whether every node can decode [`ShardQuery::SlotChecked`], which was added together with consistent cuts.
-fn checks_slot_counts(directory: &Directory) -> bool {
+pub(super) fn checks_slot_counts(directory: &Directory) -> bool {
     Behaviour::new(directory.behaviour_version).reads_consistent_cuts()
 }
 

@@ -13,6 +13,7 @@ use super::new_shards::check_daily_limit_covers_shards;
 use super::shard_parts::{ShardPart, encode_by_shard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::command_subjects::iter_packed_records;
+use crate::directory::Directory;
 use crate::directory::batch_split::{self, BatchError, SubBatchesByShard};
 use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
@@ -27,8 +28,9 @@ use bytes::Bytes;
 use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
 use fen_book::clearing::is_clearing;
-use fen_book::home::{Home, home};
-use fen_book::{Account, AccountOpening, EVENTS_MAX};
+use fen_book::home::{Home, SlotRoute, home, slot_route};
+use fen_book::reversal::reversed_payment_id;
+use fen_book::{Account, AccountOpening, CreateTransferStatus, EVENTS_MAX, LimitChange, Transfer};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use fen_raft::task;
@@ -84,6 +86,14 @@ impl Gateway {
         check_daily_limit_covers_shards(&directory)?;
         let creates_bank_account = kind_number == kind::CREATE_ACCOUNTS
             && iter_packed_records::<Account>(&records).any(|account| home(account.id) == Home::Everywhere);
+        let needs = if kind_number == kind::CREATE_TRANSFERS {
+            SingleShardChecks::for_transfers(&directory, &records)
+        } else {
+            SingleShardChecks::default()
+        };
+        if needs.before_submission {
+            self.confirm_if_single_shard(&directory, call).await?;
+        }
         let reply = match &directory.shards[..] {
             [] => return Err(not_bootstrapped_error()),
             [only] if !directory.may_use_clearing_accounts() => {
@@ -120,6 +130,12 @@ impl Gateway {
         };
         if creates_bank_account {
             self.confirm_no_shard_added(&directory, call).await?;
+        }
+        if needs.after_missing_reservation {
+            let results = records::unpack_results(&reply.0).ok_or_else(malformed_response)?;
+            if results.iter().any(|result| reports_missing_reservation(u32::from(result.status))) {
+                self.confirm_if_single_shard(&directory, call).await?;
+            }
         }
         Ok(reply)
     }
@@ -200,6 +216,10 @@ impl Gateway {
         let directory = self.node_context.shard_router.directory();
         check_daily_limit_covers_shards(&directory)?;
         let events = records.len() / RECORD_BYTES;
+        let needs = SingleShardChecks::for_transfers(&directory, records);
+        if needs.before_submission {
+            self.confirm_if_single_shard(&directory, call).await?;
+        }
         let routes = self.route_posts_and_voids(&directory, records, call).await?;
         batch_split::reject_clearing_accounts(kind::CREATE_TRANSFERS, records)?;
         let mut rejected = self.invalid_sale_payment_reversals(&directory, records, call).await?;
@@ -228,6 +248,11 @@ impl Gateway {
             call,
         )
         .await?;
+        if needs.after_missing_reservation
+            && receipts.iter().any(|receipt| reports_missing_reservation(receipt.status))
+        {
+            self.confirm_if_single_shard(&directory, call).await?;
+        }
         Ok(wire::TransferReceipts { receipts })
     }
 
@@ -256,6 +281,11 @@ impl Gateway {
         let directory = self.node_context.shard_router.directory();
         check_daily_limit_covers_shards(&directory)?;
         let events = records.len() / size_of::<AccountOpening>();
+        let opens_bank_account = iter_packed_records::<AccountOpening>(records)
+            .any(|opening| home(opening.account.id) == Home::Everywhere);
+        if opens_bank_account {
+            self.confirm_if_single_shard(&directory, call).await?;
+        }
         let (parts, applied) =
             self.split_new_accounts(&directory, kind::OPEN_ACCOUNTS, records, call).await?;
         let mut responses = self.submit_sub_batches(kind::OPEN_ACCOUNTS, parts, call).await?;
@@ -282,6 +312,11 @@ impl Gateway {
     ) -> Result<wire::Results, ServeError> {
         let directory = self.node_context.shard_router.directory();
         let (events, parts) = batch_split::split_limit_changes_by_shard(&directory, records)?;
+        let limits_bank_account = iter_packed_records::<LimitChange>(records)
+            .any(|change| home(change.account_id) == Home::Everywhere);
+        if limits_bank_account {
+            self.confirm_if_single_shard(&directory, call).await?;
+        }
         let responses = self.submit_sub_batches(kind::SET_LIMITS, parts, call).await?;
         let results = merge_responses(events, &responses, |part: wire::Results| part.results)?;
         Ok(wire::Results { results })
@@ -294,7 +329,14 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::PendingChainResults, ServeError> {
         let content = CommandContent::PackedRecords(kind::END_CHAINS, &records);
-        self.authorize_and_run(content, call, || self.submit_authorized_chain_ends(&records, call)).await
+        let directory = self.node_context.shard_router.directory();
+        let chains = self
+            .authorize_and_run(content, call, || self.submit_authorized_chain_ends(&records, call))
+            .await?;
+        if chains.results.iter().any(|result| reports_missing_reservation(result.status)) {
+            self.confirm_if_single_shard(&directory, call).await?;
+        }
+        Ok(chains)
     }
 }
 
@@ -335,6 +377,35 @@ impl Gateway {
             join_all(tasks).await.into_iter().collect::<Result<_, ServeError>>()?;
         merge_loan_results(count, &responses)
     }
+}
+
+/// When a batch of transfers needs a confirmation that the only shard has not been split.
+#[derive(Clone, Copy, Default)]
+struct SingleShardChecks {
+    /// Whether the batch has a reversal, which can depend on a claim or a payment on another shard.
+    before_submission: bool,
+    /// Whether the batch has a post or void that does not name the payer.
+    after_missing_reservation: bool,
+}
+
+impl SingleShardChecks {
+    fn for_transfers(directory: &Directory, records: &[u8]) -> Self {
+        let mut checks = Self::default();
+        if directory.shards.len() == 1 {
+            for event in iter_packed_records::<Transfer>(records) {
+                checks.before_submission |= reversed_payment_id(&event).is_some();
+                checks.after_missing_reservation |= slot_route(&event) == SlotRoute::WithPending;
+            }
+        }
+        checks
+    }
+}
+
+/// Returns whether a shard found no reservation for a post or void, possibly in an earlier attempt.
+fn reports_missing_reservation(status: u32) -> bool {
+    [CreateTransferStatus::PendingTransferNotFound, CreateTransferStatus::IdAlreadyFailed]
+        .iter()
+        .any(|missing| u32::from(missing.number()) == status)
 }
 
 /// Notes that a shard has executed its part of the caller's request, or may have.
