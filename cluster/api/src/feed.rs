@@ -9,10 +9,13 @@ use crate::{records, wire};
 use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
 use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest};
+use std::time::Duration;
 use tonic::Streaming;
 
 /// Default and maximum number of changes per page of the change feed.
 const CHANGES_PER_PAGE_MAX: u32 = 1_024;
+/// The pause before an interrupted stream is reopened, so that one that fails at once does not cause a busy loop.
+const REOPEN_DELAY: Duration = Duration::from_millis(50);
 
 message_mappings! {
     NonMoneyRecord as AppliedCommand { code, ledger, about, product_id, day } and { stamp: timestamp, body: command };
@@ -115,7 +118,10 @@ impl Feed {
                     self.request.from.clone_from(&page.position);
                     return Ok(Some(page));
                 }
-                Err(status) if is_retryable(status.code()) => self.stream = None,
+                Err(status) if is_retryable(status.code()) => {
+                    self.stream = None;
+                    tokio::time::sleep(REOPEN_DELAY).await;
+                }
                 Err(status) => return Err(ClientError::from_non_retryable_status(&status)),
             }
         }
