@@ -81,6 +81,7 @@ impl PaymentEngine {
     ) -> EngineFuture<'a> {
         Box::pin(async move {
             self.apply_return_outcome(edit)?;
+            let was_in_suspense = edit.payment.state.phase == PaymentPhase::Suspense;
             self.adopt_unrecorded_movements(edit).await?;
             let original = &mut edit.payment;
             if original.kind != PaymentKind::Incoming || !original.state.is_posted_to_settlement() {
@@ -89,9 +90,15 @@ impl PaymentEngine {
             if original.follow_up.latest_return_id.is_some() {
                 return self.commit(edit).await;
             }
+            let is_in_suspense = original.state.phase == PaymentPhase::Suspense;
+            if was_in_suspense && !is_in_suspense {
+                self.commit(edit).await?;
+                return Err(conflict_error(
+                    "the payment was already assigned to a customer: order the return again to debit that customer",
+                ));
+            }
             let mut payment = build_outgoing_return(original, code);
             let id = payment.id;
-            let is_in_suspense = original.state.phase == PaymentPhase::Suspense;
             payment.account =
                 if is_in_suspense { self.rules.accounts.suspense.get() } else { original.account };
             payment.ordered_by = Some(user.to_owned());

@@ -473,8 +473,11 @@ async fn assignment_after_the_snapshot_is_found_after_a_restore() {
         assert_eq!((payment.status_name(), payment.account), ("credited", ANN_ACCOUNT));
         assert_eq!(customer_and_bank_balances(&bank), [(100_700, 0), (-700, 0), (0, 0)]);
 
-        // The return debits the customer, who has the money.
+        // The customer has the money, and is debited only by a return that is ordered with that knowledge.
         bank.restart_from_snapshot(&snapshot).await;
+        let result = bank.perform_operation("T1", "return", json!({}), "ann").await;
+        assert!(matches!(result, Err(InterbankError::Conflict(_))), "{result:?}");
+        assert_eq!(customer_and_bank_balances(&bank), [(100_700, 0), (-700, 0), (0, 0)]);
         let id = order_return(&mut bank, "return").await;
         bank.receive_status_report(&id, None).await;
         assert_eq!(customer_and_bank_balances(&bank), [(100_000, 0), (0, 0), (0, 0)]);
