@@ -4,7 +4,6 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use crate::test_cluster;
-use crate::test_cluster::CNY;
 
 use bytes::Bytes;
 use fen_api::{Client, ClientOptions};

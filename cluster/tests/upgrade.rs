@@ -37,6 +37,23 @@ async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
     tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("{message}"));
 }
 
+/// Bootstraps two shards on three nodes, of which the last supports only `versions`.
+async fn bootstrap_with_old_node(versions: ReleaseVersions) -> TestCluster {
+    let mut cluster =
+        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
+            .await;
+    cluster.stop(2).await;
+    cluster.versions_by_node[2] = versions;
+    cluster.start(2).await;
+    let nodes = cluster.configs.iter().map(|config| wire::Node {
+        id: config.node_id,
+        peer_address: config.peer_address.to_string(),
+        client_address: config.client_address.to_string(),
+    });
+    cluster.client.init(nodes.collect(), 2).await.unwrap();
+    cluster
+}
+
 async fn assert_verifies(client: &Client) {
     wait_until("timed out waiting for verification to pass", async || {
         let reply = client.verify(&|_loans| {}).await.unwrap();
@@ -112,17 +129,8 @@ async fn new_cluster_starts_on_the_newest_behaviour() {
 #[tokio::test(flavor = "multi_thread")]
 async fn open_connection_follows_the_upgrade_of_sandbox_limits() {
     let mut cluster =
-        TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |_configs| {})
+        bootstrap_with_old_node(ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT })
             .await;
-    cluster.stop(2).await;
-    cluster.versions_by_node[2] = ReleaseVersions { behaviour_version_max: 5, ..ReleaseVersions::CURRENT };
-    cluster.start(2).await;
-    let nodes = cluster.configs.iter().map(|config| wire::Node {
-        id: config.node_id,
-        peer_address: config.peer_address.to_string(),
-        client_address: config.client_address.to_string(),
-    });
-    cluster.client.init(nodes.collect(), 2).await.unwrap();
     let connection =
         ClusterConnection::from_client(tokio::runtime::Handle::current(), cluster.client.clone());
     let is_shared = || tokio::task::block_in_place(|| connection.limits_sandboxes_across_shards());
@@ -235,14 +243,12 @@ async fn restarted_nodes_accept_terms_of_the_active_behaviour() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mixed_release_nodes_serve_each_others_queries() {
-    let mut test_cluster = TestCluster::bootstrap(2, None).await;
+    let release_0_1_0 =
+        ReleaseVersions { protocol_version_min: 3, protocol_version_max: 3, behaviour_version_max: 1 };
+    let test_cluster = bootstrap_with_old_node(release_0_1_0).await;
     test_cluster.open_accounts(&[BANK, customer(1), customer(2)]).await;
     assert_eq!(post(&test_cluster.client, pay(1, BANK, customer(1), 700)).await, Status::Created);
     assert_eq!(post(&test_cluster.client, pay(2, customer(1), customer(2), 200)).await, Status::Created);
-    test_cluster.stop(0).await;
-    test_cluster.versions_by_node[0] =
-        ReleaseVersions { protocol_version_max: 3, ..ReleaseVersions::CURRENT };
-    test_cluster.start(0).await;
     // Each node queries all replicas of both shards, and their leaders.
     for config in &test_cluster.configs {
         let client = Client::new(&[config.client_address.to_string()], CLIENT_OPTIONS).unwrap();
