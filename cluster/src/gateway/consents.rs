@@ -74,8 +74,16 @@ impl Gateway {
                 copies.extend(directory.shards.iter().map(|shard| (GroupId(shard.group), copy.clone())));
             }
         }
-        let required = Behaviour::first_with_rule(Behaviour::copies_consent_withdrawals);
-        if copies.is_empty() || !self.is_behaviour_active(required, call).await? {
+        if copies.is_empty() {
+            return Ok(());
+        }
+        let router = &self.node_context.shard_router;
+        let is_copied = || Behaviour::new(router.directory().behaviour_version).copies_consent_withdrawals();
+        // This node may have missed the upgrade. The withdrawal is applied, so a directory without a quorum must not fail it.
+        if !is_copied() {
+            self.try_refresh_directory(call).await;
+        }
+        if !is_copied() {
             return Ok(());
         }
         let encode = |operations| AgreementCommand::Orders(operations).encode();

@@ -255,11 +255,12 @@ impl Gateway {
         self.move_allowance_to_first_business_date(call).await
     }
 
-    /// Returns the earliest business date of any shard, or `None` if no shard has one.
+    /// Returns the earliest business date of the available shards, or `None` if none has one. A date from before the first
+    /// split is on every shard, so a lost one does not matter.
     async fn earliest_business_date(&self, call: &CallContext) -> Result<Option<BusinessDate>, ServeError> {
         let call = call.with_leader_only_reads();
         let mut dates = Vec::new();
-        for (_group, response) in self.query_all_shards(&ShardQuery::BusinessDate, &call).await? {
+        for (_group, response) in self.query_reachable_shards(&ShardQuery::BusinessDate, &call).await? {
             if response.is_empty() {
                 continue;
             }
