@@ -94,12 +94,13 @@ impl Error {
 
     fn from_rejected_request(rejected: RejectedRequest) -> Self {
         let RejectedRequest { code, message, is_outcome_unknown, .. } = rejected;
-        if code == ErrorCode::PermissionDenied {
-            return Self::forbidden(message);
-        }
-        let remedy_hint =
-            if is_outcome_unknown { RemedyHint::CheckOutcome } else { RemedyHint::CorrectInput };
-        Self { pending_proposal_id: code.pending_proposal_id(), remedy_hint, ..Self::bad_request(message) }
+        let error = if code == ErrorCode::PermissionDenied {
+            Self::forbidden(message)
+        } else {
+            Self::bad_request(message)
+        };
+        let remedy_hint = if is_outcome_unknown { RemedyHint::CheckOutcome } else { error.remedy_hint };
+        Self { pending_proposal_id: code.pending_proposal_id(), remedy_hint, ..error }
     }
 
     /// Returns the id of the proposal that the request was stored as, if any.
@@ -184,6 +185,18 @@ mod tests {
             let rejected = RejectedRequest { code, cause: None, message, is_outcome_unknown };
             let error = Error::from(ConnectionError::Rejected(rejected));
             assert_eq!((error.http_status, error.remedy_hint), (StatusCode::BAD_REQUEST, hint));
+        }
+    }
+
+    #[test]
+    fn denial_with_an_unknown_outcome_suggests_checking_the_outcome() {
+        for (is_outcome_unknown, hint) in
+            [(false, RemedyHint::ObtainRequiredRole), (true, RemedyHint::CheckOutcome)]
+        {
+            let (code, message) = (ErrorCode::PermissionDenied, "detail".to_owned());
+            let rejected = RejectedRequest { code, cause: None, message, is_outcome_unknown };
+            let error = Error::from(ConnectionError::Rejected(rejected));
+            assert_eq!((error.http_status, error.remedy_hint), (StatusCode::FORBIDDEN, hint));
         }
     }
 

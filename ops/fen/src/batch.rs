@@ -337,10 +337,10 @@ fn file_failure(name: &Path, error: PaymentFilesError) -> Failure {
         }
         PaymentFilesError::Rejected(status) => batch_status_failure(status),
         PaymentFilesError::FileNotFound => unknown_payment_file_failure(&name.display().to_string()),
-        // The caller is not authorised, and nothing was executed.
-        PaymentFilesError::Ledger(LedgerError::Rejected(rejected)) => {
-            Failure::rejected(rejected.message).with_code(rejected.code).with_cause(rejected.cause)
-        }
+        PaymentFilesError::Ledger(LedgerError::Rejected(rejected)) => Failure::rejected(rejected.message)
+            .with_code(rejected.code)
+            .with_cause(rejected.cause)
+            .with_unknown_outcome(rejected.is_outcome_unknown),
         PaymentFilesError::Ledger(error) => {
             Failure::unreachable(error.to_string()).with_help(text!("cli-batch-completed-work-is-saved-run"))
         }

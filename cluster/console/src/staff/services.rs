@@ -43,17 +43,32 @@ pub struct ServiceError {
     pub cause: Option<ErrorCause>,
     /// The explanation for a person.
     pub message: String,
+    /// Whether the request was rejected although an earlier attempt or a part of it may have been executed.
+    pub is_outcome_unknown: bool,
 }
 
 impl ServiceError {
+    fn new(code: ErrorCode, message: String) -> Self {
+        Self { code, cause: None, message, is_outcome_unknown: false }
+    }
+
     fn invalid_request(message: impl Into<String>) -> Self {
-        Self { code: ErrorCode::InvalidRequest, cause: None, message: message.into() }
+        Self::new(ErrorCode::InvalidRequest, message.into())
     }
 }
 
 impl From<ConnectionError> for ServiceError {
     fn from(error: ConnectionError) -> Self {
-        Self { code: error.code(), cause: error.cause().cloned(), message: error.to_string() }
+        let is_outcome_unknown = matches!(
+            &error,
+            ConnectionError::Rejected(rejected) | ConnectionError::DiskFull(rejected) if rejected.is_outcome_unknown
+        );
+        Self {
+            code: error.code(),
+            cause: error.cause().cloned(),
+            message: error.to_string(),
+            is_outcome_unknown,
+        }
     }
 }
 
@@ -66,7 +81,7 @@ impl From<DocumentError> for ServiceError {
         } else {
             (ErrorCode::InvalidRequest, None)
         };
-        Self { code, cause, message: error.to_string() }
+        Self { cause, ..Self::new(code, error.to_string()) }
     }
 }
 
@@ -80,6 +95,7 @@ impl From<PaymentFilesError> for ServiceError {
                     code: rejected.code,
                     cause: rejected.cause.as_deref().cloned(),
                     message: error.to_string(),
+                    is_outcome_unknown: rejected.is_outcome_unknown,
                 };
             }
             PaymentFilesError::Store(FileStoreError::Io(_, cause))
@@ -93,7 +109,7 @@ impl From<PaymentFilesError> for ServiceError {
             | PaymentFilesError::Rejected(_)
             | PaymentFilesError::Write(_) => ErrorCode::InvalidRequest,
         };
-        Self { code, cause: None, message: error.to_string() }
+        Self::new(code, error.to_string())
     }
 }
 

@@ -12,10 +12,11 @@ use super::{error_response, error_response_for_status, error_response_with_code,
 use crate::gateway::{ExecuteError, Gateway};
 use axum::extract::RawPathParams;
 use axum::http::request::Parts;
-use axum::http::{StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use fen_access::audit::format_timestamp;
+use fen_api::OUTCOME_UNKNOWN_METADATA_KEY;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_console::services::{
     DocumentFormat, DocumentSubject, Download, DuplicatePolicy, Language, PaymentFileAction, ReportFormat,
@@ -129,7 +130,7 @@ fn services_for_caller(parts: &Parts) -> Result<UserWorkflows, WorkflowAccessErr
 }
 
 fn failure_response(failure: &WorkflowFailure) -> Response {
-    let ServiceError { code, cause, message } = match failure {
+    let ServiceError { code, cause, message, is_outcome_unknown } = match failure {
         WorkflowFailure::Request(invalid) => return error_response(invalid),
         WorkflowFailure::Service(error) => error,
     };
@@ -141,7 +142,11 @@ fn failure_response(failure: &WorkflowFailure) -> Response {
         "disk_full" => StatusCode::INSUFFICIENT_STORAGE,
         _ => StatusCode::SERVICE_UNAVAILABLE,
     };
-    error_response_with_code(status, (*code, cause.as_ref()), "", message)
+    let mut response = error_response_with_code(status, (*code, cause.as_ref()), "", message);
+    if *is_outcome_unknown {
+        response.headers_mut().insert(OUTCOME_UNKNOWN_METADATA_KEY, HeaderValue::from_static("true"));
+    }
+    response
 }
 
 /// Parses a parameter with a fixed set of values. The first is the default.
@@ -273,4 +278,30 @@ pub(super) fn download_payment_file_report(request: &WorkflowRequest<'_>) -> Wor
     Ok(download_response(
         request.user_workflows.build_file_status_report(parse_id(request.path_id)?, format)?,
     ))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_connection::{ConnectionError, ErrorCode, RejectedRequest};
+
+    #[test]
+    fn rejected_workflow_reports_an_unknown_outcome() {
+        for is_outcome_unknown in [false, true] {
+            let rejected = |code| RejectedRequest {
+                code,
+                cause: None,
+                message: "detail".to_owned(),
+                is_outcome_unknown,
+            };
+            for (error, status) in [
+                (ConnectionError::Rejected(rejected(ErrorCode::PermissionDenied)), StatusCode::FORBIDDEN),
+                (ConnectionError::DiskFull(rejected(ErrorCode::DiskFull)), StatusCode::INSUFFICIENT_STORAGE),
+            ] {
+                let response = failure_response(&WorkflowFailure::Service(ServiceError::from(error)));
+                assert_eq!(response.status(), status);
+                assert_eq!(response.headers().contains_key(OUTCOME_UNKNOWN_METADATA_KEY), is_outcome_unknown);
+            }
+        }
+    }
 }

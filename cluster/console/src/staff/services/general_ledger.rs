@@ -19,9 +19,7 @@ fn command_to_service_error(error: CommandError) -> ServiceError {
     match error {
         CommandError::Ledger(error) => error.into(),
         CommandError::InvalidField { .. } => ServiceError::invalid_request(error.to_string()),
-        CommandError::InvalidResponse(message) => {
-            ServiceError { code: ErrorCode::Unavailable, cause: None, message }
-        }
+        CommandError::InvalidResponse(message) => ServiceError::new(ErrorCode::Unavailable, message),
     }
 }
 
@@ -29,9 +27,7 @@ fn accounting_to_service_error(error: AccountingError) -> ServiceError {
     match error {
         AccountingError::Ledger(error) => error.into(),
         AccountingError::Rejected { .. } => ServiceError::invalid_request(error.to_string()),
-        AccountingError::Corrupt(_) => {
-            ServiceError { code: ErrorCode::Unavailable, cause: None, message: error.to_string() }
-        }
+        AccountingError::Corrupt(_) => ServiceError::new(ErrorCode::Unavailable, error.to_string()),
     }
 }
 
