@@ -449,6 +449,11 @@ impl AccessControl {
         }
     }
 
+    /// Returns whether a request that the grants do not allow is rejected.
+    pub fn are_grants_enforced(&self) -> bool {
+        self.enforcement_mode() == EnforcementMode::Enforced
+    }
+
     /// Returns whether nothing has ever been granted or proposed.
     pub fn is_empty(&self) -> bool {
         self.persisted_state == AccessState::default()

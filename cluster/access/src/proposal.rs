@@ -238,6 +238,11 @@ impl Proposal {
             ProposalState::Withdrawn { .. } => "withdrawn",
         }
     }
+
+    /// Returns whether the proposal awaits approval at a point in time, or is approved but unfinished.
+    pub fn is_open_at(&self, now: u64) -> bool {
+        matches!(self.status_at(now), "waiting" | "released")
+    }
 }
 
 /// All retained proposals.
@@ -323,10 +328,11 @@ impl Proposals {
     /// Returns a proposal that can still be decided.
     pub(crate) fn find_pending_proposal(&self, id: u64, now: u64) -> Result<&Proposal, ProposalError> {
         let proposal = self.get(id).ok_or(ProposalError::NotFound(id))?;
-        match proposal.status_at(now) {
-            // A proposal that was approved but not executed, because a node failed, can be approved again.
-            "waiting" | "released" => Ok(proposal),
-            status => Err(ProposalError::NoLongerPending { id, status }),
+        // A proposal whose execution was interrupted can be approved again.
+        if proposal.is_open_at(now) {
+            Ok(proposal)
+        } else {
+            Err(ProposalError::NoLongerPending { id, status: proposal.status_at(now) })
         }
     }
 

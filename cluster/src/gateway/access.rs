@@ -95,12 +95,11 @@ impl Gateway {
     /// Authorises the current task's caller again, because this node may have received newer grants while it waited
     /// for a shard or the directory. A shard accepts a caller whose node has caught up.
     pub(super) fn reauthorize_current_caller(&self, operation: Operation) -> Result<(), ServeError> {
-        if self.are_grants_enforced() { self.authorize_current_caller(operation) } else { Ok(()) }
-    }
-
-    pub(super) fn are_grants_enforced(&self) -> bool {
-        self.node_context.shard_router.directory().access_control.enforcement_mode()
-            == EnforcementMode::Enforced
+        if self.node_context.shard_router.directory().access_control.are_grants_enforced() {
+            self.authorize_current_caller(operation)
+        } else {
+            Ok(())
+        }
     }
 
     fn enforce_access_decision(
@@ -319,7 +318,9 @@ impl Gateway {
     pub(super) async fn check_grants_unchanged(&self, call: &CallContext) -> Result<(), ServeError> {
         let router = &self.node_context.shard_router;
         let recorded = Caller::current().and_then(|caller| caller.logged_identity());
-        let Some(recorded) = recorded.filter(|_| self.are_grants_enforced()) else {
+        let Some(recorded) = recorded
+            .filter(|_| self.node_context.shard_router.directory().access_control.are_grants_enforced())
+        else {
             return Ok(());
         };
         let current = router.read_latest_directory(call.deadline).await?.access_control.grants_version();

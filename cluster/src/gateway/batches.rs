@@ -15,7 +15,7 @@ use fen_api::payment_files::REGISTRY_ENTRIES_PER_PAGE_MAX;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{ErrorCause, payment_files, records, wire};
 use fen_book::payment_files::{BatchOperation, BatchReply};
-use fen_book::{Amount, LedgerCode};
+use fen_book::{Amount, BusinessDate, LedgerCode};
 use tonic::{Request, Response, Status};
 
 type RpcReply<T> = Result<Response<T>, Status>;
@@ -399,15 +399,7 @@ impl Gateway {
     ) -> Result<wire::PaymentFileList, ServeError> {
         let list = self.list_files(query, call).await?;
         // While a day is being closed, the shards that are still behind determine the business date.
-        let mut business_date = None;
-        for (_group, response) in self.query_reachable_shards(&ShardQuery::BusinessDate, call).await? {
-            if response.is_empty() {
-                continue;
-            }
-            let bytes = <[u8; 4]>::try_from(&response[..]).map_err(|_| malformed_response())?;
-            let date = i32::from_le_bytes(bytes);
-            business_date = Some(business_date.map_or(date, |earliest: i32| earliest.min(date)));
-        }
+        let business_date = self.earliest_business_date(call).await?.map(BusinessDate::get);
         Ok(wire::PaymentFileList { business_date, ..list })
     }
 

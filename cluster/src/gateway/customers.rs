@@ -208,7 +208,7 @@ impl Gateway {
         customers: &[u64],
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        if !self.are_grants_enforced() {
+        if !self.node_context.shard_router.directory().access_control.are_grants_enforced() {
             return Ok(());
         }
         let router = &self.node_context.shard_router;

@@ -246,7 +246,7 @@ impl Gateway {
             // If this node has missed the first date, a day-end would close every day up to this effective date.
             && self.node_context.shard_router.read_latest_directory(call.deadline).await?.last_closed_day.is_none()
             // A first loan or deposit before the first split sets a date that the directory does not record.
-            && let Some(previous_day) = self.earliest_business_date(call).await?.unwrap_or(first).get().checked_sub(1)
+            && let Some(previous_day) = self.earliest_business_date(&call.with_leader_only_reads()).await?.unwrap_or(first).get().checked_sub(1)
         {
             // Runs as the cluster itself, so the caller needs no permission to close days.
             let opening = Box::pin(self.run_day_end(BusinessDate::new(previous_day), call));
@@ -257,10 +257,12 @@ impl Gateway {
 
     /// Returns the earliest business date of the available shards, or `None` if none has one. A date from before the first
     /// split is on every shard, so a lost one does not matter.
-    async fn earliest_business_date(&self, call: &CallContext) -> Result<Option<BusinessDate>, ServeError> {
-        let call = call.with_leader_only_reads();
+    pub(super) async fn earliest_business_date(
+        &self,
+        call: &CallContext,
+    ) -> Result<Option<BusinessDate>, ServeError> {
         let mut dates = Vec::new();
-        for (_group, response) in self.query_reachable_shards(&ShardQuery::BusinessDate, &call).await? {
+        for (_group, response) in self.query_reachable_shards(&ShardQuery::BusinessDate, call).await? {
             if response.is_empty() {
                 continue;
             }

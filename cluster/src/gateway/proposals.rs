@@ -22,7 +22,7 @@ use fen_access::check::ApprovalRole;
 use fen_access::proposal::{Proposal, ProposalState};
 use fen_access::request::{AccessReply, ProposalEffect, ProposalView};
 use fen_access::role::Permission;
-use fen_access::{AccessChange, EnforcementMode, Operation, Principal};
+use fen_access::{AccessChange, Operation, Principal};
 use fen_api::{ErrorCause, records};
 use fen_book::{Behaviour, CreateAccountStatus, CreateTransferStatus};
 use std::collections::BTreeMap;
@@ -99,10 +99,6 @@ struct ProposalViewer<'a> {
 }
 
 impl ProposalViewer<'_> {
-    fn are_grants_enforced(&self) -> bool {
-        self.cluster_directory.access_control.enforcement_mode() == EnforcementMode::Enforced
-    }
-
     fn is_maker(&self, proposal: &Proposal) -> bool {
         let person = |principal| self.cluster_directory.access_control.resolve_person_alias(principal);
         self.principal.is_some_and(|principal| person(principal) == person(&proposal.requester))
@@ -117,7 +113,10 @@ impl ProposalViewer<'_> {
     ) -> bool {
         let operation = Operation::from_name(&proposal.operation);
         let is_about_customers = operation.is_none_or(Operation::is_about_customers);
-        if !self.are_grants_enforced() || !is_about_customers || self.is_maker(proposal) {
+        if !self.cluster_directory.access_control.are_grants_enforced()
+            || !is_about_customers
+            || self.is_maker(proposal)
+        {
             return true;
         }
         let permissions = self
@@ -150,8 +149,10 @@ impl ProposalViewer<'_> {
         if self.is_maker(proposal) {
             return false;
         }
-        let (Some(principal), true) = (self.principal, self.are_grants_enforced()) else {
-            return !self.are_grants_enforced();
+        let (Some(principal), true) =
+            (self.principal, self.cluster_directory.access_control.are_grants_enforced())
+        else {
+            return !self.cluster_directory.access_control.are_grants_enforced();
         };
         let facts = GatewayAuthorisationFacts::from_directory(self.cluster_directory);
         let is_authorized = content.is_none_or(|content| {
@@ -215,9 +216,9 @@ impl Gateway {
             .collect();
         let permissions =
             reader.principal.and_then(|principal| directory.access_control.permission_table().get(principal));
-        let is_scoped = reader.are_grants_enforced()
+        let is_scoped = reader.cluster_directory.access_control.are_grants_enforced()
             && permissions.is_some_and(|permissions| !permissions.is_unrestricted(Permission::ReadCustomers));
-        let can_read = !reader.are_grants_enforced()
+        let can_read = !reader.cluster_directory.access_control.are_grants_enforced()
             || permissions.is_some_and(|permissions| permissions.has_permission(Permission::ReadCustomers));
         let now = self.now_ms();
         // The subjects of finished proposals need to be looked up only for callers with a limited customer
@@ -250,9 +251,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         let Some(proposal) = directory.access_control.proposals().get(id) else { return Ok(()) };
-        if directory.access_control.enforcement_mode() != EnforcementMode::Enforced
-            || proposal.requester == *principal
-        {
+        if !directory.access_control.are_grants_enforced() || proposal.requester == *principal {
             return Ok(());
         }
         let decoded = DecodedProposal::decode(&proposal.encoded_request).ok();
@@ -310,7 +309,7 @@ impl Gateway {
             Some(DecodedProposal::decode(&proposal.encoded_request).map_err(ServeError::invalid_input)?)
         };
         let allowed = match decoded.as_ref().and_then(DecodedProposal::command_content) {
-            Some(content) if directory.access_control.enforcement_mode() == EnforcementMode::Enforced => {
+            Some(content) if directory.access_control.are_grants_enforced() => {
                 Box::pin(self.authorise_approval(
                     &directory,
                     (&proposal, &content),
@@ -447,7 +446,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Option<CommandDailyLimitShare>, ServeError> {
         // Such a proposal is not executed again, and today's totals may already include it.
-        if !matches!(proposal.status_at(at), "waiting" | "released") {
+        if !proposal.is_open_at(at) {
             return self.check_may_decide(directory, content, approver, call).await.map(|()| None);
         }
         if hash == redacted(proposal).approval_hash() {

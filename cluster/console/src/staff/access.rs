@@ -78,7 +78,7 @@ pub(super) async fn proposals_page(session: Session) -> PageResult {
     all.reverse();
     let now = now_ms();
     let (open, closed): (Vec<&ProposalView>, Vec<&ProposalView>) =
-        all.iter().partition(|view| matches!(view.proposal.status_at(now), "waiting" | "released"));
+        all.iter().partition(|view| view.proposal.is_open_at(now));
     let body = html! {
         p.quiet { (messages.proposals_help) }
         @if open.is_empty() { p { (messages.nothing_pending) } }

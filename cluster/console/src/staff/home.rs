@@ -77,7 +77,7 @@ async fn approvable_proposals(session: &Session) -> Result<Vec<ProposalView>, Er
     };
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     let now = u64::try_from(now).unwrap_or(u64::MAX);
-    all.retain(|view| view.may_approve && matches!(view.proposal.status_at(now), "waiting" | "released"));
+    all.retain(|view| view.may_approve && view.proposal.is_open_at(now));
     Ok(all)
 }
 

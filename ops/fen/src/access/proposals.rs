@@ -59,7 +59,7 @@ fn fetch_proposals(connection: &ClusterArgs) -> Result<Vec<ProposalView>, Failur
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let now = now_ms();
     let mut proposals = fetch_proposals(&arguments.reach)?;
-    proposals.retain(|view| arguments.all || matches!(view.proposal.status_at(now), "waiting" | "released"));
+    proposals.retain(|view| arguments.all || view.proposal.is_open_at(now));
     if json {
         let output: Vec<serde_json::Value> = proposals
             .iter()
