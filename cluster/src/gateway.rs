@@ -3,8 +3,8 @@
 //!
 //! `access` authorises requests, and `reading_scope` limits the scope of reads. `ledger`, `history`, `batches`
 //! and `cluster` are the gRPC services, and `execute` runs any command in JSON form. They share `submit`,
-//! `all_shards`, `reports`, `feed` and `loans`. `merged_statement` builds the statement of an account that has
-//! a part on every shard. `daily_limits` enforces each user's daily limit.
+//! `scatter`, `all_shards`, `reports`, `feed` and `loans`. `merged_statement` builds the statement of an account
+//! that has a part on every shard. `daily_limits` enforces each user's daily limit.
 
 #[macro_use]
 mod grpc_service;
@@ -56,6 +56,7 @@ mod receivables;
 mod reports;
 mod rest;
 mod routed_reports;
+mod scatter;
 mod shard_parts;
 mod sites;
 mod snapshot_read;

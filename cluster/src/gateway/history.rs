@@ -10,7 +10,8 @@
 use super::transfer_search::{is_payer_record, search_responding_shards};
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
-use crate::gateway::all_shards::{home_of_wire_id, sum_bank_account_parts};
+use crate::gateway::all_shards::sum_bank_account_parts;
+use crate::gateway::scatter::home_of_wire_id;
 use crate::join::join_all;
 use crate::node::router::gather::DUPLICATE_ID_SEARCH_WAIT;
 use crate::peer_request::{self, ShardQuery};
