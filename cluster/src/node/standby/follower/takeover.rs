@@ -1,0 +1,183 @@
+//! A standby's takeover from the primary.
+//!
+//! The standby writes a fence into the primary's archive, unless it already knows that data would
+//! be lost. It keeps applying the archive until `promotion.rs` allows the takeover. Then the directory records the
+//! final cut, the shards accept writes, and last the directory records the takeover.
+
+use super::StandbyReplicator;
+use crate::directory::{Directory, SiteChange, SiteFence, Standby};
+use crate::join::try_join_all;
+use crate::node::log_archive;
+use crate::node::standby::error::StandbyError;
+use crate::node::standby::fence;
+use crate::node::standby::promotion::{PrimaryStateEvidence, PromotionDecision};
+use crate::shard::machine::followed::propose::PrimarySiteEntries;
+use fen_raft::GroupId;
+use fen_store::disk::Disk;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::Instant;
+
+impl StandbyReplicator {
+    /// Takes over if the promotion allows it. `entered` says whether this round has applied entries.
+    pub(super) async fn take_over_if_allowed(
+        &mut self,
+        (disk, cluster): (Arc<dyn Disk>, u128),
+        standby: &Standby,
+        directory: &Directory,
+        entered: bool,
+    ) -> Result<(), StandbyError> {
+        let stopped_at = self.read_primary_stop_time(&disk, cluster).await;
+        let interval = self
+            .run_blocking(move || log_archive::read_archive_interval(&*disk, cluster))
+            .await
+            .ok()
+            .flatten();
+        let evidence = PrimaryStateEvidence {
+            replicated_log_time: standby.replicated_log_time,
+            newest_archived_log_time: self.newest_archived_log_time.0,
+            primary_stopped_log_time: stopped_at,
+            replication_blocked_reason: self.replication_blocked_reason.as_deref(),
+            is_started_round_lost: !entered && standby.incomplete_round_log_time().is_some(),
+            archive_interval: interval,
+            time_since_fence: self.fence_attempted_at.map_or(Duration::ZERO, |at| at.elapsed()),
+            time_since_primary_activity: self.newest_archived_log_time.1.elapsed(),
+            time_since_standby_progress: self.last_progress_at.elapsed(),
+        };
+        let decision = evidence.decide_promotion(standby.is_data_loss_approved);
+        let is_primary_gone = evidence.should_stop_waiting_for_entries(standby.is_data_loss_approved);
+        self.promotion_blocked_reason = None;
+        if let Some((group, complete_until)) = self.awaited_split
+            && (is_primary_gone || stopped_at.is_some_and(|stopped_at| stopped_at < complete_until))
+        {
+            tracing::warn!(shard = group, "the other site has stopped during a split: abandoning it");
+            self.abandoned_split_shard = Some(group);
+            return Ok(());
+        }
+        match decision {
+            _ if standby.promotion_started_at.is_none() => {}
+            // After new entries `standby` is out of date; the next round decides again.
+            PromotionDecision::TakeOver if !entered && self.awaited_split.is_none() => {
+                let (disk, _) = self.open_source_archive(standby)?;
+                self.fence_other_site(&disk, cluster, standby, directory.site_failover_count + 1).await?;
+                return self.take_over(standby, directory, stopped_at).await;
+            }
+            PromotionDecision::BlockedByDataLoss(reason) => self.promotion_blocked_reason = Some(reason),
+            PromotionDecision::TakeOver | PromotionDecision::Wait => {}
+        }
+        Ok(())
+    }
+
+    /// Returns the log time at which the primary stopped, if its confirmation of the fence has arrived.
+    pub(super) async fn read_primary_stop_time(&self, disk: &Arc<dyn Disk>, cluster: u128) -> Option<u64> {
+        let disk = disk.clone();
+        self.run_blocking(move || fence::read_stop_time(&*disk, cluster)).await.ok().flatten()
+    }
+
+    /// Fences the other site by writing to its archive, which makes its nodes stop serving.
+    pub(super) async fn fence_other_site(
+        &mut self,
+        disk: &Arc<dyn Disk>,
+        cluster: u128,
+        standby: &Standby,
+        site_failover_count: u64,
+    ) -> Result<(), StandbyError> {
+        if self.fence_attempted_at.is_some() {
+            return Ok(());
+        }
+        let new_fence = SiteFence { new_primary_site: standby.site_name.clone(), site_failover_count };
+        let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
+        match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence, writer)).await {
+            Ok(existing) if existing.new_primary_site != new_fence.new_primary_site => {
+                return Err(StandbyError::AlreadyTakenOver { site: existing.new_primary_site });
+            }
+            Ok(_fence) => self.fence_error.clear(),
+            Err(error) => {
+                tracing::error!(fault = %error, "cannot fence the other site through its archive: run fen cluster fence on that site");
+                self.fence_error = error.to_string();
+            }
+        }
+        self.fence_attempted_at = Some(Instant::now());
+        Ok(())
+    }
+
+    /// Returns each shard's position in the replicated log, and the end position of its change feed.
+    pub(super) async fn fetch_shard_positions(
+        &self,
+        directory: &Directory,
+    ) -> Result<BTreeMap<u32, (u64, String)>, StandbyError> {
+        let requests = directory.all_shard_entries().map(async |shard| {
+            Ok::<_, StandbyError>((
+                shard.group,
+                self.append(shard.group, PrimarySiteEntries::default()).await?,
+            ))
+        });
+        Ok(try_join_all(requests).await?.into_iter().collect())
+    }
+
+    /// Like [`Self::fetch_shard_positions`], but fails if a shard that still follows is past the standby's position.
+    /// A cut that has abandoned a round is then withdrawn, so that the round can complete if the archive returns.
+    async fn fetch_shard_positions_at_cut(
+        &self,
+        standby: &Standby,
+        directory: &Directory,
+    ) -> Result<BTreeMap<u32, (u64, String)>, StandbyError> {
+        let shard_positions = self.fetch_shard_positions(directory).await?;
+        let are_all_following = shard_positions.values().all(|(position, _)| *position != 0);
+        for (group, (position, _)) in &shard_positions {
+            if *position != 0 && standby.primary_log_indexes.get(group) != Some(position) {
+                if are_all_following
+                    && standby.has_replication_ended
+                    && standby.incomplete_round_log_time().is_some()
+                {
+                    let primary_log_indexes = standby.primary_log_indexes.clone();
+                    self.submit_site_change(SiteChange::ResumeReplication { primary_log_indexes }).await?;
+                }
+                return Err(StandbyError::ShardAheadOfOthers { group: *group });
+            }
+        }
+        Ok(shard_positions)
+    }
+
+    /// Fixes the final cut, makes all shards start serving, then records the failover in the cluster directory.
+    ///
+    /// The cut abandons an incomplete round if data loss is approved. So the caller must have found that no round can
+    /// be applied: the archive has no further entries, or an earlier attempt has already ended replication.
+    pub(super) async fn take_over(
+        &self,
+        standby: &Standby,
+        directory: &Directory,
+        stopped_at: Option<u64>,
+    ) -> Result<(), StandbyError> {
+        let mut shard_positions = self.fetch_shard_positions_at_cut(standby, directory).await?;
+        if directory.records_replication_cut() {
+            self.submit_site_change(SiteChange::EndReplication {
+                primary_log_indexes: standby.primary_log_indexes.clone(),
+                abandoned_round_log_time: standby.incomplete_round_log_time(),
+            })
+            .await?;
+            // Entries of an abandoned round may have arrived since the first comparison.
+            shard_positions = self.fetch_shard_positions_at_cut(standby, directory).await?;
+        }
+        let end = || PrimarySiteEntries { entries: Vec::new(), is_end_of_log: true };
+        try_join_all(directory.all_shard_entries().map(|shard| self.append(shard.group, end()))).await?;
+        // Omit a shard that a split is still creating, because the primary's change feed may not include it.
+        let open = shard_positions.iter().filter(|(group, _)| directory.slot_count(GroupId(**group)) > 0);
+        let feeds = open.map(|(group, (_, feed))| format!("{group}:{feed}"));
+        let feed = feeds.collect::<Vec<_>>().join(",");
+        let fence_error = match stopped_at {
+            Some(_) => String::new(),
+            None if self.fence_error.is_empty() => "it has not confirmed the fence".to_owned(),
+            None => format!("the fence could not be written to its log archive: {}", self.fence_error),
+        };
+        self.submit_site_change(SiteChange::TakenOver {
+            change_feed_resume_cursor: feed,
+            unconfirmed_fence_reason: fence_error,
+            primary_stopped_log_time: stopped_at,
+        })
+        .await?;
+        tracing::warn!(site = standby.site_name, "failover complete: this site has taken over");
+        Ok(())
+    }
+}
