@@ -10,6 +10,7 @@
 //!
 //! **Limits.** 10^9 new accounts and 8.6 * 10^13 rows per day.
 
+mod existing;
 mod leading_zeros;
 
 use crate::accounts::ImportedAccounts;
@@ -20,7 +21,6 @@ use crate::row::ResolvedRow;
 use crate::row_ids::{AlternativeIds, RowId};
 use crate::target::ImportTarget;
 use crate::timestamps::{OriginalDateField, TimestampGenerator, timestamp_after};
-use fen_book::home::slot_route;
 use fen_book::{
     Account, AccountFlags, AccountId, Amount, Code, CreateAccountStatus, CreateTransferStatus, EVENTS_MAX,
     LedgerCode, Timestamp, Transfer, TransferFlags, TransferId,
@@ -29,9 +29,6 @@ use std::collections::{HashMap, HashSet};
 
 /// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
 const LISTED_UNPOSTED_ROWS_MAX: usize = 1_000;
-
-/// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
-const MATCHED_TRANSFER_IDS_MAX: usize = 1 << 20;
 
 /// Maximum number of retries of a rejected row, across all imports.
 const ATTEMPTS_MAX: u16 = 100;
@@ -352,116 +349,6 @@ impl<'a> BatchPoster<'a> {
         Ok(accounts.iter_mut().map(timestamp).collect())
     }
 
-    /// Counts the rows that are already in the ledger, or whose id is there with other accounts, and returns the others.
-    fn skip_already_posted(
-        &mut self,
-        requested: Vec<QueuedTransfer>,
-    ) -> Result<Vec<QueuedTransfer>, ImportError> {
-        let until = self.timestamps.latest_in_ledger;
-        let may_exist =
-            |transfer: &Transfer| until.requires_current_time || transfer.timestamp <= until.transfers;
-        if self.claimed_transfer_ids.len() >= MATCHED_TRANSFER_IDS_MAX {
-            self.claimed_transfer_ids.clear();
-        }
-        self.claimed_transfer_ids.extend(requested.iter().map(|(transfer, _)| transfer.id));
-        let own_match = requested
-            .iter()
-            .map(|(transfer, _)| transfer)
-            .filter(|transfer| self.may_have_several_shards || may_exist(transfer));
-        let own_match: Vec<TransferId> = own_match.map(|transfer| transfer.id).collect();
-        if own_match.is_empty() {
-            return Ok(requested);
-        }
-        let found = self.lookup_transfers(&own_match)?;
-        let alternatives = |(transfer, pending): &QueuedTransfer| -> Vec<TransferId> {
-            let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
-            let alternative_ids = pending.alternative_ids.iter().filter(|_| is_unmatched);
-            alternative_ids
-                .flat_map(|alternative_ids| alternative_ids.all_except_zero_padded())
-                .map(TransferId::new)
-                .collect()
-        };
-        let alternatives: Vec<Vec<TransferId>> = requested.iter().map(alternatives).collect();
-        let found_by_alternative = self.lookup_transfers(&alternatives.concat())?;
-        let mut new = Vec::with_capacity(requested.len());
-        for ((transfer, pending), alternatives) in requested.into_iter().zip(alternatives) {
-            let other = || {
-                let ids = alternatives.iter().filter(|id| !self.claimed_transfer_ids.contains(id));
-                ids.filter_map(|id| {
-                    Some((*id, Transfer { id: transfer.id, ..*found_by_alternative.get(id)? }))
-                })
-                .find(|(_, existing)| self.is_same_transfer(existing, &transfer))
-            };
-            let own_match = match found.get(&transfer.id) {
-                Some(existing) => Some((existing.id, self.prefer_own_accounts(&transfer, existing)?)),
-                None => None,
-            };
-            let lookup_transfers = own_match.or_else(other).map(|(id, lookup_transfers)| {
-                self.claimed_transfer_ids.insert(id);
-                lookup_transfers
-            });
-            match lookup_transfers {
-                Some(lookup_transfers) if self.is_same_transfer(&lookup_transfers, &transfer) => {
-                    let row_outcome = RowOutcome::for_existing_transfer(
-                        self.original_date_field.belongs_to_day(&lookup_transfers, pending.day),
-                    );
-                    self.counts.count_outcome(row_outcome, pending, "exists");
-                }
-                // With other accounts, the row could go to another shard, which would post it. The ledger rejects a row
-                // that differs in any other field, and names the difference.
-                Some(existing) => match account_difference(&transfer, &existing) {
-                    Some(status) => self.counts.count_outcome(RowOutcome::Rejected, pending, status.name()),
-                    None => new.push((transfer, pending)),
-                },
-                None => new.push((transfer, pending)),
-            }
-        }
-        Ok(new)
-    }
-
-    /// Returns the transfer with a row's id and accounts if there is one, and otherwise the result of the lookup. Several
-    /// shards can have the id, and a lookup returns only one of the transfers.
-    fn prefer_own_accounts(&self, row: &Transfer, looked_up: &Transfer) -> Result<Transfer, ImportError> {
-        if !self.may_have_several_shards || slot_route(row) == slot_route(looked_up) {
-            return Ok(*looked_up);
-        }
-        Ok(self.ledger.find_with_same_id_and_accounts(row)?.unwrap_or(*looked_up))
-    }
-
-    /// Defers each row that has the id of an earlier row of the batch and other accounts, and returns the others. The
-    /// lookup of the next round finds the earlier row.
-    fn defer_conflicting_rows(&mut self, requested: Vec<QueuedTransfer>) -> Vec<QueuedTransfer> {
-        if !self.may_have_several_shards {
-            return requested;
-        }
-        let mut first_by_id: HashMap<TransferId, Transfer> = HashMap::with_capacity(requested.len());
-        let (new, deferred): (Vec<_>, Vec<_>) = requested.into_iter().partition(|(transfer, _)| {
-            account_difference(transfer, first_by_id.entry(transfer.id).or_insert(*transfer)).is_none()
-        });
-        self.retries.extend(deferred);
-        new
-    }
-
-    /// Looks up transfers in the ledger by id.
-    fn lookup_transfers(&self, ids: &[TransferId]) -> Result<HashMap<TransferId, Transfer>, ImportError> {
-        let mut lookup_transfers = HashMap::new();
-        for ids in ids.chunks(EVENTS_MAX) {
-            let transfers = self.ledger.transfers(ids.to_vec())?.into_iter().flatten();
-            lookup_transfers.extend(transfers.map(|transfer| (transfer.id, transfer)));
-        }
-        Ok(lookup_transfers)
-    }
-
-    /// Returns whether two transfers are equal, ignoring the booking time and how the date is stored.
-    fn is_same_transfer(&self, existing: &Transfer, requested: &Transfer) -> bool {
-        let plain = |transfer: &Transfer| Transfer {
-            flags: transfer.flags.without(TransferFlags::IMPORTED),
-            timestamp: Timestamp::ZERO,
-            ..self.original_date_field.store_original_date(*transfer, 0)
-        };
-        plain(existing) == plain(requested)
-    }
-
     /// Posts rows on their own dates, or directly after the ledger's latest entry. Returns the rows that the
     /// ledger has overtaken in the meantime.
     fn post_with_timestamps(
@@ -640,16 +527,6 @@ pub(super) fn exists_in_same_ledger(status: CreateAccountStatus) -> bool {
             | CreateAccountStatus::ExistsWithDifferentUserData32
             | CreateAccountStatus::ExistsWithDifferentCode
     )
-}
-
-/// Returns the status with which one book rejects a transfer whose id exists with other accounts.
-fn account_difference(transfer: &Transfer, existing: &Transfer) -> Option<CreateTransferStatus> {
-    if transfer.debit_account_id == existing.debit_account_id {
-        (transfer.credit_account_id != existing.credit_account_id)
-            .then_some(CreateTransferStatus::ExistsWithDifferentCreditAccountId)
-    } else {
-        Some(CreateTransferStatus::ExistsWithDifferentDebitAccountId)
-    }
 }
 
 /// Returns whether a row was rejected only because the ledger has later entries, or because it crosses
