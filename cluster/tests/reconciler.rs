@@ -229,7 +229,7 @@ async fn bank_wide_requests_fail_instead_of_omitting_a_shard_that_the_gateway_ha
         .await
         .unwrap_err();
 
-    // The parent alone would accept these commands, or reject them for good.
+    // The parent alone would accept these commands, or reject them permanently.
     client.set_limits(&[LimitChange { account_id: BANK, limit: 5.into() }]).await.unwrap_err();
     let reversal_id = reversal_id_after_rejections(TransferId::new(1), 0);
     let reversal = Transfer { user_data_128: 1, ..pay(reversal_id.get(), staying, BANK, 100) };

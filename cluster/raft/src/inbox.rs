@@ -227,7 +227,7 @@ impl IncomingSnapshot {
         local_snapshot: Option<Arc<dyn StateSnapshotContent>>,
     ) -> io::Result<Self> {
         let cleanup_guard = SnapshotPartsCleanupGuard::acquire(&part_store, group);
-        // A transfer that starts during the removal waits here, so that it relies on no part that is about to go.
+        // A transfer that starts during the removal waits here, so that it relies on no part that is being removed.
         let cleaning = cleanup_guard.cleanup_lock.lock().unwrap_or_else(PoisonError::into_inner);
         if Arc::strong_count(&cleanup_guard) == 1 {
             let needed: HashSet<String> = parts.iter().map(|part| part_file_name(group, part.hash)).collect();

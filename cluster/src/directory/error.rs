@@ -88,7 +88,7 @@ pub(crate) enum ChangeError {
     StaleReplicationState,
     #[error(
         "some shards may have replicated more of the other site's log than the others: the archive must \
-         stay available a little longer"
+         stay available until the replication round completes"
     )]
     ReplicationRoundIncomplete,
     #[error("this site is a standby and needs no fence: stop its nodes instead")]

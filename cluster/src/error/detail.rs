@@ -82,7 +82,7 @@ impl From<&AccessDenial> for ErrorDetail {
     }
 }
 
-/// Requests that were not executed.
+/// Rejections. An earlier attempt or another shard's part may have been executed.
 impl ServeError {
     pub(crate) fn invalid(cause: ErrorCause, message: impl Display) -> Self {
         Self::InvalidRequest(ErrorDetail::new(cause, message))

@@ -18,7 +18,8 @@
 //!
 //! **Skipped checks.** A gateway skips its cross-shard checks for accounts that share a shard in its copy of the directory.
 //! If a command's result depends on that, the gateway first confirms the shard's slot count, at the cost of one read. It
-//! does the same before it reports that the only shard lacks a reservation or a loan. Plain transfers need neither.
+//! does the same before it reports that the only shard lacks a reservation or a loan. Plain transfers need neither,
+//! unless the user has a daily limit.
 //!
 //! **Limits.** Shards check slot counts from behaviour version 6. Before that, a request misses a split that this node's copy
 //! of the directory does not show when the request ends. A confirmation before a command is a separate read, so it misses a

@@ -534,7 +534,8 @@ impl ArchivedLogs {
     }
 }
 
-/// Returns whether the archive has reached the target time for all groups of the latest backup except one shard.
+/// Returns whether the archive has reached the target time for all groups of the latest complete backup except
+/// one shard.
 pub fn are_other_groups_archived(
     backup_dir: &BackupDirectory,
     target: &RestorePoint,

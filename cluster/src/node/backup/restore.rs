@@ -79,7 +79,7 @@ pub fn restore_standby(
 }
 
 /// Restores to a point in time after the backup by replaying the archived logs. Without a name, uses the
-/// latest backup before that time.
+/// latest complete backup before that time.
 pub fn restore_to_point_in_time(
     backup_dir: impl Into<BackupDirectory>,
     (backup, target): (Option<&str>, &RestorePoint),

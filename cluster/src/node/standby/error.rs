@@ -58,7 +58,7 @@ pub(super) enum StandbyError {
     AlreadyTakenOver { site: String },
     #[error(
         "shard {group} has replicated more of the other site's log than the other shards: the archive \
-         must stay available a little longer"
+         must stay available until the replication round completes"
     )]
     ShardAheadOfOthers { group: u32 },
 }

@@ -110,7 +110,7 @@ async fn wait_for_split_end(client: &Client, first: u32) {
     }
 }
 
-/// Returns whether the split that started with shard number `first` has completed or was aborted for good.
+/// Returns whether the split that started with shard number `first` has completed or was aborted permanently.
 fn has_split_ended(status: &wire::StatusReply, shards: &[wire::ShardPlacement], first: u32) -> bool {
     // A split with a higher number is a restart of this one, unless a shard was added before it.
     let is_unrelated = |split: &wire::ShardSplitStatus| {

@@ -94,7 +94,7 @@ impl PaymentEngine {
             if was_in_suspense && !is_in_suspense {
                 self.commit(edit).await?;
                 return Err(conflict_error(
-                    "the payment was already assigned to a customer: order the return again to debit that customer",
+                    "the payment was already assigned to a customer: repeat the return to debit that customer",
                 ));
             }
             let mut payment = build_outgoing_return(original, code);
