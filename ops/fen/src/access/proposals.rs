@@ -10,7 +10,7 @@ use fen_access::audit::format_timestamp;
 use fen_access::request::{AccessControlRequest, AccessReply, ProposalEffect, ProposalView};
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// List proposals: requests that wait for maker-checker approval.
+/// List proposals: requests that await maker-checker approval or are unfinished.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen proposals --endpoint 127.0.0.1:7001 --certificates li

@@ -87,7 +87,7 @@ pub(super) struct ClusterRestoreArguments {
     /// The backup's file name in the directory [default: the latest].
     #[arg(long, value_name = "NAME.json")]
     backup: Option<String>,
-    /// Restore to this point in time, from the last backup before it and the archived logs.
+    /// Restore to this point in time, from the latest complete backup before it and the archived logs.
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
     /// The directory or s3:// URL with the log archive [default: from the configuration].

@@ -1656,7 +1656,7 @@ help-fen-proof-make =
     .arg-certificates = { -account-certificates }
     .arg-out = { -out }
 
-help-fen-proposals = 列出待审批的申请：等待第二人审批的操作
+help-fen-proposals = 列出申请：等待第二人审批或已批准但尚未完成的操作
     .after-help =
         示例：
           fen proposals --endpoint 127.0.0.1:7001 --certificates li
