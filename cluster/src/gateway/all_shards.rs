@@ -25,16 +25,15 @@ impl Gateway {
     ) -> Result<wire::Accounts, ServeError> {
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
-        let parts = match self.accounts_at_consistent_cut(ids, call).await? {
-            Some(parts) => parts,
-            None => {
-                let parts = self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?;
-                // A split has spread the accounts over several shards, so the retry needs a cut.
-                if call.wants_consistent_snapshot && parts.len() > 1 {
-                    return Err(ServeError::Busy);
-                }
-                parts
+        let parts = if let Some(parts) = self.accounts_at_consistent_cut(ids, call).await? {
+            parts
+        } else {
+            let parts = self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?;
+            // A split has spread the accounts over several shards, so the retry needs a cut.
+            if call.wants_consistent_snapshot && parts.len() > 1 {
+                return Err(ServeError::Busy);
             }
+            parts
         };
         let requires_every_part = call.lookup_restriction == Some(LookupRestriction::CompleteAccounts);
         let mut incomplete = Vec::new();
