@@ -8,7 +8,7 @@ use fen_cluster::local::LocalClusterLayout;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Output;
 
 const PRIMARY_NODE: u64 = 1;
@@ -133,6 +133,22 @@ impl PrimaryAndStandbySites {
 
     fn copy(&self, from: &str, to: &str) {
         copy_tree(&self.nodes.directory().join(from), &self.nodes.directory().join(to));
+    }
+
+    /// Runs `operation` while the archive is copied continuously to the directory `copy`.
+    fn while_copying_archive<T: Send>(&self, operation: impl FnOnce() -> T + Send) -> T {
+        std::thread::scope(|scope| {
+            let operator = scope.spawn(operation);
+            while !operator.is_finished() {
+                self.copy("archive", "copy");
+                std::thread::sleep(std::time::Duration::from_millis(200));
+            }
+            operator.join().unwrap()
+        })
+    }
+
+    fn fence_path(&self) -> PathBuf {
+        self.nodes.directory().join("archive").join(CLUSTER_ID).join("fence")
     }
 
     /// Starts a standby that follows the archive in this directory.
@@ -342,23 +358,48 @@ async fn a_standby_does_not_take_over_from_a_primary_that_keeps_writing() {
     let mut sites = PrimaryAndStandbySites::new().await;
     sites.copy("archive", "copy");
     sites.follow("copy");
-    std::thread::scope(|scope| {
-        let operator = scope.spawn(|| {
-            assert!(sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND).contains("still running"));
-            sites.pay(2);
-            sites.succeed(
-                PRIMARY_NODE,
-                &[&FENCE_COMMAND[..], &["--successor", &sites.address(STANDBY_NODE)]].concat(),
-            );
-            sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND)
-        });
-        while !operator.is_finished() {
-            sites.copy("archive", "copy");
-            std::thread::sleep(std::time::Duration::from_millis(200));
-        }
-        assert_eq!(operator.join().unwrap()["lossless"], true);
+    let rejection = sites.while_copying_archive(|| sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND));
+    assert!(rejection.contains("still running"), "{rejection}");
+
+    sites.pay(2);
+    let takeover = sites.while_copying_archive(|| {
+        sites.succeed(
+            PRIMARY_NODE,
+            &[&FENCE_COMMAND[..], &["--successor", &sites.address(STANDBY_NODE)]].concat(),
+        );
+        sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND)
     });
+    assert_eq!(takeover["lossless"], true);
     assert!(sites.has_credits_posted(STANDBY_NODE, 2));
+}
+
+#[tokio::test]
+async fn a_fence_that_could_not_be_written_is_retried() {
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.follow("archive");
+    // A dangling link reads as a missing file, and prevents the file's creation.
+    std::os::unix::fs::symlink("missing", sites.fence_path()).unwrap();
+    assert!(sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND).contains("still running"));
+    sites.pay(2);
+    fs::remove_file(sites.fence_path()).unwrap();
+    let standby = Client::new(&[sites.address(STANDBY_NODE)], ClientOptions::default()).unwrap();
+    wait_until("the standby takes over with everything", async || {
+        standby.status().await.unwrap().takeover.is_some_and(|takeover| takeover.is_lossless)
+    })
+    .await;
+    assert!(sites.has_credits_posted(STANDBY_NODE, 2));
+}
+
+#[tokio::test]
+async fn an_empty_fence_file_fences_the_primary() {
+    let sites = PrimaryAndStandbySites::new().await;
+    // A standby leaves such a file if it crashes while writing, or if the archive's disk is full.
+    fs::write(sites.fence_path(), b"").unwrap();
+    let primary = Client::new(&[sites.address(PRIMARY_NODE)], ClientOptions::default()).unwrap();
+    wait_until("every shard rejects writes", async || {
+        primary.status().await.unwrap().fence.is_some_and(|fence| fence.is_confirmed)
+    })
+    .await;
 }
 
 #[tokio::test]

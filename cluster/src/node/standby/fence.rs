@@ -83,6 +83,13 @@ pub(super) fn write_site_fence(
     }
 }
 
+/// Returns the fence in a cluster's archive. Only a promotion creates the file, so an incomplete one is a fence too,
+/// by an unknown site.
+fn read_site_fence(disk: &dyn Disk, cluster: u128) -> Result<Option<SiteFence>, ArchiveError> {
+    let bytes = log_archive::read_file(disk, &cluster_dir(cluster).join(FENCE_FILE_NAME))?;
+    Ok(bytes.map(|bytes| serde_json::from_slice(&bytes).unwrap_or_default()))
+}
+
 /// Returns the log time of a fenced cluster's last change, if it has recorded one.
 pub(super) fn read_stop_time(disk: &dyn Disk, cluster: u128) -> Result<Option<u64>, ArchiveError> {
     read(disk, &cluster_dir(cluster).join(SITE_STOP_TIME_FILE_NAME))
@@ -127,10 +134,10 @@ impl SiteFencePoller {
         else {
             return;
         };
-        let path = cluster_dir(self.cluster).join(FENCE_FILE_NAME);
+        let cluster = self.cluster;
         // An unavailable archive is reported by its writer.
         if let Ok(Ok(Some(fence))) =
-            self.executor.run_blocking(move || read::<SiteFence>(&*disk, &path)).await
+            self.executor.run_blocking(move || read_site_fence(&*disk, cluster)).await
         {
             tracing::error!(
                 reason = fence.rejection_message(),

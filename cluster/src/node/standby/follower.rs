@@ -66,7 +66,7 @@ pub(crate) struct StandbyReplicator {
     primary_log_readers: PrimarySiteLogs,
     /// The time at which new entries last arrived.
     last_progress_at: Instant,
-    /// When this node wrote the fence, or failed to.
+    /// When this node first tried to write the fence.
     fence_attempted_at: Option<Instant>,
     /// Why the fence could not be written.
     fence_error: String,

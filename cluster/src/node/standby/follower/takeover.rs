@@ -75,7 +75,8 @@ impl StandbyReplicator {
         self.run_blocking(move || fence::read_stop_time(&*disk, cluster)).await.ok().flatten()
     }
 
-    /// Fences the other site by writing to its archive, which makes its nodes stop serving.
+    /// Fences the other site by writing to its archive, which makes its nodes stop serving. Does nothing after a call
+    /// has written the fence; a failed write is retried.
     pub(super) async fn fence_other_site(
         &mut self,
         disk: &Arc<dyn Disk>,
@@ -83,7 +84,7 @@ impl StandbyReplicator {
         standby: &Standby,
         site_failover_count: u64,
     ) -> Result<(), StandbyError> {
-        if self.fence_attempted_at.is_some() {
+        if self.fence_attempted_at.is_some() && self.fence_error.is_empty() {
             return Ok(());
         }
         let new_fence = SiteFence { new_primary_site: standby.site_name.clone(), site_failover_count };
@@ -94,11 +95,13 @@ impl StandbyReplicator {
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
-                tracing::error!(fault = %error, "cannot fence the other site through its archive: run fen cluster fence on that site");
+                if self.fence_attempted_at.is_none() {
+                    tracing::error!(fault = %error, "cannot fence the other site through its archive: run fen cluster fence on that site");
+                }
                 self.fence_error = error.to_string();
             }
         }
-        self.fence_attempted_at = Some(Instant::now());
+        self.fence_attempted_at.get_or_insert_with(Instant::now);
         Ok(())
     }
 
