@@ -9,6 +9,7 @@ use crate::test_cluster;
 use fen_api::{Client, ClientOptions, records, wire};
 use fen_book::{CreateTransferStatus as Status, Transfer, TransferId};
 use fen_cluster::backup::{self, BackupProgress};
+use fen_cluster::directory::{DirectoryChange, SiteChange};
 use fen_cluster::{ArchiveConfig, NodeResourceLimits};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -249,4 +250,63 @@ async fn standby_takes_over_after_site_loss_under_load() {
         assert_eq!(post(&north.client, *payment).await, Status::Created);
     }
     assert_eq!(post(&north.client, first_acknowledged).await, Status::Exists);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn round_that_is_missing_from_the_archive_is_abandoned_only_with_accepted_data_loss() {
+    const HOUR_NS: u64 = 3_600_000_000_000;
+    let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let mut primary = primary_site(archive.path()).await;
+    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
+    primary.open_accounts(&[&[BANK][..], &customers].concat()).await;
+    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), FUNDS);
+    primary.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
+    backup::take_backup(&primary.client, backups.path(), false, &ignore_progress).await.unwrap();
+    let north = standby(backups.path(), archive.path()).await;
+    let payment = |number: u64| pay(u128::from(1_000 + number), customer(number), customer(number + 1), 5);
+    let payments: Vec<Transfer> = (1..CUSTOMERS).map(payment).collect();
+    let (replicated, later) = payments.split_at(payments.len() / 2);
+    primary.client.create_transfers(replicated).await.unwrap();
+    wait_until("timed out waiting for the standby to replicate", async || {
+        check_payments(&north, replicated).await.0.len() == replicated.len()
+    })
+    .await;
+    for index in 0..3 {
+        primary.kill(index);
+    }
+
+    // A directory leader records a round and fails before it sends any entry. The archive ends before that round.
+    let until_log_time = north.client.status().await.unwrap().standby.unwrap().reached + HOUR_NS;
+    let round = DirectoryChange::Site(Box::new(SiteChange::StartRound { until_log_time }));
+    let router = &north.nodes[0].as_ref().unwrap().context().shard_router;
+    router.submit_directory_change(&round, Instant::now() + TIMEOUT).await.unwrap();
+
+    north.client.promote("north").await.unwrap();
+    let mut blocked = None;
+    wait_until("timed out waiting for the round to block the promotion", async || {
+        // Only the directory leader knows the reason.
+        blocked = north
+            .nodes
+            .iter()
+            .flatten()
+            .filter_map(|node| node.context().status().standby)
+            .find(|status| status.data_loss.contains("has started to apply"));
+        blocked.is_some()
+    })
+    .await;
+
+    north.client.promote_accepting_data_loss("north").await.unwrap();
+    let mut takeover = None;
+    wait_until("timed out waiting for the standby to take over", async || {
+        takeover = north.client.status().await.unwrap().takeover;
+        takeover.is_some()
+    })
+    .await;
+    let takeover = takeover.unwrap();
+    assert_eq!((takeover.at, takeover.is_lossless), (blocked.unwrap().reached, false));
+    assert_eq!(existing_payments(&north, &payments).await.len(), replicated.len());
+    for payment in later {
+        assert_eq!(post(&north.client, *payment).await, Status::Created);
+    }
+    assert_eq!(existing_payments(&north, &payments).await.len(), payments.len());
 }
