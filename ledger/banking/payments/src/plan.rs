@@ -84,6 +84,17 @@ impl ItemCommandBuilder<'_> {
         }
     }
 
+    /// Builds a void of a reservation that does not exist. Its rejection consumes `id` on the shard of `account`, or
+    /// on all shards if `account` is zero or one of the bank's own.
+    pub(crate) fn build_id_consuming_void(id: u128, account: u128, ledger: u32) -> Transfer {
+        Transfer {
+            id: TransferId::new(id),
+            debit_account_id: AccountId::new(account),
+            ledger: LedgerCode::new(ledger),
+            ..Self::build_void_transfer(id, 0)
+        }
+    }
+
     /// Builds a disbursement or a repayment of `amount`.
     pub(crate) fn loan_command(&self, item: &PaymentItem, id: u128, amount: u128) -> LoanOperation {
         LoanOperation {

@@ -13,12 +13,15 @@
 //! **Order.** Items take effect in file order. On several shards, an item that depends on an earlier one is
 //! sent after that one has its result (`run/order.rs`).
 //!
+//! **Rejections are final.** Before a loan item is reported as not paid, its ids are consumed (`run/finality.rs`).
+//!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
 //! payment traffic (`throttle.rs`).
 
 mod collect;
 mod error;
+mod finality;
 mod order;
 mod recovery;
 mod replies;

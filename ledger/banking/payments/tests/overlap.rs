@@ -14,6 +14,7 @@ use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::{RunError, RunResult};
 use fen_terms::Day;
 use serde_json::{Value, json};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 /// An account that may be overdrawn.
@@ -72,9 +73,7 @@ impl Bank {
         };
         bank.create(&json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1},
             {"id": "2", "ledger": 156, "code": 1, "flags": ["debits_must_not_exceed_credits"]}]}));
-        bank.create(&json!({"op": "put_product", "id": "7", "ledger": 156, "daily_rate": "0.05",
-            "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "interest": "declining",
-            "interest_accrual": "daily", "day_count": "act/365", "rounding": {"mode": "half_up", "to": "1"}}));
+        bank.put_product(false);
         bank.create(
             &json!({"op": "disburse", "id": "1", "loan_id": "55", "product_id": "7", "account_id": "2",
             "amount": "50000", "effective_on": TODAY, "periods": 5}),
@@ -117,6 +116,39 @@ impl Bank {
         assert_eq!(bank.run().state, BatchState::Waits);
         bank.close_day(TODAY);
         bank
+    }
+
+    /// The file lends 100.00 to the borrower under a product that is stopped.
+    fn with_stopped_disbursement() -> Self {
+        let text = "id,act,credit_account,loan_id,product_id,amount,currency,periods\nL-1,disburse,2,56,7,100.00,CNY,5\n";
+        let bank = Self::with_file(text, "", AS_CHAIN);
+        bank.put_product(true);
+        bank
+    }
+
+    fn put_product(&self, is_stopped: bool) {
+        self.create(&json!({"op": "put_product", "id": "7", "ledger": 156, "daily_rate": "0.05",
+            "period": {"unit": "month", "every": 1}, "amortisation": "equal_principal", "interest": "declining",
+            "interest_accrual": "daily", "day_count": "act/365", "rounding": {"mode": "half_up", "to": "1"},
+            "stopped": is_stopped}));
+    }
+
+    /// Runs the file until its first loan command times out, and returns that command, which has not arrived.
+    fn delay_loan_command(&self) -> Body {
+        let delayed = Mutex::new(None);
+        let result = self.run_with(&self.entry(), &|command| {
+            let is_loan_command = matches!(command, Body::Loans(_));
+            if is_loan_command {
+                *delayed.lock().unwrap() = Some(command.clone());
+            }
+            !is_loan_command
+        });
+        result.unwrap_err();
+        delayed.into_inner().unwrap().unwrap()
+    }
+
+    fn deliver(&self, command: &Body) {
+        Connection::execute(&self.ledger, command.clone()).unwrap();
     }
 
     fn books(&self) -> ConnectedLedger<&dyn Connection> {
@@ -303,6 +335,72 @@ fn collection_that_stalls_across_day_end_is_not_repeated() {
         });
         assert_eq!(bank.account(BORROWER).debits_posted.get(), 50_000 + 11_000, "{funds}");
         assert_eq!(stalled.unwrap().progress, bank.entry().progress, "{funds}");
+    }
+}
+
+#[test]
+fn rejected_disbursement_never_posts() {
+    let bank = Bank::with_stopped_disbursement();
+    let delayed = bank.delay_loan_command();
+    assert_eq!(bank.run().progress.refused, 1);
+    bank.put_product(false);
+    bank.deliver(&delayed);
+    assert_eq!(bank.account(BORROWER).credits_posted.get(), 50_000);
+}
+
+#[test]
+fn disbursement_that_posts_before_its_rejection_is_final_is_reported_as_paid() {
+    let bank = Bank::with_stopped_disbursement();
+    let delayed = bank.delay_loan_command();
+    let result = bank.run_with(&bank.entry(), &|command| {
+        if transfers_with(command, TransferFlags::VOID_PENDING_TRANSFER).is_some() {
+            bank.put_product(false);
+            bank.deliver(&delayed);
+        }
+        true
+    });
+    let progress = result.unwrap().progress;
+    assert_eq!((progress.taken, progress.refused, progress.taken_sum.get()), (1, 0, 10_000));
+    assert_eq!(bank.account(BORROWER).credits_posted.get(), 60_000);
+}
+
+#[test]
+fn delayed_collection_is_either_reported_or_never_posts() {
+    for (arrives_in_time, collected) in [(false, 0), (true, 7_000)] {
+        let bank = Bank::with_shortfall();
+        bank.pay(11, (TREASURY, BORROWER), 7_000);
+        let delayed = bank.delay_loan_command();
+        bank.pay(12, (BORROWER, TREASURY), 7_000);
+        bank.close_day(TOMORROW);
+        let result = bank.run_with(&bank.entry(), &|command| {
+            if arrives_in_time && transfers_with(command, TransferFlags::VOID_PENDING_TRANSFER).is_some() {
+                bank.pay(13, (TREASURY, BORROWER), 7_000);
+                bank.deliver(&delayed);
+            }
+            true
+        });
+        let result = result.unwrap();
+        assert_eq!((result.state, result.progress.taken_sum.get()), (BatchState::Done, collected));
+        bank.pay(14, (TREASURY, BORROWER), 7_000);
+        bank.deliver(&delayed);
+        assert_eq!(bank.account(BORROWER).debits_posted.get(), 57_000 + collected);
+    }
+}
+
+#[test]
+fn rejected_repayment_is_not_collected_on_any_retry_date() {
+    let text = "id,act,loan_id,debit_account,amount,currency\nC-1,repay,56,2,110.00,CNY\n";
+    let bank = Bank::with_file(text, "[collect]\npartly = true\nretry_days = 1\n", AS_CHAIN);
+    assert_eq!(bank.run().progress.refused, 1, "the loan does not exist");
+    bank.create(&json!({"op": "disburse", "id": "2", "loan_id": "56", "product_id": "7", "account_id": "2",
+        "amount": "50000", "effective_on": TODAY, "periods": 5}));
+    let item = PaymentItem { end_to_end_id: "C-1".to_owned(), ..PaymentItem::default() };
+    let item_id = FileIds::from_key(bank.entry().file.key).item_id(&item, 0);
+    let attempts = [TODAY, TOMORROW].map(|day| FileIds::derive_id(item_id, &format!("{day} 0")));
+    for id in attempts.into_iter().chain([item_id]) {
+        let repayment = json!({"op": "repay", "id": id.to_string(), "loan_id": "56", "amount": "11000"});
+        let reply = Connection::execute_line(&bank.ledger, &repayment.to_string()).unwrap();
+        assert!(reply.contains("id_already_failed"), "{reply}");
     }
 }
 

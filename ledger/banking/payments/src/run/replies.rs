@@ -28,25 +28,38 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
             self.recover_applied_chain(&mut entries)?;
         }
         let mut results = results.into_iter();
-        let mut outcomes = Vec::with_capacity(entries.len());
+        let mut resolved = Vec::with_capacity(entries.len());
+        let mut unpaid_loan_items = Vec::new();
         for chunk_item in entries {
-            let (position, ledger, outcome) = match chunk_item {
-                ChunkItem::DecidedLocally(position, ledger, outcome) => (position, ledger, outcome),
+            let (outcome, sent_item) = match chunk_item {
+                ChunkItem::DecidedLocally(position, ledger, outcome) => {
+                    resolved.push((position, ledger, outcome));
+                    continue;
+                }
                 ChunkItem::ShortfallRetry(sent_item) => {
-                    (sent_item.position, sent_item.item.ledger, self.collect_available_funds(&sent_item)?)
+                    (self.collect_available_funds(&sent_item)?, sent_item)
                 }
                 ChunkItem::InCommand(sent_item) => {
                     let result = results.next().expect("a reply has one result per event");
                     let is_held_again = self.item_action == ItemAction::Void
                         && sent_item.previous_outcome.status == ItemStatus::Unprocessed;
                     let hold = if is_held_again { held.next().map(|result| result.status) } else { None };
-                    (
-                        sent_item.position,
-                        sent_item.item.ledger,
-                        self.resolve_item_outcome(&sent_item, result, hold)?,
-                    )
+                    (self.resolve_item_outcome(&sent_item, result, hold)?, sent_item)
                 }
             };
+            if self.may_post_later(&sent_item.item, &outcome) {
+                unpaid_loan_items.push((sent_item, outcome));
+            } else {
+                resolved.push((sent_item.position, sent_item.item.ledger, outcome));
+            }
+        }
+        self.finalise_loan_outcomes(&mut unpaid_loan_items)?;
+        for (sent_item, outcome) in unpaid_loan_items {
+            resolved.push((sent_item.position, sent_item.item.ledger, outcome));
+        }
+        resolved.sort_by_key(|(position, _, _)| *position);
+        let mut outcomes = Vec::with_capacity(resolved.len());
+        for (position, ledger, outcome) in resolved {
             self.tally_outcome(ledger, &outcome);
             if outcome.status != ItemStatus::Unprocessed {
                 outcomes.push((position, outcome));
