@@ -377,7 +377,8 @@ impl Gateway {
     }
 
     /// Makes the payments that one shard's day-end has ordered. This must precede each day-end chunk: the sender of the
-    /// previous chunk may have failed before making them, and a later day could take their funds.
+    /// previous chunk may have failed before making them, and a later day could take their funds. From behaviour
+    /// version 6, the shard defers a chunk while the payment for a receivable is outstanding.
     pub(crate) async fn pay_for_receivables_of_shard(
         &self,
         group: GroupId,

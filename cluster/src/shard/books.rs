@@ -11,6 +11,7 @@ mod admission;
 mod amount_limit;
 mod customers;
 pub(crate) mod cut;
+mod day_end;
 pub(crate) mod grants;
 mod id_homes;
 pub(crate) mod products;
@@ -339,6 +340,9 @@ impl ShardLedger {
         self.leader_timestamp = proposed_time_ns;
         if let Some(rejection) = self.access_denial_response(number, body)? {
             return Ok(rejection);
+        }
+        if let Some(response) = self.deferred_day_end_response(number, body) {
+            return Ok(response);
         }
         let limited_products = match self.enforce_quotas(proposed_time_ns, number, body) {
             Ok(products) => products,

@@ -66,11 +66,12 @@ async fn underfunded_debtor_pays_holders_as_on_a_single_shard() {
 }
 
 /// The receivable is due on 2 May and takes all of the debtor's funds, so the instalment of 4 May finds none. If 2 May
-/// is the last day to close, the reconciler sends the only chunk itself.
+/// is the last day to close, the reconciler sends the only chunk itself. A second chunk comes from a concurrent day-end
+/// that checked for payments before the first chunk ordered one.
 #[tokio::test(flavor = "multi_thread")]
 async fn interrupted_day_end_pays_a_receivable_before_it_continues() {
     const MAY_2: i32 = 20_575;
-    for (day, sends_first_chunk, client_retries) in [(6, true, true), (6, true, false), (2, false, false)] {
+    for (day, chunks_sent, client_retries) in [(6, 1, true), (6, 2, true), (6, 1, false), (2, 0, false)] {
         let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
         let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 1_000).await;
         run(&mut clusters, day_end("2026-04-30")).await;
@@ -86,7 +87,7 @@ async fn interrupted_day_end_pays_a_receivable_before_it_continues() {
         let (through, deadline) = (MAY_2 + day - 2, Instant::now() + Duration::from_mins(3));
         let router = &clusters.sharded_cluster.node.context().shard_router;
         router.submit_directory_change(&DirectoryChange::CloseDay { through }, deadline).await.unwrap();
-        if sends_first_chunk {
+        for _ in 0..chunks_sent {
             let body = LoanCommand::DayEnd { through: BusinessDate::new(through), loans_max: 0 }.encode();
             let chunk = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LOANS, body: body.into() });
             router.request_from_leader(GroupId(1), &chunk, deadline).await.unwrap();

@@ -124,6 +124,15 @@ impl Book {
         self.receivables.in_flight_assignments().filter_map(to_transfer).take(limit).collect()
     }
 
+    /// Returns whether day-end has ordered a cross-shard payment for a receivable that is not settled yet.
+    pub fn awaits_day_end_payments(&self) -> bool {
+        let is_awaited = |assignment: Assignment| {
+            matches!(assignment.kind(), Some(Hand::Paid | Hand::Returned))
+                && self.serves_claims_of(self.receivables.claim_at(assignment.claim_index).debtor)
+        };
+        self.receivables.in_flight_assignments().any(is_awaited)
+    }
+
     /// Returns the days past due of a claim on the current business date.
     fn days_past_due(&self, due_on: i32) -> u32 {
         u32::try_from(day_from_number(due_on).days_until(self.loans.today())).unwrap_or(0)
