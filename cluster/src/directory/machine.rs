@@ -255,7 +255,11 @@ impl DirectoryMachine {
 
     fn apply_registry_command(&mut self, command: &BatchOperation, timestamp: u64) -> BatchReply {
         self.last_registry_timestamp = timestamp.max(self.last_registry_timestamp + 1);
-        self.payment_file_registry.apply_command(command, Timestamp::new(self.last_registry_timestamp))
+        let behaviour = Behaviour::new(self.cluster_directory.behaviour_version);
+        // The directory applies the registry rules of version 5 under every earlier version.
+        let version = behaviour.max(Behaviour::V5);
+        let now = Timestamp::new(self.last_registry_timestamp);
+        self.payment_file_registry.apply_with_behaviour(version, command, now)
     }
 
     /// Authorises and executes a registry command that names its requester.

@@ -8,12 +8,13 @@
 //! **All or nothing.** An atomic file is sent as one linked command if it fits. A larger one takes two
 //! passes: the first reserves every item, the registry then decides once whether to post or void them all,
 //! and the second pass applies that decision. See `ItemAction`. The registry cancels a waiting file without a
-//! void pass, so a run records that the file is running before it reserves anything.
+//! void pass, so a run records that the file is running before it reserves anything. From behaviour version 6,
+//! no later report returns such a file to waiting.
 //!
 //! **Order.** Items take effect in file order. On several shards, an item that depends on an earlier one is
 //! sent after that one has its result (`run/order.rs`).
 //!
-//! **Rejections are final.** Before a loan item is reported as not paid, its ids are consumed (`run/finality.rs`).
+//! **Rejections are final.** Before a loan item is reported as rejected, its id is consumed (`run/finality.rs`).
 //!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
@@ -335,9 +336,11 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// state.
     fn report_progress(&mut self, next: BatchNextStep) -> Result<(), RunError> {
         self.outcome_file.sync()?;
+        // A position above zero shows the registry that the file may have reservations.
+        let position = self.progress.position.max(u64::from(self.has_reported_start));
         let command = BatchOperation::Report {
             key: self.file_run.registry_entry.file.key,
-            progress: self.progress,
+            progress: BatchProgress { position, ..self.progress },
             next,
         };
         self.send_to_registry(&command)?;

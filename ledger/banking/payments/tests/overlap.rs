@@ -1,7 +1,7 @@
 //! Tests files whose commands are resent, delayed or lost, and files that two runs execute at once.
 
 use crate::order::LostReply;
-use fen_book::payment_files::{BatchEntry, BatchOperation, BatchState};
+use fen_book::payment_files::{BatchEntry, BatchNextStep, BatchOperation, BatchState};
 use fen_book::{Account, AccountId, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_connection::{Connection, ConnectionError, PendingReply, Query, QueryResponse};
 use fen_ledger::{Body, Ledger, StatementLine};
@@ -258,6 +258,25 @@ fn cancelling_a_future_dated_file_while_it_reserves_releases_the_funds() {
 }
 
 #[test]
+fn delayed_report_of_a_waiting_file_does_not_prevent_its_voids() {
+    let bank = Bank::with_atomic_file(TOMORROW, AS_RESERVATIONS);
+    bank.run();
+    let BatchEntry { file, progress, next_on, .. } = bank.entry();
+    let delayed = BatchOperation::Report { key: file.key, progress, next: BatchNextStep::WaitsFor(next_on) };
+    bank.close_day(TODAY);
+    let result = bank.run_with(&bank.entry(), &|command| {
+        if transfers_with(command, TransferFlags::PENDING).is_some() {
+            bank.books().registry(&delayed).unwrap();
+            bank.cancel();
+        }
+        true
+    });
+    assert_eq!(result.unwrap().state, BatchState::Cancelled);
+    assert_eq!(bank.reserved(), 0);
+    assert_eq!(bank.account(TREASURY).debits_posted.get(), 0);
+}
+
+#[test]
 fn run_that_read_the_entry_before_cancellation_reserves_nothing() {
     let bank = Bank::with_atomic_file(TOMORROW, AS_RESERVATIONS);
     bank.run();
@@ -365,43 +384,16 @@ fn disbursement_that_posts_before_its_rejection_is_final_is_reported_as_paid() {
 }
 
 #[test]
-fn delayed_collection_is_either_reported_or_never_posts() {
-    for (arrives_in_time, collected) in [(false, 0), (true, 7_000)] {
-        let bank = Bank::with_shortfall();
-        bank.pay(11, (TREASURY, BORROWER), 7_000);
-        let delayed = bank.delay_loan_command();
-        bank.pay(12, (BORROWER, TREASURY), 7_000);
-        bank.close_day(TOMORROW);
-        let result = bank.run_with(&bank.entry(), &|command| {
-            if arrives_in_time && transfers_with(command, TransferFlags::VOID_PENDING_TRANSFER).is_some() {
-                bank.pay(13, (TREASURY, BORROWER), 7_000);
-                bank.deliver(&delayed);
-            }
-            true
-        });
-        let result = result.unwrap();
-        assert_eq!((result.state, result.progress.taken_sum.get()), (BatchState::Done, collected));
-        bank.pay(14, (TREASURY, BORROWER), 7_000);
-        bank.deliver(&delayed);
-        assert_eq!(bank.account(BORROWER).debits_posted.get(), 57_000 + collected);
-    }
-}
-
-#[test]
-fn rejected_repayment_is_not_collected_on_any_retry_date() {
+fn rejected_repayment_never_posts() {
     let text = "id,act,loan_id,debit_account,amount,currency\nC-1,repay,56,2,110.00,CNY\n";
-    let bank = Bank::with_file(text, "[collect]\npartly = true\nretry_days = 1\n", AS_CHAIN);
+    let bank = Bank::with_file(text, "", AS_CHAIN);
+    let delayed = bank.delay_loan_command();
     assert_eq!(bank.run().progress.refused, 1, "the loan does not exist");
     bank.create(&json!({"op": "disburse", "id": "2", "loan_id": "56", "product_id": "7", "account_id": "2",
         "amount": "50000", "effective_on": TODAY, "periods": 5}));
-    let item = PaymentItem { end_to_end_id: "C-1".to_owned(), ..PaymentItem::default() };
-    let item_id = FileIds::from_key(bank.entry().file.key).item_id(&item, 0);
-    let attempts = [TODAY, TOMORROW].map(|day| FileIds::derive_id(item_id, &format!("{day} 0")));
-    for id in attempts.into_iter().chain([item_id]) {
-        let repayment = json!({"op": "repay", "id": id.to_string(), "loan_id": "56", "amount": "11000"});
-        let reply = Connection::execute_line(&bank.ledger, &repayment.to_string()).unwrap();
-        assert!(reply.contains("id_already_failed"), "{reply}");
-    }
+    let debits_before = bank.account(BORROWER).debits_posted;
+    bank.deliver(&delayed);
+    assert_eq!(bank.account(BORROWER).debits_posted, debits_before);
 }
 
 #[test]

@@ -90,8 +90,8 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         if self.item_action == ItemAction::Reserve && !self.has_reported_start && !chunk.transfers.is_empty()
         {
             // Once the registry has this report, a cancellation is followed by a void pass.
-            self.report_progress(BatchNextStep::GoesOn)?;
             self.has_reported_start = true;
+            self.report_progress(BatchNextStep::GoesOn)?;
             if self.must_stop() {
                 self.has_sent_command = true;
                 return Ok(());
@@ -139,7 +139,9 @@ impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
         while self.in_flight.len() >= in_flight_max {
             self.await_oldest_command()?;
         }
-        if self.last_progress_report_at.elapsed() >= PROGRESS_REPORT_INTERVAL {
+        // The registry would treat a report from a run that has found nothing due as the start of the reservations.
+        let is_before_start = self.item_action == ItemAction::Reserve && !self.has_reported_start;
+        if !is_before_start && self.last_progress_report_at.elapsed() >= PROGRESS_REPORT_INTERVAL {
             self.report_progress(BatchNextStep::GoesOn)?;
         }
         self.throttle.pause_if_contended(|| books.command_count());

@@ -268,9 +268,8 @@ impl Batches {
         self.apply_with_behaviour(Behaviour::NEWEST, command, now)
     }
 
-    /// Applies a command under a given behaviour version. Versions differ only in the status returned, and
-    /// all accept the same commands.
-    pub(crate) fn apply_with_behaviour(
+    /// Applies a command under a given behaviour version. All versions accept the same commands.
+    pub fn apply_with_behaviour(
         &mut self,
         version: Behaviour,
         command: &BatchOperation,
@@ -278,7 +277,7 @@ impl Batches {
     ) -> BatchReply {
         let rejection = self.validate(command, version);
         if rejection.is_none() {
-            self.commit(command, now);
+            self.commit(command, version, now);
         }
         let status = rejection.unwrap_or(BatchStatus::Created);
         let entry = self.by_key.get(&command.key());
@@ -383,7 +382,7 @@ impl Batches {
     }
 
     /// Commits a command that passed validation.
-    fn commit(&mut self, command: &BatchOperation, now: Timestamp) {
+    fn commit(&mut self, command: &BatchOperation, version: Behaviour, now: Timestamp) {
         if self.standing_instructions.commit(command) {
             return;
         }
@@ -434,13 +433,19 @@ impl Batches {
                 {
                     (entry.goes_since, entry.goes_from) = (now, progress.position);
                 }
-                entry.progress = *progress;
+                // A waiting file is cancelled without a void pass, so no report may return a file to waiting, or
+                // to position zero, once it may have reservations.
+                let is_reserving = version >= Behaviour::V6 && entry.has_started_to_reserve();
+                if !is_reserving || progress.position > 0 {
+                    entry.progress = *progress;
+                }
                 (entry.state, entry.next_on) = match next {
                     _ if entry.state == BatchState::Cancelled => (entry.state, entry.next_on),
                     BatchNextStep::GoesOn | BatchNextStep::WaitsFor(_) if entry.state.is_decided() => {
                         (entry.state, entry.next_on)
                     }
                     BatchNextStep::GoesOn => (BatchState::GoesOn, entry.next_on),
+                    BatchNextStep::WaitsFor(day) if is_reserving => (BatchState::GoesOn, *day),
                     BatchNextStep::WaitsFor(day) => (BatchState::Waits, *day),
                     BatchNextStep::Done if entry.cancelled_by.is_empty() => (BatchState::Done, entry.next_on),
                     BatchNextStep::Done => (BatchState::Cancelled, entry.next_on),
@@ -451,6 +456,14 @@ impl Batches {
 }
 
 impl BatchEntry {
+    /// Returns whether an undecided file may have reservations. A run reports a position above zero before it
+    /// sends the first.
+    fn has_started_to_reserve(&self) -> bool {
+        self.file.acceptance == BatchAcceptanceMode::Held
+            && self.state == BatchState::GoesOn
+            && self.progress.position > 0
+    }
+
     /// Returns the invariant that the entry under `key` violates, if any.
     pub fn violated_invariant(&self, key: u128) -> Option<String> {
         let (file, BatchProgress { position, taken: executed, refused: rejected, .. }) =

@@ -260,3 +260,27 @@ fn registry_commands_and_replies_round_trip() {
         batches.apply_command(&BatchOperation::Cancel { key: 1, by: actor_name("bo") }, Timestamp::new(12));
     assert_eq!(BatchReply::decode(&unknown.encode()), Some(unknown));
 }
+
+#[test]
+fn file_that_has_started_to_reserve_does_not_return_to_waiting() {
+    let file = BatchFile { acceptance: BatchAcceptanceMode::Held, ..sample_payment_file(false) };
+    let report = |position, next| {
+        let progress = BatchProgress { position, ..BatchProgress::default() };
+        BatchOperation::Report { key: 7, progress, next }
+    };
+    let waits = report(0, BatchNextStep::WaitsFor(BusinessDate::new(20_000)));
+    let commands = [
+        BatchOperation::Enter(Box::new(file)),
+        report(1, BatchNextStep::GoesOn),
+        waits.clone(),
+        waits,
+        BatchOperation::Cancel { key: 7, by: actor_name("bo") },
+    ];
+    for (version, state) in [(Behaviour::V5, BatchState::Cancelled), (Behaviour::V6, BatchState::Voids)] {
+        let mut batches = Batches::default();
+        for command in &commands {
+            batches.apply_with_behaviour(version, command, Timestamp::new(9));
+        }
+        assert_eq!(batches.get(7).unwrap().state, state, "{version:?}");
+    }
+}
