@@ -263,6 +263,46 @@ fn row_is_present_if_another_shard_has_its_id_too() {
 }
 
 #[test]
+fn row_posted_under_a_retry_id_is_not_posted_again() {
+    // Eight rows, so that some of the corrected accounts are on the other shard.
+    let rows = |zeros: &str, account: &str, amounts: &str| {
+        (1..=8).fold(String::new(), |mut rows, number| {
+            write!(rows, "{zeros}{number};02.01.2024;{account}{number};EUR;t;{amounts};\r\n").unwrap();
+            rows
+        })
+    };
+    let bank = Bank::new("");
+    let mapping = MAPPING_TOML.replace(r#"["history"]"#, r#"["debits_must_not_exceed_credits"]"#);
+    fs::write(bank.path("map.toml"), mapping).unwrap();
+    let mut nodes = nodes::Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    let (map, file, endpoints) = (bank.path("map.toml"), bank.path("bank.csv"), nodes.endpoints(&[1]));
+    // Two rejected debits consume two ids. The credits are posted, and then lose their leading zeros, get other
+    // accounts, or get another amount.
+    for (rows, posted, exit) in [
+        (rows("00", "A", "1,00;"), 0, 1),
+        (rows("00", "A", "2,00;"), 0, 1),
+        (rows("00", "A", ";1,00"), 8, 0),
+        (rows("00", "A", ";1,00"), 0, 0),
+        (rows("", "A", ";1,00"), 0, 0),
+        (rows("00", "B", ";1,00"), 0, 1),
+        (rows("00", "A", ";3,00"), 0, 1),
+    ] {
+        bank.write("bank.csv", &format!("{CSV_HEADER}{rows}"));
+        let local = bank.import_with_exit_code("books", exit);
+        let output =
+            nodes.run(&["import", "--json", "--map", text(&map), "--endpoint", &endpoints[0], text(&file)]);
+        assert_eq!(code(&output), exit, "{}", stderr_text(&output));
+        let sharded: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
+        assert_eq!(local["posted"], json!(posted), "{rows}");
+        for field in ["posted", "present", "refused", "not_posted"] {
+            assert_eq!(sharded[field], local[field], "{field}: {rows}");
+        }
+    }
+}
+
+#[test]
 fn import_is_idempotent() {
     let bank = Bank::new(ROWS);
     let first = bank.import("books", &[]);

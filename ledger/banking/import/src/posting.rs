@@ -87,6 +87,8 @@ pub(crate) struct BatchPoster<'a> {
     customer_flags: AccountFlags,
     /// Whether the ledger may accept an id a second time: a transfer id is unique only within a shard.
     may_have_several_shards: bool,
+    /// Whether a row may be in the ledger under a retry id: the ledger had history, or this import has retried a row.
+    may_have_retried_rows: bool,
     batch_size: usize,
     rows_to_skip: u64,
     rows_seen: u64,
@@ -117,15 +119,17 @@ impl<'a> BatchPoster<'a> {
         rows_to_skip: u64,
     ) -> Result<Self, ImportError> {
         let batch_size = batch_size.clamp(1, EVENTS_MAX);
+        let latest = ledger.latest_timestamps()?;
         Ok(Self {
             ledger,
             mapping,
             customer_flags: account_flags(&mapping.account.flags)?,
             may_have_several_shards: ledger.may_have_several_shards(),
+            may_have_retried_rows: latest.requires_current_time || latest.transfers > Timestamp::ZERO,
             batch_size,
             rows_to_skip,
             rows_seen: 0,
-            timestamps: TimestampGenerator::new(ledger.latest_timestamps()?),
+            timestamps: TimestampGenerator::new(latest),
             original_date_field: OriginalDateField::smallest_unused_field(&mapping.user_data),
             opened_account_ids: HashSet::new(),
             account_names: HashMap::new(),
@@ -272,6 +276,7 @@ impl<'a> BatchPoster<'a> {
             self.counts.count_outcome(RowOutcome::Rejected, pending, status.name());
             return;
         }
+        self.may_have_retried_rows = true;
         let id = TransferId::new(RowId::retry_id(transfer.id.get()));
         let pending =
             QueuedRow { alternative_ids: None, rejection_count: pending.rejection_count + 1, ..pending };

@@ -1,14 +1,18 @@
-//! Detects the rows that are already in the ledger, under their own id or an alternative one, and the rows whose
+//! Detects the rows that are already in the ledger, under their own id, a retry id or an alternative one, and the rows whose
 //! id belongs to a transfer with other accounts.
 
 use super::{BatchPoster, QueuedTransfer, RowOutcome};
 use crate::error::ImportError;
+use crate::row_ids::RowId;
 use fen_book::home::slot_route;
 use fen_book::{CreateTransferStatus, EVENTS_MAX, Timestamp, Transfer, TransferFlags, TransferId};
 use std::collections::HashMap;
 
 /// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
 const MATCHED_TRANSFER_IDS_MAX: usize = 1 << 20;
+
+/// Number of retry ids under which a row is looked up. Each costs one more lookup for every new row.
+const RETRY_IDS_LOOKED_UP_MAX: usize = 4;
 
 impl BatchPoster<'_> {
     /// Counts the rows that are already in the ledger, or whose id is there with other accounts, and returns the others.
@@ -31,7 +35,12 @@ impl BatchPoster<'_> {
         if own_match.is_empty() {
             return Ok(requested);
         }
-        let found = self.lookup_transfers(&own_match)?;
+        // One book reports a consumed id, which leads to the retry id. A shard that did not reject the id posts it.
+        let found = if self.may_have_several_shards {
+            self.lookup_with_retry_ids(&own_match)?
+        } else {
+            self.lookup_transfers(&own_match)?
+        };
         let alternatives = |(transfer, pending): &QueuedTransfer| -> Vec<TransferId> {
             let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
             let alternative_ids = pending.alternative_ids.iter().filter(|_| is_unmatched);
@@ -41,9 +50,12 @@ impl BatchPoster<'_> {
                 .collect()
         };
         let alternatives: Vec<Vec<TransferId>> = requested.iter().map(alternatives).collect();
-        let found_by_alternative = self.lookup_transfers(&alternatives.concat())?;
+        let found_by_alternative = self.lookup_with_retry_ids(&alternatives.concat())?;
         let mut new = Vec::with_capacity(requested.len());
         for ((transfer, pending), alternatives) in requested.into_iter().zip(alternatives) {
+            // A row that is posted under a retry id continues under that id.
+            let posted = found.get(&transfer.id);
+            let transfer = Transfer { id: posted.map_or(transfer.id, |existing| existing.id), ..transfer };
             let other = || {
                 let ids = alternatives.iter().filter(|id| !self.claimed_transfer_ids.contains(id));
                 ids.filter_map(|id| {
@@ -51,7 +63,7 @@ impl BatchPoster<'_> {
                 })
                 .find(|(_, existing)| self.is_same_transfer(existing, &transfer))
             };
-            let own_match = match found.get(&transfer.id) {
+            let own_match = match posted {
                 Some(existing) => Some((existing.id, self.prefer_own_accounts(&transfer, existing)?)),
                 None => None,
             };
@@ -101,11 +113,33 @@ impl BatchPoster<'_> {
         new
     }
 
-    /// Looks up transfers in the ledger by id.
-    pub(super) fn lookup_transfers(
+    /// Looks up rows by id, and those that are missing by their first retry ids. The result's keys are the given ids.
+    pub(super) fn lookup_with_retry_ids(
         &self,
         ids: &[TransferId],
     ) -> Result<HashMap<TransferId, Transfer>, ImportError> {
+        let mut found = self.lookup_transfers(ids)?;
+        if !self.may_have_retried_rows {
+            return Ok(found);
+        }
+        let missing: Vec<TransferId> = ids.iter().copied().filter(|id| !found.contains_key(id)).collect();
+        let mut retry_ids = missing.clone();
+        for _ in 0..RETRY_IDS_LOOKED_UP_MAX {
+            for id in &mut retry_ids {
+                *id = TransferId::new(RowId::retry_id(id.get()));
+            }
+            let retried = self.lookup_transfers(&retry_ids)?;
+            for (id, retry_id) in missing.iter().zip(&retry_ids) {
+                if let Some(transfer) = retried.get(retry_id) {
+                    found.entry(*id).or_insert(*transfer);
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Looks up transfers in the ledger by id.
+    fn lookup_transfers(&self, ids: &[TransferId]) -> Result<HashMap<TransferId, Transfer>, ImportError> {
         let mut lookup_transfers = HashMap::new();
         for ids in ids.chunks(EVENTS_MAX) {
             let transfers = self.ledger.transfers(ids.to_vec())?.into_iter().flatten();

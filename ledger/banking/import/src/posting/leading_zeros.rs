@@ -8,7 +8,7 @@ use crate::error::ImportError;
 use crate::key::ZeroPadding;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
-/// Maximum number of ids looked up per import to determine the zero padding.
+/// Maximum number of ids looked up per import to determine the zero padding, not counting their retry ids.
 pub(super) const ZERO_PADDING_LOOKUPS_MAX: usize = 200_000;
 
 /// Number of rows per batch for which padding of two numbers at once is tried.
@@ -36,7 +36,7 @@ impl BatchPoster<'_> {
                 ids.map(TransferId::new).collect()
             };
             let ids: Vec<TransferId> = requested.iter().flat_map(padded_ids_of).collect();
-            let existing = self.lookup_transfers(&ids)?;
+            let existing = self.lookup_with_retry_ids(&ids)?;
             let mut new = Vec::with_capacity(requested.len());
             for row in requested {
                 let ids =
@@ -79,7 +79,7 @@ impl BatchPoster<'_> {
             }
             self.padding_lookups_left = self.padding_lookups_left.saturating_sub(candidates.len());
             let ids: Vec<TransferId> = candidates.iter().map(|(id, ..)| *id).collect();
-            let existing = self.lookup_transfers(&ids)?;
+            let existing = self.lookup_with_retry_ids(&ids)?;
             let found = candidates.drain(..).find(|(id, _, transfer)| {
                 let stored = existing.get(id).map(|existing| Transfer { id: transfer.id, ..*existing });
                 stored.is_some_and(|stored| self.is_same_transfer(&stored, transfer))
