@@ -84,8 +84,7 @@ impl ItemCommandBuilder<'_> {
         }
     }
 
-    /// Builds a void of a reservation that does not exist. Its rejection consumes `id` on the shard of `account`, or
-    /// on all shards if `account` is zero or one of the bank's own.
+    /// Builds a void of a reservation that does not exist. Its rejection consumes `id` on the shard of `account`.
     pub(crate) fn build_id_consuming_void(id: u128, account: u128, ledger: u32) -> Transfer {
         Transfer {
             id: TransferId::new(id),

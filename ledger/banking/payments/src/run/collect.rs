@@ -155,19 +155,6 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         (ids, last)
     }
 
-    /// Returns the ids of an item's collection attempts, including those of retry dates that are still to come.
-    pub(super) fn all_collection_attempt_ids(&self, sent_item: &InFlightItem) -> Vec<u128> {
-        let (dated_ids, last) = self.collection_attempt_ids(sent_item);
-        let mut ids: Vec<u128> = dated_ids.into_iter().map(|(_, id)| id).collect();
-        let later_days = std::iter::successors(self.planner.today.plus_days(1), |day| day.plus_days(1));
-        for on in later_days.take_while(|day| *day <= last) {
-            ids.extend(
-                (0..COLLECTION_ATTEMPTS_MAX).map(|attempt| collection_attempt_id(sent_item.id, on, attempt)),
-            );
-        }
-        ids
-    }
-
     /// Returns the status of an item with a shortfall, and schedules a retry if one remains.
     fn shortfall_status(&mut self, moved: u128, last: Day) -> ItemStatus {
         let today = self.planner.today;

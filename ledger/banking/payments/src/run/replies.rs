@@ -29,7 +29,7 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         }
         let mut results = results.into_iter();
         let mut resolved = Vec::with_capacity(entries.len());
-        let mut unpaid_loan_items = Vec::new();
+        let mut rejected_loan_items = Vec::new();
         for chunk_item in entries {
             let (outcome, sent_item) = match chunk_item {
                 ChunkItem::DecidedLocally(position, ledger, outcome) => {
@@ -48,13 +48,13 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
                 }
             };
             if self.may_post_later(&sent_item.item, &outcome) {
-                unpaid_loan_items.push((sent_item, outcome));
+                rejected_loan_items.push((sent_item, outcome));
             } else {
                 resolved.push((sent_item.position, sent_item.item.ledger, outcome));
             }
         }
-        self.finalise_loan_outcomes(&mut unpaid_loan_items)?;
-        for (sent_item, outcome) in unpaid_loan_items {
+        self.finalise_loan_outcomes(&mut rejected_loan_items)?;
+        for (sent_item, outcome) in rejected_loan_items {
             resolved.push((sent_item.position, sent_item.item.ledger, outcome));
         }
         resolved.sort_by_key(|(position, _, _)| *position);
