@@ -349,6 +349,32 @@ async fn point_in_time_restore_skips_a_backup_that_omits_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn point_in_time_restore_is_partial_until_the_source_of_customer_keys_is_recorded() {
+    let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (backups, archive) = (backups.path(), archive.path());
+    let test_cluster = bootstrap(archive).await;
+    wait_for_first_archive_files(archive).await;
+    backup::take_backup(&test_cluster.client, backups, false, &ignore_progress).await.unwrap();
+    let restore_point = RestorePoint { target_time_ns: now(), log_archive_path: archive.to_owned() };
+    wait_until_restorable(backups, archive, restore_point.target_time_ns).await;
+    let target = tempfile::tempdir().unwrap();
+    let data_dir = target.path().to_owned();
+    let configs = [Config { cluster_id: "feed".to_owned(), data_dir, ..test_cluster.configs[0].clone() }];
+    let restore = || {
+        backup::restore_to_point_in_time(backups, (None, &restore_point), &configs, None, &ignore_progress)
+    };
+
+    // A file in place of the directory makes the last write fail.
+    let keys = target.path().join("customer-keys");
+    fs::write(&keys, "").unwrap();
+    restore().unwrap_err();
+    assert!(target.path().join("RESTORING").exists());
+    fs::remove_file(&keys).unwrap();
+    restore().unwrap();
+    assert!(keys.join("source").exists());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backup_that_omits_history_fails_verification() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (backups, archive) = (backups.path(), archive.path());

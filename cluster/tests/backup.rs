@@ -323,6 +323,101 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
     assert_eq!(take(true).await.corrupt_files, Vec::<String>::new());
 }
 
+/// Returns the configurations of a new cluster with data directories in `target`.
+fn new_cluster_configs(test_cluster: &TestCluster, target: &Path) -> Vec<Config> {
+    let new_config = |config: &Config| Config {
+        cluster_id: "feed".to_owned(),
+        data_dir: target.join(config.node_id.to_string()),
+        ..config.clone()
+    };
+    test_cluster.configs.iter().map(new_config).collect()
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_discards_the_history_of_a_failed_attempt() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let (directory, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (client, ignore_progress) = (&test_cluster.client, |_progress: BackupProgress| {});
+    let (earlier, _) = backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap();
+    let payments: Vec<Transfer> = (1..=66_000).map(|id| pay(id, BANK, customer(1), 1)).collect();
+    for batch in payments.chunks(fen_book::EVENTS_MAX) {
+        client.create_transfers(batch).await.unwrap();
+    }
+    let has_backed_up_segment = async {
+        while !directory.path().join("segments").exists() {
+            backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap();
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(1), has_backed_up_segment)
+        .await
+        .expect("the leader should seal a segment");
+
+    let mut configs = new_cluster_configs(&test_cluster, target.path());
+    let journal = configs[0].data_dir.join("shards/1/journal");
+    let has_segment = || {
+        let mut files = std::fs::read_dir(&journal).unwrap().map(|entry| entry.unwrap().path());
+        files.any(|path| path.extension().is_some_and(|extension| extension == "seg"))
+    };
+    let (pages, away) = (directory.path().join("pages"), directory.path().join("away"));
+    std::fs::rename(&pages, &away).unwrap();
+    restore(directory.path(), &mut configs).unwrap_err();
+    assert!(has_segment(), "the failed attempt should have installed the segment");
+    std::fs::rename(&away, &pages).unwrap();
+    backup::restore(directory.path(), Some(earlier.as_str()), &configs, None, &ignore_progress).unwrap();
+    assert!(!has_segment(), "the earlier backup has no sealed history");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restore_that_fails_on_a_later_node_can_be_run_again() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let (directory, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    backup::take_backup(&test_cluster.client, directory.path(), false, &|_progress| {}).await.unwrap();
+    let mut configs = new_cluster_configs(&test_cluster, target.path());
+
+    let log = configs[1].data_dir.join("log");
+    std::fs::create_dir_all(&log).unwrap();
+    let error = restore(directory.path(), &mut configs).unwrap_err().to_string();
+    assert!(error.contains("already contains a node's data"), "{error}");
+    assert!(!configs[0].data_dir.join("shards").exists(), "a rejected restore must write no node");
+    std::fs::remove_dir(&log).unwrap();
+
+    // The pages become unavailable after the first of the three nodes has been written.
+    let (pages, away) = (directory.path().join("pages"), directory.path().join("away"));
+    let interrupt = |progress: BackupProgress| {
+        if progress.bytes_done * 2 > progress.bytes_total && pages.exists() {
+            std::fs::rename(&pages, &away).unwrap();
+        }
+    };
+    backup::restore(directory.path(), None, &configs, None, &interrupt).unwrap_err();
+    for config in &configs {
+        assert!(config.data_dir.join("RESTORING").exists(), "node {} must not start", config.node_id);
+    }
+    std::fs::rename(&away, &pages).unwrap();
+    assert_eq!(restore(directory.path(), &mut configs).unwrap().restored_nodes, [1, 2, 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_does_not_reuse_a_file_that_is_known_to_be_corrupt() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let (directory, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    backup::take_backup(&test_cluster.client, directory.path(), false, &|_progress| {}).await.unwrap();
+    let mut names = Vec::new();
+    for subdirectory in std::fs::read_dir(directory.path().join("pages")).unwrap() {
+        for page in std::fs::read_dir(subdirectory.unwrap().path()).unwrap().map(Result::unwrap) {
+            let mut bytes = std::fs::read(page.path()).unwrap();
+            bytes[77] ^= 1;
+            std::fs::write(page.path(), bytes).unwrap();
+            names.push(page.file_name().into_string().unwrap());
+        }
+    }
+    std::fs::write(directory.path().join("DAMAGED"), names.join("\n")).unwrap();
+    backup::take_backup(&test_cluster.client, directory.path(), false, &|_progress| {}).await.unwrap();
+    restore(directory.path(), &mut new_cluster_configs(&test_cluster, target.path())).unwrap();
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn backup_reports_unmounted_archive_disk() {
     let test_cluster = TestCluster::bootstrap(1, None).await;

@@ -43,6 +43,21 @@ async fn backup_restores_into_a_new_cluster() {
     nodes.write_config(3, "feed");
     let restored = nodes.run_ok(&["cluster", "restore", "backups", "node-3.toml"]);
     assert!(restored.contains("2 shards, on nodes [3]"), "{restored}");
+    for node in 4..=6 {
+        nodes.write_config(node, "beef");
+    }
+    let one_node = nodes.run(&[
+        "cluster",
+        "restore",
+        "backups",
+        "node-4.toml",
+        "node-5.toml",
+        "node-6.toml",
+        "--node",
+        "4",
+    ]);
+    let warnings = String::from_utf8(one_node.stderr).unwrap();
+    assert!(warnings.contains("restore the others with --backup "), "{warnings}");
     nodes.start(3);
     let restored_endpoints = nodes.endpoints(&[3]);
     // A node that has just started is not yet the leader of its shards.

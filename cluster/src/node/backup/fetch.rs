@@ -12,7 +12,7 @@ use fen_api::{Client, ClientError};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::segment::{SegmentHash, file_name};
 use sha2::{Digest, Sha256};
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
@@ -98,6 +98,7 @@ pub async fn take_and_verify_backup(
             } else {
                 VerificationScope::for_today()
             },
+            known_corrupt_names: backup_directory.known_corrupt_names(),
             on_progress,
             progress: Mutex::default(),
         };
@@ -142,6 +143,7 @@ struct BackupFetcher<'a, S> {
     backup_directory: &'a BackupDirectory,
     snapshot_id: u64,
     verification_scope: VerificationScope,
+    known_corrupt_names: BTreeSet<String>,
     on_progress: &'a ProgressCallback<'a>,
     progress: Mutex<BackupProgress>,
 }
@@ -208,15 +210,13 @@ impl<S: SnapshotSource> BackupFetcher<'_, S> {
         })
     }
 
-    /// Returns whether a file is present. Its contents are verified if it is in this run's verification scope;
-    /// otherwise only its name and size are checked.
+    /// Returns whether a file is present. Its contents are verified if it is in this run's verification scope or
+    /// was corrupt in the last run; otherwise only its name and size are checked.
     fn has_valid_file(&self, path: &Path, size: u64, is_valid: impl Fn(&[u8]) -> bool) -> bool {
         let is_valid: &dyn Fn(&[u8]) -> bool = &is_valid;
-        self.backup_directory.has_valid_file(
-            path,
-            size,
-            self.verification_scope.includes_file(path).then_some(is_valid),
-        )
+        let is_due = self.verification_scope.includes_file(path)
+            || self.known_corrupt_names.contains(&BackupDirectory::name(path));
+        self.backup_directory.has_valid_file(path, size, is_due.then_some(is_valid))
     }
 
     async fn fetch_segment(

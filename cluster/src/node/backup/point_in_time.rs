@@ -27,10 +27,10 @@ use fen_store::disk::Disk;
 use fen_store::disk_space::DiskSpace;
 use fen_store::log_archive::{ArchiveError, LogOwner, LogRange};
 use std::collections::BTreeMap;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use std::{fs, io};
 use thiserror::Error;
 
 /// The target time of a restore and the archive to replay.
@@ -615,16 +615,6 @@ struct NoJobDelay;
 impl LatencyModel for NoJobDelay {
     fn job_delay(&self, _worker: &str) -> Duration {
         Duration::ZERO
-    }
-}
-
-/// Removes the shards left by an earlier point-in-time restore, since a different target time gives a
-/// different history.
-pub(super) fn remove_restored_shards(data: &Path) -> Result<(), BackupError> {
-    let shards = data.join("shards");
-    match fs::remove_dir_all(&shards) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(super::file_error(&shards)(error)),
-        Ok(()) | Err(_) => Ok(()),
     }
 }
 

@@ -5,8 +5,9 @@
 //! as after any restart.
 //!
 //! **Invariants.** A directory that contains a node's data is never overwritten. A partially restored
-//! directory is reported when a node is started on it, and can be restored into again. Every page and segment
-//! is verified against its hash.
+//! directory is reported when a node is started on it, and can be restored into again, from any backup: the
+//! earlier attempt's shards are discarded. The directories of one command all count as partially restored until
+//! the last one is written. Every page and segment is verified against its hash.
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
 use super::{
@@ -29,9 +30,9 @@ use fen_store::disk::{Disk, RealDisk};
 use fen_store::segment::file_name;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fs, io};
 
 /// Marker file that exists in a node's data directory while a restore is in progress.
 const RESTORE_MARKER_FILE: &str = "RESTORING";
@@ -171,8 +172,13 @@ fn restore_all_nodes(
         job.progress.bytes_total += copies * (segments + log + (decoded.pages.len() * PAGE_BYTES) as u64);
         contents.push((group, decoded));
     }
-    for config in &selected {
-        job.restore_node(config, &directory, &contents)?;
+    let disks: Vec<Arc<dyn Disk>> =
+        selected.iter().map(|config| open_unused_data_directory(config)).collect::<Result<_, _>>()?;
+    for (config, disk) in selected.iter().zip(&disks) {
+        begin_restore(&**disk, &config.data_dir).map_err(file_error(&config.data_dir))?;
+    }
+    for (config, disk) in selected.iter().zip(&disks) {
+        job.restore_node(config, disk, &directory, &contents)?;
         if let Some(target) = target {
             // The node may run in another working directory.
             let log_archive_path = fen_objects::absolute_location(&target.log_archive_path)
@@ -181,12 +187,48 @@ fn restore_all_nodes(
             source.write_to_data_directory(&config.data_dir).map_err(file_error(&config.data_dir))?;
         }
     }
+    for (config, disk) in selected.iter().zip(&disks) {
+        finish_restore(&**disk).map_err(file_error(&config.data_dir))?;
+    }
     Ok(RestoreOutcome {
         backup_name,
         source_cluster_id: manifest.source_cluster_id.clone(),
         shard_count: contents.len(),
         restored_nodes: selected.iter().map(|config| config.node_id).collect(),
     })
+}
+
+/// Opens and locks a node's data directory, which must be empty or partially restored.
+fn open_unused_data_directory(config: &Config) -> Result<Arc<dyn Disk>, BackupError> {
+    let data = &config.data_dir;
+    let disk = RealDisk::open(data).map_err(rejection_error)?;
+    let has_data = ["log", "shards", "directory"].iter().any(|name| data.join(name).exists());
+    if has_data && !is_partially_restored(&disk) {
+        return Err(BackupError::InvalidRequest(format!(
+            "{}: already contains a node's data; specify an empty directory in node {}'s configuration",
+            data.display(),
+            config.node_id
+        )));
+    }
+    Ok(Arc::new(disk))
+}
+
+/// Marks a data directory as partially restored, and removes the shards of an earlier attempt. That attempt may have
+/// used another backup or target time, and a journal would take its segments for part of the restored history.
+fn begin_restore(disk: &dyn Disk, data: &Path) -> io::Result<()> {
+    if !is_partially_restored(disk) {
+        disk.create(Path::new(RESTORE_MARKER_FILE))?.sync()?;
+    }
+    match fs::remove_dir_all(data.join("shards")) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
+        Ok(()) | Err(_) => disk.sync_dir(Path::new("")),
+    }
+}
+
+/// Marks a data directory as completely restored.
+fn finish_restore(disk: &dyn Disk) -> io::Result<()> {
+    disk.remove(Path::new(RESTORE_MARKER_FILE))?;
+    disk.sync_dir(Path::new(""))
 }
 
 /// Returns the snapshot in the backup from which a shard's ledger derives.
@@ -251,34 +293,11 @@ impl RestoreJob<'_> {
     fn restore_node(
         &mut self,
         config: &Config,
+        disk: &Arc<dyn Disk>,
         directory: &DirectoryBackup,
         shards: &[(u32, SnapshotContents)],
     ) -> Result<(), BackupError> {
         let data = &config.data_dir;
-        let disk = RealDisk::open(data).map_err(|error| BackupError::InvalidRequest(error.to_string()))?;
-        let disk: Arc<dyn Disk> = Arc::new(disk);
-        let marker_path = Path::new(RESTORE_MARKER_FILE);
-        if !is_partially_restored(&*disk) {
-            for name in ["log", "shards", "directory"] {
-                if data.join(name).exists() {
-                    return Err(BackupError::InvalidRequest(format!(
-                        "{}: already contains a node's data; specify an empty directory in node {}'s \
-                         configuration",
-                        data.display(),
-                        config.node_id
-                    )));
-                }
-            }
-            disk.create(marker_path).and_then(|file| file.sync()).map_err(file_error(data))?;
-            disk.sync_dir(Path::new("")).map_err(file_error(data))?;
-        }
-        let marker = disk.open(marker_path).map_err(file_error(data))?;
-        if marker.size().map_err(file_error(data))? > 0 {
-            point_in_time::remove_restored_shards(data)?;
-        } else if self.archived_logs.is_some() {
-            let marked = marker.write_at(b"until", 0).and_then(|()| marker.sync());
-            marked.map_err(file_error(data))?;
-        }
         for (group, contents) in shards {
             let shard_entry = directory.directory().shard_entry(GroupId(*group));
             let Some(held_shard) =
@@ -288,7 +307,7 @@ impl RestoreJob<'_> {
             };
             let members = self.raft_members(&held_shard.replica_nodes);
             let base = shard_dir(*group);
-            self.restore_shard(&disk, (*group, base.as_path()), contents, &members).map_err(|error| {
+            self.restore_shard(disk, (*group, base.as_path()), contents, &members).map_err(|error| {
                 match error {
                     BackupError::File { path, source } if Path::new(&path) == base => {
                         file_error(&data.join(&base))(source)
@@ -302,8 +321,7 @@ impl RestoreJob<'_> {
             })?;
         }
         let all: Vec<u64> = self.node_configs.iter().map(|config| config.node_id).collect();
-        directory.write(disk.clone(), &self.raft_members(&all)).map_err(file_error(data))?;
-        disk.remove(marker_path).and_then(|()| disk.sync_dir(Path::new(""))).map_err(file_error(data))
+        directory.write(disk.clone(), &self.raft_members(&all)).map_err(file_error(data))
     }
 
     fn raft_members(&self, nodes: &[u64]) -> fen_raft::Members {

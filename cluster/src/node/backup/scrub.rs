@@ -53,12 +53,16 @@ pub(super) struct BackupDefects {
 }
 
 impl BackupDirectory {
+    /// Returns the names of the files that the last run found corrupt.
+    pub(super) fn known_corrupt_names(&self) -> BTreeSet<String> {
+        let list = self.storage.read(&self.path.join(CORRUPT_LIST_FILE)).unwrap_or_default();
+        String::from_utf8_lossy(&list).lines().map(str::to_owned).collect()
+    }
+
     /// Verifies all backups. Hashes are checked only for the files due in this run.
     pub(super) fn find_defects(&self, scope: VerificationScope) -> Result<BackupDefects, BackupError> {
         let list = self.path.join(CORRUPT_LIST_FILE);
-        let previously_corrupt =
-            String::from_utf8(self.storage.read(&list).unwrap_or_default()).unwrap_or_default();
-        let previously_corrupt: BTreeSet<&str> = previously_corrupt.lines().collect();
+        let previously_corrupt = self.known_corrupt_names();
         let (referenced_files, mut defects) = self.referenced_files()?;
         let is_due = |path: &PathBuf| {
             scope.includes_file(path) || previously_corrupt.contains(Self::name(path).as_str())

@@ -103,13 +103,26 @@ impl BackupStorage {
         }
         let directory = path.parent().unwrap_or(Path::new("."));
         fs::create_dir_all(directory).map_err(file_error(directory))?;
-        let temporary_path = path.with_extension("draft");
-        let written = File::create(&temporary_path).and_then(|mut file| {
-            file.write_all(bytes)?;
-            file.sync_all()?;
-            fs::rename(&temporary_path, path)?;
-            File::open(directory)?.sync_all()
-        });
-        written.map_err(file_error(path))
+        let (mut file, temporary_path) = create_temporary_file(path).map_err(file_error(path))?;
+        let renamed = file
+            .write_all(bytes)
+            .and_then(|()| file.sync_all())
+            .and_then(|()| fs::rename(&temporary_path, path));
+        if renamed.is_err() {
+            let _ignored = fs::remove_file(&temporary_path);
+        }
+        renamed.and_then(|()| File::open(directory)?.sync_all()).map_err(file_error(path))
+    }
+}
+
+/// Creates a temporary file next to `path` that no other writer has open. Concurrent backups write the same paths.
+fn create_temporary_file(path: &Path) -> io::Result<(File, PathBuf)> {
+    let mut number = 0_u64;
+    loop {
+        let temporary_path = path.with_extension(format!("{number}.draft"));
+        match File::create_new(&temporary_path) {
+            Err(error) if error.kind() == io::ErrorKind::AlreadyExists => number += 1,
+            created => return created.map(|file| (file, temporary_path)),
+        }
     }
 }

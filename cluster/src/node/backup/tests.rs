@@ -1,7 +1,9 @@
-//! Checks the bytes of snapshots and backups against those of released versions. See `compat/README.md`.
+//! Checks the bytes of snapshots and backups against those of released versions (see `compat/README.md`), and that
+//! backup files are written atomically.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+use super::storage::BackupStorage;
 use super::{MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
@@ -73,4 +75,25 @@ fn snapshot_and_backup_bytes_are_stable_per_format_version() {
     };
     let text = serde_json::to_vec_pretty(&manifest).unwrap();
     fen_kept::formats::assert_unchanged(&format!("backup {MANIFEST_FORMAT_VERSION}"), &[&text]);
+}
+
+#[test]
+fn concurrent_writers_of_one_file_never_expose_a_partial_file() {
+    const FILE_BYTES: usize = 256 << 10;
+    let directory = tempfile::tempdir().unwrap();
+    let (storage, path) = (&BackupStorage::from_root(directory.path()), &directory.path().join("file"));
+    std::thread::scope(|scope| {
+        for writer in 1..=4_u8 {
+            scope.spawn(move || {
+                let written = vec![writer; FILE_BYTES];
+                for _round in 0..25 {
+                    storage.write(path, &written).unwrap();
+                    let stored = storage.read(path).unwrap();
+                    assert_eq!(stored.len(), FILE_BYTES);
+                    assert!(stored.iter().all(|byte| *byte == stored[0]));
+                }
+            });
+        }
+    });
+    assert_eq!(storage.list_root_names().unwrap(), ["file"]);
 }

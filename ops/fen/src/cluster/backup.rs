@@ -244,6 +244,12 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
     bar.finish_and_clear();
     if until.is_none() && !json {
         eprintln!("fen: a backup has no keys to customers' names: restore them with fen customer restore");
+        if restored.restored_nodes.len() < configs.len() {
+            eprintln!(
+                "fen: all nodes must be restored from the same backup: restore the others with --backup {}",
+                restored.backup_name
+            );
+        }
     }
     print_stdout(&if json {
         let (backup, from) = (restored.backup_name, restored.source_cluster_id);
