@@ -429,8 +429,13 @@ impl ShardRouter {
         let directory = self.directory();
         let shard = directory.shard_entry(group);
         let holders = shard.map_or(&[][..], |shard| &shard.replica_nodes);
-        // Leaving nodes come last. They may be lost, and waiting for them would use up every request's time.
-        let is_last = |holder: &u64| directory.departing_nodes.contains(holder) && *holder != self.node.0;
+        // Leaving and unresponsive nodes come last. A frozen node keeps its connections open, so every request that
+        // tried it first would wait for `PEER_TIMEOUT`.
+        let is_last = |holder: &u64| {
+            *holder != self.node.0
+                && (directory.departing_nodes.contains(holder)
+                    || self.peer_clock_monitor.has_missed_probe(*holder))
+        };
         let staying = holders.iter().copied().filter(|holder| !is_last(holder));
         let start_index = staying.clone().position(|holder| holder == self.node.0).unwrap_or(0);
         // A replica with a full disk does not learn who the leader is. If it is still the leader itself, the
@@ -461,7 +466,7 @@ impl ShardRouter {
         timeout: Duration,
     ) -> BoxFuture<'a, Result<Bytes, ServeError>> {
         Box::pin(async move {
-            let read = self.authorised_read(request);
+            let read = self.authorised_read(request)?;
             if target == self.node {
                 // Boxed because of recursion: a replica's read in turn queries the leader.
                 let response = Box::pin(self.serve_locally(group, request.clone())).await?;
@@ -496,5 +501,28 @@ fn peer_timeout(request: &PeerRequest) -> Duration {
         BULK_PEER_TIMEOUT
     } else {
         PEER_TIMEOUT
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::SystemClock;
+    use fen_net::{ClusterId, SecurityMode};
+
+    #[tokio::test]
+    async fn unresponsive_replica_is_tried_last() {
+        let mut directory = Directory::default();
+        let shard = r#"{"group": 1, "founders": [2, 3, 4], "holders": [2, 3, 4]}"#;
+        directory.shards.push(serde_json::from_str(shard).unwrap());
+        let (_sender, receiver) = watch::channel(Arc::new(directory));
+        let links = LinkPool::new(ClusterId(1), NodeId(5), SecurityMode::Plaintext);
+        let router = ShardRouter::new(NodeId(5), links, receiver, Arc::new(SystemClock));
+        let order = || [0_usize, 1, 2].map(|mut attempt| router.next_replica(GroupId(1), &mut attempt).0);
+        assert_eq!(order(), [2, 3, 4]);
+        router.clocks().record_probe(2, false);
+        assert_eq!(order(), [3, 4, 2]);
+        router.clocks().record_probe(2, true);
+        assert_eq!(order(), [2, 3, 4]);
     }
 }

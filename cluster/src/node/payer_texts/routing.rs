@@ -23,14 +23,18 @@ impl ShardRouter {
         }
     }
 
-    /// Sends a request to all nodes concurrently and returns each node's result.
+    /// Sends a request to all nodes concurrently and returns each node's result. Queries skip the nodes that have been
+    /// unresponsive for several seconds, which would delay every statement by a timeout.
     async fn broadcast_texts_request(
         &self,
         request: &RemittanceTextsRequest,
         deadline: Instant,
     ) -> Vec<(NodeId, Result<Bytes, ServeError>)> {
         let directory = self.directory();
-        let requests = directory.nodes.iter().map(|(id, entry)| async move {
+        let is_query = matches!(request, RemittanceTextsRequest::Read(_) | RemittanceTextsRequest::List(_));
+        let mut nodes: Vec<_> = directory.nodes.iter().collect();
+        nodes.retain(|(id, _)| !(is_query && self.clocks().is_unresponsive(**id)));
+        let requests = nodes.into_iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
             let response = self.send_texts_request(node, &entry.peer_address, request);
             let timed_out = |_elapsed| Err(ServeError::timed_out());

@@ -197,7 +197,10 @@ impl ShardRouter {
         let holders = directory.shard_entry(group).map_or(&[][..], |shard| &shard.replica_nodes);
         let mut probes = Vec::with_capacity(holders.len());
         for holder in holders {
-            probes.push(self.hosts_shard(NodeId(*holder), group));
+            // The probe of a frozen node would take a full timeout.
+            if !self.clocks().is_unresponsive(*holder) {
+                probes.push(self.hosts_shard(NodeId(*holder), group));
+            }
         }
         let running = join_all(probes).await.into_iter().filter(|is_running| *is_running).count();
         running * 2 >= holders.len()
