@@ -243,14 +243,16 @@ impl RemittanceTextStore {
         if query.length > 0 {
             return self.erase_range(key, query.offset, query.length);
         }
-        self.write_tombstone(key, ERASED_EXTENSION)?;
+        self.disk.create_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
         for kind in [UPLOADING_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION, LOAN_TEXTS_FILE_EXTENSION] {
             none_if_not_found(self.disk.remove(&path(key, kind)))?;
         }
-        self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
+        self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
+        self.write_tombstone(key, ERASED_EXTENSION)
     }
 
-    /// Writes a tombstone. This must happen before the data is erased.
+    /// Writes a tombstone. The erasure must be durable first: catch-up repeats only the erasures whose tombstones
+    /// this node lacks.
     fn write_tombstone(&self, key: u128, kind: &str) -> io::Result<()> {
         self.disk.create_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
         match self.disk.create(&path(key, kind)) {
@@ -269,10 +271,11 @@ impl RemittanceTextStore {
         if !is_within || length > CHUNK_BYTES_MAX as u64 * 4 {
             return Err(invalid_input_error("invalid range of the texts"));
         }
-        self.write_tombstone(key, &tombstone_extension(offset, length))?;
-        let Some(file) = file else { return Ok(()) };
-        overwrite_with_zeros(&*file, offset, length)?;
-        file.sync()
+        if let Some(file) = file {
+            overwrite_with_zeros(&*file, offset, length)?;
+            file.sync()?;
+        }
+        self.write_tombstone(key, &tombstone_extension(offset, length))
     }
 }
 
@@ -288,11 +291,40 @@ fn keys_to_wire_ids(keys: impl IntoIterator<Item = u128>) -> wire::Ids {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_store::disk::MemoryDisk;
+    use fen_store::disk::{InjectedFault, InjectedFaultEffect, MemoryDisk};
 
     fn sample_chunk(offset: u64, content: &[u8], size: u64) -> wire::RemittanceTextChunk {
         let key = records::u128_to_wire(7);
         wire::RemittanceTextChunk { key, has_loans: true, offset, content: content.to_vec(), size }
+    }
+
+    /// Catch-up does not repeat an erasure whose tombstone exists.
+    #[test]
+    fn interrupted_erasure_leaves_no_tombstone_beside_the_text() {
+        let key = records::u128_to_wire(7);
+        let query = |length| wire::RemittanceTextQuery { key, offset: 0, length, of_loans: false };
+        for (length, seed) in [0, 4].into_iter().flat_map(|length| (0..8).map(move |seed| (length, seed))) {
+            for calls_before_fault in 0..100 {
+                let disk = MemoryDisk::new();
+                let store = RemittanceTextStore::new(Arc::new(disk.clone()), Executor::Threads);
+                store.write_chunk(&sample_chunk(0, b"AnnaLi", 6)).unwrap();
+                let effect = InjectedFaultEffect::Halt;
+                disk.inject_fault(InjectedFault { call_kind: None, calls_before_fault, effect });
+                let is_acknowledged = store.erase(&query(length)).is_ok();
+                disk.simulate_power_loss(seed);
+                let names = store.list_stored_names().unwrap();
+                let has_tombstone = names.iter().any(|name| name.contains(ERASED_EXTENSION));
+                let has_text = store.read(&query(4)).unwrap().content == b"Anna";
+                assert!(
+                    !(has_tombstone && has_text),
+                    "length {length}, seed {seed}, call {calls_before_fault}"
+                );
+                if is_acknowledged {
+                    assert!(has_tombstone);
+                    break;
+                }
+            }
+        }
     }
 
     #[test]

@@ -191,7 +191,7 @@ impl RemittanceStore {
             .directories
             .get(&key)
             .and_then(|directory| FileRemittanceStore::open(directory, file_ids).ok());
-        local.or_else(|| open_remote_text_store(self.fallback_nodes.as_ref()?, file_ids))
+        local.or_else(|| open_remote_text_store(self.fallback_nodes.as_ref()?, file_ids).ok()?)
     }
 }
 

@@ -75,7 +75,7 @@ pub(crate) fn erase_texts_on_nodes(
     let exists = nodes.read(file_ids.key(), 0, 0)?.1 > 0;
     let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, exists)) };
     let spans =
-        open_remote_text_store(nodes, file_ids).map(|store| store.text_byte_ranges(payment)).transpose();
+        open_remote_text_store(nodes, file_ids)?.map(|store| store.text_byte_ranges(payment)).transpose();
     let (spans, mut missing) = (spans.map_err(LedgerError::ReadTexts)?.unwrap_or_default(), Vec::new());
     for span in &spans {
         missing.extend(nodes.erase(file_ids.key(), Some(*span))?);
@@ -85,15 +85,19 @@ pub(crate) fn erase_texts_on_nodes(
     Ok((missing, !spans.is_empty()))
 }
 
-/// Opens a file's store from the copy on the nodes.
+/// Opens a file's store from the copy on the nodes. Returns `None` if they have none.
 pub(super) fn open_remote_text_store(
     nodes: &Arc<dyn RemittanceNodes>,
     file_ids: FileIds,
-) -> Option<FileRemittanceStore> {
+) -> Result<Option<FileRemittanceStore>, LedgerError> {
     let file_key = file_ids.key();
-    let (_, size) = nodes.read(file_key, 0, 0).ok()?;
-    let (tail, _) = nodes.read(file_key, size.checked_sub(8)?, 8).ok()?;
-    let length = u64::from_le_bytes(tail.try_into().ok()?);
+    let (_, size) = nodes.read(file_key, 0, 0)?;
+    let Some(tail_offset) = size.checked_sub(8) else { return Ok(None) };
+    let (tail, _) = nodes.read(file_key, tail_offset, 8)?;
+    let length = <[u8; 8]>::try_from(tail).ok().map(u64::from_le_bytes);
+    let Some(length) = length.filter(|length| *length <= tail_offset) else {
+        return Err(LedgerError::ReadTexts(io::Error::other("the nodes' copy of the texts is incomplete")));
+    };
     let part = |start_offset, end_offset| RemoteRemittanceRange {
         nodes: Arc::clone(nodes),
         file_key,
@@ -101,10 +105,69 @@ pub(super) fn open_remote_text_store(
         end_offset,
         page_cache: RefCell::default(),
     };
-    let parts = [part(0, length), part(length, size - 8)];
-    if length > size - 8 {
-        None
-    } else {
-        FileRemittanceStore::new(parts.map(ByteSource::ClusterNodes), file_ids).ok()
+    let parts = [part(0, length), part(length, tail_offset)].map(ByteSource::ClusterNodes);
+    FileRemittanceStore::new(parts, file_ids).map(Some).map_err(LedgerError::ReadTexts)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::item::{FileElement, PaymentFileFormat, PaymentItem};
+    use crate::texts::{RecordWriter, build_text_index};
+    use fen_book::payment_files::BatchAcceptanceMode;
+    use fen_connection::ConnectionError;
+    use std::sync::Mutex;
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    /// Nodes that store one file's texts and fail one read.
+    #[derive(Default, Debug)]
+    struct FlakyNodes {
+        bytes: Mutex<Vec<u8>>,
+        read_count: AtomicUsize,
+        failing_read: usize,
+    }
+
+    impl RemittanceNodes for FlakyNodes {
+        fn store(&self, chunk: RemittanceUploadChunk) -> Result<Vec<String>, ConnectionError> {
+            self.bytes.lock().unwrap().extend(chunk.content);
+            Ok(Vec::new())
+        }
+
+        fn read(&self, _key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError> {
+            if self.read_count.fetch_add(1, Ordering::Relaxed) == self.failing_read {
+                return Err(ConnectionError::Unreachable("the request timed out".to_owned()));
+            }
+            let bytes = self.bytes.lock().unwrap();
+            let [start, end] = [offset, offset + length].map(|position| usize::try_from(position).unwrap());
+            Ok((bytes[start..end].to_vec(), bytes.len() as u64))
+        }
+
+        fn list_file_keys(&self, _loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
+            Ok(Vec::new())
+        }
+
+        fn erase(&self, _key: u128, _range: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError> {
+            Ok(Vec::new())
+        }
+    }
+
+    #[test]
+    fn erasure_of_a_payment_reports_every_failed_read() {
+        let file_ids = FileIds::new("party", "M");
+        let item = PaymentItem { end_to_end_id: "E".to_owned(), ..PaymentItem::default() };
+        for failing_read in 0..10 {
+            let directory = tempfile::tempdir().unwrap();
+            let mut writer =
+                RecordWriter::new(fs::File::create(directory.path().join(FILE_NAMES[0])).unwrap());
+            writer.append(&FileElement::Item(item.clone()), PaymentFileFormat::CreditTransfer(9)).unwrap();
+            writer.finish().unwrap();
+            build_text_index(directory.path(), file_ids, BatchAcceptanceMode::Items).unwrap();
+            let flaky = Arc::new(FlakyNodes { failing_read, ..FlakyNodes::default() });
+            let nodes: Arc<dyn RemittanceNodes> = flaky.clone();
+            replicate_texts(directory.path(), file_ids.key(), &*nodes).unwrap().unwrap();
+            let result = erase_texts_on_nodes(&nodes, file_ids, Some(file_ids.item_id(&item, 0)));
+            let has_failed = flaky.read_count.load(Ordering::Relaxed) > failing_read;
+            assert_eq!(result.ok(), (!has_failed).then_some((Vec::new(), true)), "read {failing_read}");
+        }
     }
 }
