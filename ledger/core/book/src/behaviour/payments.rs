@@ -68,4 +68,6 @@ rules! {
     cancels_discount_of_reversed_sale since V6;
     /// An attempt to reverse a payment is valid only if all earlier attempts were rejected, not only the previous one.
     reverses_payments_once since V6;
+    /// An all-or-nothing file that has started to reserve never returns to waiting.
+    keeps_reserving_files_running since V6;
 }

@@ -435,7 +435,7 @@ impl Batches {
                 }
                 // A waiting file is cancelled without a void pass, so no report may return a file to waiting, or
                 // to position zero, once it may have reservations.
-                let is_reserving = version >= Behaviour::V6 && entry.has_started_to_reserve();
+                let is_reserving = version.keeps_reserving_files_running() && entry.has_started_to_reserve();
                 if !is_reserving || progress.position > 0 {
                     entry.progress = *progress;
                 }
