@@ -162,6 +162,20 @@ impl PrimaryAndStandbySites {
         self.nodes.start(STANDBY_NODE);
     }
 
+    fn client(&self, node: u64) -> Client {
+        Client::new(&[self.address(node)], ClientOptions::default()).unwrap()
+    }
+
+    /// Waits until the standby reports that the fence belongs to another standby.
+    async fn await_foreign_fence(&self) {
+        let client = self.client(STANDBY_NODE);
+        wait_until("the standby finds another standby's fence", async || {
+            let standby = client.status().await.unwrap().standby.expect("the standby must not take over");
+            standby.fault.contains("has already taken over")
+        })
+        .await;
+    }
+
     /// Returns two sites that both serve and share no further writes. Accounts 1 and 2 are on different shards.
     async fn diverged_with_two_shards() -> Self {
         let mut sites = Self::new().await;
@@ -388,6 +402,31 @@ async fn a_fence_that_could_not_be_written_is_retried() {
     })
     .await;
     assert!(sites.has_credits_posted(STANDBY_NODE, 2));
+}
+
+#[tokio::test]
+async fn a_second_standby_with_the_same_name_does_not_take_over() {
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.follow("archive");
+    sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND);
+    sites.nodes.kill(STANDBY_NODE);
+    fs::remove_dir_all(sites.nodes.directory().join("node-9")).unwrap();
+    sites.nodes.run_ok(&["cluster", "follow", "north.toml"]);
+    sites.nodes.start(STANDBY_NODE);
+    sites.client(STANDBY_NODE).promote("north").await.unwrap();
+    sites.await_foreign_fence().await;
+}
+
+#[tokio::test]
+async fn a_standby_whose_fence_was_overwritten_does_not_take_over() {
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.copy("archive", "copy");
+    sites.follow("copy");
+    // The primary runs and cannot see the fence, so the promotion stays pending.
+    sites.while_copying_archive(|| sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND));
+    let fence = sites.nodes.directory().join("copy").join(CLUSTER_ID).join("fence");
+    fs::write(fence, json!({"site": "east", "term": 1}).to_string()).unwrap();
+    sites.await_foreign_fence().await;
 }
 
 #[tokio::test]

@@ -13,8 +13,8 @@ use crate::node::router::ShardRouter;
 use fen_raft::Executor;
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError};
-use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -34,6 +34,27 @@ const FENCE_SETTLE_DELAY: Duration = Duration::from_secs(2);
 
 const FENCE_FILE_NAME: &str = "fence";
 const SITE_STOP_TIME_FILE_NAME: &str = "stopped";
+
+/// The contents of the fence file.
+#[derive(Clone, Default, Serialize, Deserialize)]
+pub(super) struct FenceFile {
+    #[serde(flatten)]
+    pub(super) fence: SiteFence,
+    /// When the writer's promotion started, in milliseconds since the Unix epoch. It distinguishes standbys with the
+    /// same site name, even if they have the same cluster id. Release 0.3.0 does not write it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) promoted_at: Option<u64>,
+}
+
+impl FenceFile {
+    /// Returns whether this fence names another standby than `own` does.
+    pub(super) fn is_from_another_standby(&self, own: &Self) -> bool {
+        let site = &self.fence.new_primary_site;
+        !site.is_empty()
+            && (*site != own.fence.new_primary_site
+                || (self.promoted_at.is_some() && self.promoted_at != own.promoted_at))
+    }
+}
 
 pub(super) fn read<T: DeserializeOwned>(disk: &dyn Disk, path: &Path) -> Result<Option<T>, ArchiveError> {
     let Some(bytes) = log_archive::read_file(disk, path)? else { return Ok(None) };
@@ -62,16 +83,16 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
 pub(super) fn write_site_fence(
     disk: &dyn Disk,
     cluster: u128,
-    fence: &SiteFence,
+    fence: &FenceFile,
     writer: u64,
-) -> Result<SiteFence, ArchiveError> {
+) -> Result<FenceFile, ArchiveError> {
     let path = cluster_dir(cluster).join(FENCE_FILE_NAME);
     let created = fen_objects::create_exclusive(disk, &path, &encode(fence));
     if created.is_ok() {
         return Ok(fence.clone());
     }
-    match read::<SiteFence>(disk, &path) {
-        Ok(Some(existing)) if !existing.new_primary_site.is_empty() => Ok(existing),
+    match read::<FenceFile>(disk, &path) {
+        Ok(Some(existing)) if !existing.fence.new_primary_site.is_empty() => Ok(existing),
         Ok(None) => created
             .map(|()| fence.clone())
             .map_err(|source| ArchiveError::Io { file: path.display().to_string(), source }),
@@ -85,7 +106,7 @@ pub(super) fn write_site_fence(
 
 /// Returns the fence in a cluster's archive. Only a promotion creates the file, so an incomplete one is a fence too,
 /// by an unknown site.
-fn read_site_fence(disk: &dyn Disk, cluster: u128) -> Result<Option<SiteFence>, ArchiveError> {
+pub(super) fn read_site_fence(disk: &dyn Disk, cluster: u128) -> Result<Option<FenceFile>, ArchiveError> {
     let bytes = log_archive::read_file(disk, &cluster_dir(cluster).join(FENCE_FILE_NAME))?;
     Ok(bytes.map(|bytes| serde_json::from_slice(&bytes).unwrap_or_default()))
 }
@@ -136,7 +157,7 @@ impl SiteFencePoller {
         };
         let cluster = self.cluster;
         // An unavailable archive is reported by its writer.
-        if let Ok(Ok(Some(fence))) =
+        if let Ok(Ok(Some(FenceFile { fence, .. }))) =
             self.executor.run_blocking(move || read_site_fence(&*disk, cluster)).await
         {
             tracing::error!(

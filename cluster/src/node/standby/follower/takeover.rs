@@ -9,7 +9,7 @@ use crate::directory::{Directory, SiteChange, SiteFence, Standby};
 use crate::join::try_join_all;
 use crate::node::log_archive;
 use crate::node::standby::error::StandbyError;
-use crate::node::standby::fence;
+use crate::node::standby::fence::{self, FenceFile};
 use crate::node::standby::promotion::{PrimaryStateEvidence, PromotionDecision};
 use crate::shard::machine::followed::propose::PrimarySiteEntries;
 use fen_raft::GroupId;
@@ -75,8 +75,8 @@ impl StandbyReplicator {
         self.run_blocking(move || fence::read_stop_time(&*disk, cluster)).await.ok().flatten()
     }
 
-    /// Fences the other site by writing to its archive, which makes its nodes stop serving. Does nothing after a call
-    /// has written the fence; a failed write is retried.
+    /// Fences the other site by writing to its archive, which makes its nodes stop serving. A failed write is retried.
+    /// Fails if the archive holds another standby's fence.
     pub(super) async fn fence_other_site(
         &mut self,
         disk: &Arc<dyn Disk>,
@@ -84,14 +84,24 @@ impl StandbyReplicator {
         standby: &Standby,
         site_failover_count: u64,
     ) -> Result<(), StandbyError> {
+        let new_fence = FenceFile {
+            fence: SiteFence { new_primary_site: standby.site_name.clone(), site_failover_count },
+            promoted_at: standby.promotion_started_at,
+        };
+        let disk = disk.clone();
         if self.fence_attempted_at.is_some() && self.fence_error.is_empty() {
-            return Ok(());
+            // An empty fence file is replaced unconditionally, so another standby may have overwritten this fence.
+            return match self.run_blocking(move || fence::read_site_fence(&*disk, cluster)).await {
+                Ok(Some(existing)) if existing.is_from_another_standby(&new_fence) => {
+                    Err(StandbyError::AlreadyTakenOver { site: existing.fence.new_primary_site })
+                }
+                Ok(_) | Err(_) => Ok(()),
+            };
         }
-        let new_fence = SiteFence { new_primary_site: standby.site_name.clone(), site_failover_count };
-        let (disk, fence, writer) = (disk.clone(), new_fence.clone(), self.router.node().0);
+        let (fence, writer) = (new_fence.clone(), self.router.node().0);
         match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence, writer)).await {
-            Ok(existing) if existing.new_primary_site != new_fence.new_primary_site => {
-                return Err(StandbyError::AlreadyTakenOver { site: existing.new_primary_site });
+            Ok(existing) if existing.is_from_another_standby(&new_fence) => {
+                return Err(StandbyError::AlreadyTakenOver { site: existing.fence.new_primary_site });
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
