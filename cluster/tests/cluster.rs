@@ -483,3 +483,30 @@ async fn client_fails_over_from_hung_node_within_a_second() {
         times.push(started.elapsed());
     }
 }
+
+/// Nodes 2 and 3 alone have no quorum while node 3 is down.
+#[tokio::test(flavor = "multi_thread")]
+async fn removal_waits_until_the_remaining_voters_have_a_quorum() {
+    let mut test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    test_cluster.stop(2).await;
+    test_cluster.client.remove_node(1).await.unwrap();
+    let both_groups_wait = async {
+        loop {
+            let steps = test_cluster.client.pending_cluster_changes().await.unwrap();
+            if steps.iter().filter(|step| step.ends_with("[2, 3]: node 3 does not respond")).count() == 2 {
+                break;
+            }
+            tokio::time::sleep(Duration::from_millis(10)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(3), both_groups_wait).await.expect("the removal waits");
+    let status = post(&test_cluster.client, pay(1, BANK, customer(1), 100)).await;
+    assert_eq!(status, CreateTransferStatus::Created);
+
+    test_cluster.start(2).await;
+    let router = &test_cluster.nodes[1].as_ref().unwrap().context().shard_router;
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(3);
+    assert!(router.wait_for_directory(|directory| !directory.nodes.contains_key(&1), deadline).await);
+    assert_eq!(test_cluster.balance(customer(1)).await, 100);
+}

@@ -282,7 +282,7 @@ impl ReconcilerRound<'_> {
             self.lagging_learners_by_group.insert(group.0, node);
         }
         let Some(description) = step.describe(group) else { return true };
-        if let Some(unresponsive) = self.unresponsive_new_voter(&step, &status).await {
+        if let Some(unresponsive) = self.unresponsive_required_voter(&step, &status).await {
             self.pending_steps.push(format!("{description}: node {unresponsive} does not respond"));
             return false;
         }
@@ -332,21 +332,23 @@ impl ReconcilerRound<'_> {
         preferred
     }
 
-    /// Returns a prospective voter that is unresponsive. It must not be promoted, because the group's quorum
-    /// would then depend on it.
-    async fn unresponsive_new_voter(
+    /// Returns an unresponsive node for which a change of voters must wait: one that would be promoted, or one without
+    /// which the next voters have no quorum. Such a change could be neither committed nor reverted.
+    async fn unresponsive_required_voter(
         &self,
         step: &MembershipStep,
         status: &wire::RaftGroupStatus,
     ) -> Option<u64> {
         let MembershipStep::SetVoters(voters) = step else { return None };
-        for node in voters.iter().filter(|node| !status.voters.contains(node)) {
+        let mut unresponsive = Vec::new();
+        for node in voters {
             let address = self.cluster_directory.nodes.get(node).map_or("", |entry| &entry.peer_address);
             if self.router.fetch_node_release(NodeId(*node), address).await.is_err() {
-                return Some(*node);
+                unresponsive.push(*node);
             }
         }
-        None
+        let lacks_quorum = unresponsive.len() * 2 >= voters.len();
+        unresponsive.into_iter().find(|node| lacks_quorum || !status.voters.contains(node))
     }
 
     async fn send_membership_request(
