@@ -10,6 +10,7 @@ use fen_book::{
     AccountFilter, CreateTransferStatus as Status, QueryFilter, Transfer, TransferFlags, TransferId,
 };
 use fen_cluster::NodeResourceLimits;
+use fen_cluster::directory::{Directory, DirectoryChange};
 use fen_ledger::TurnoverQuery;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -183,4 +184,31 @@ async fn shard_split_moves_half_the_customers_under_load() {
     for totals in client.trial_balance().await.unwrap().ledgers {
         assert_eq!(totals.credits_pending, "0", "the payees' legs have ended too");
     }
+}
+
+/// Node 3 is to make the final copy, although the new shard's desired voters do not include it.
+#[tokio::test(flavor = "multi_thread")]
+async fn split_restarts_if_its_first_node_is_down_and_its_replica_was_moved() {
+    let mut test_cluster = TestCluster::bootstrap(1, None).await;
+    fund_customers(&test_cluster).await;
+    test_cluster.stop(2).await;
+    let context = test_cluster.nodes[0].as_ref().unwrap().context().clone();
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(3);
+    for change in [
+        DirectoryChange::AddShard { group: 2, nodes: vec![3, 1], from: 1 },
+        DirectoryChange::Move { group: 2, from: 3, to: 2 },
+    ] {
+        context.commit_directory_change(&change, deadline).await.unwrap();
+    }
+    let is_split =
+        |directory: &Directory| directory.shards.len() == 2 && directory.split_in_progress.is_none();
+    assert!(context.shard_router.wait_for_directory(is_split, deadline).await, "the split completes");
+
+    let mut acknowledged = Vec::new();
+    for number in 2..=CUSTOMERS {
+        let payment = pay(100 + u128::from(number), customer(number), customer(1), 10);
+        assert_eq!(post(&test_cluster.client, payment).await, Status::Created);
+        acknowledged.push((payment, Status::Created));
+    }
+    test_cluster.check_payments(CUSTOMERS, &acknowledged).await;
 }

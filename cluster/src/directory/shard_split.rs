@@ -7,6 +7,15 @@ use fen_book::home::SLOTS;
 use fen_net::INITIAL_BEHAVIOUR;
 
 impl ShardSplit {
+    /// Returns the nodes without which the new shard cannot be fully replicated. The first bootstrap node makes the
+    /// final copy even if an operator has moved its replica to another node.
+    pub(crate) fn required_nodes(&self) -> Vec<u64> {
+        let mut nodes = self.new_shard.desired_voters.clone();
+        let moved = self.new_shard.bootstrap_nodes.first().copied().filter(|first| !nodes.contains(first));
+        nodes.extend(moved);
+        nodes
+    }
+
     /// Returns the nodes that make the final copy now. They are the new shard's first voters.
     pub(crate) fn nodes_making_final_copy(&self) -> &[u64] {
         let bootstrap_nodes = &self.new_shard.bootstrap_nodes[..];

@@ -56,9 +56,8 @@ impl ReconcilerRound<'_> {
             return Ok(format!("node {lost} does not respond: restarting the split"));
         }
         if shard_split.parent_release_log_index.is_none() {
-            for node in
-                shard_split.new_shard.desired_voters.iter().filter(|_| !shard_split.is_slot_release_requested)
-            {
+            let required = shard_split.required_nodes();
+            for node in required.iter().filter(|_| !shard_split.is_slot_release_requested) {
                 if self.balancer_timers.is_down(*node) {
                     return Ok(format!(
                         "node {node} does not respond: start it, or run fen cluster cancel-split"
@@ -148,16 +147,16 @@ impl ReconcilerRound<'_> {
             return None;
         }
         let (directory, shard) = (self.cluster_directory, &shard_split.new_shard);
-        let lost = shard
-            .desired_voters
-            .iter()
-            .copied()
+        let lost = shard_split
+            .required_nodes()
+            .into_iter()
             .find(|node| self.balancer_timers.has_stalled_split(*node))?;
         let is_available =
             |node: &u64| !self.balancer_timers.is_down(*node) && !directory.departing_nodes.contains(node);
         let available: Vec<u64> = directory.nodes.keys().copied().filter(is_available).collect();
         let spare = directory.choose_replacement(shard, lost, &available);
         if spare.is_none()
+            && shard.desired_voters.contains(&lost)
             && !shard_split.is_slot_release_requested
             && shard_split.parent_release_log_index.is_none()
         {
