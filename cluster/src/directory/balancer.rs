@@ -157,6 +157,13 @@ impl Directory {
         hold.pinned_groups.insert(group);
     }
 
+    /// Rejects any move that was planned before a node's replicas were reassigned.
+    pub(super) fn invalidate_planned_move(&mut self) {
+        if self.has_balancer() {
+            self.balancer.revision += 1;
+        }
+    }
+
     /// Releases the shards that the operator did not place, so that a new node gets its share.
     pub(super) fn narrow_hold_to_placed_groups(&mut self) {
         if let Some(hold) = &mut self.balancer.manual_placement_hold {
@@ -217,6 +224,25 @@ mod tests {
         directory.apply_change(DirectoryChange::Join { node: 6, entry: sample_node_entry(6) }).unwrap();
         let hold = directory.balancer.manual_placement_hold.unwrap();
         assert_eq!((hold.pins_all_shards, hold.pinned_groups), (false, [1].into()));
+    }
+
+    /// Together with the removal, the move would put two replicas into zone `d`.
+    #[test]
+    fn removal_and_replacement_invalidate_a_planned_move() {
+        let mut directory = sample_cluster_directory(5);
+        for (node, zone) in (1..).zip(["a", "b", "c", "d", "d"]) {
+            directory.change_balancer(BalancerChange::Zone { node, zone: Some(zone.to_owned()) }).unwrap();
+        }
+        let planned =
+            BalancerChange::Move { revision: directory.balancer.revision, group: 1, from: 1, to: 5 };
+        for change in [
+            DirectoryChange::Remove { node: 3 },
+            DirectoryChange::Replace { lost: 3, node: 6, entry: sample_node_entry(6) },
+        ] {
+            let mut changed = directory.clone();
+            changed.apply_change(change).unwrap();
+            assert!(matches!(changed.change_balancer(planned.clone()), Err(ChangeError::StaleBalancerPlan)));
+        }
     }
 
     #[test]

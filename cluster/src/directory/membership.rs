@@ -58,6 +58,7 @@ impl Directory {
             return Err(ChangeError::NodeNotReplaceable { node: lost });
         }
         self.departing_nodes.insert(lost);
+        self.invalidate_planned_move();
         self.add_new_node(node, entry)?;
         let swap = |ids: &mut Vec<u64>| match ids.iter_mut().find(|id| **id == lost) {
             Some(id) => {

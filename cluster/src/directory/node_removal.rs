@@ -52,6 +52,7 @@ impl Directory {
             self.directory_voters.extend(next);
         }
         self.departing_nodes.insert(node);
+        self.invalidate_planned_move();
         Ok(())
     }
 
