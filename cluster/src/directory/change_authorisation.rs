@@ -9,7 +9,7 @@ use super::{Directory, DirectoryChange};
 use crate::command_subjects::payment_file_operation;
 use fen_access::check::EventAttributes;
 use fen_access::shard_grants::{RequesterAndApprover, authorize_requesters};
-use fen_access::{AccessDenial, EnforcementMode, Operation};
+use fen_access::{AccessDenial, Operation};
 use fen_book::payment_files::{BatchOperation, Batches, Instruction, InstructionFilter};
 use fen_book::{Behaviour, LedgerCode};
 
@@ -115,7 +115,7 @@ impl Directory {
         operation: Operation,
         touched: Option<EventAttributes>,
     ) -> Result<(), AccessDenial> {
-        if self.access_control.enforcement_mode() != EnforcementMode::Enforced {
+        if !self.access_control.are_grants_enforced() {
             return Ok(());
         }
         let callers = RequesterAndApprover::parse(by);

@@ -16,7 +16,7 @@ use crate::command_subjects::{is_standing_instruction_file, needs_approval};
 use crate::shard::books::grants::NANOSECONDS_PER_DAY;
 use fen_access::day_sums::{DailyTotalKind, DailyTotals};
 use fen_access::shard_grants::RequesterAndApprover;
-use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
+use fen_access::{AccessDenial, Operation, Principal};
 use fen_book::payment_files::{BatchOperation, Batches, Instruction, InstructionFilter};
 use fen_book::{Behaviour, BusinessDate, LedgerCode};
 
@@ -111,7 +111,7 @@ impl Directory {
         now: u64,
     ) -> Result<Option<FileDailyLimitUsage>, AccessDenial> {
         let requesters = RequesterAndApprover::parse(by);
-        let is_enforced = self.access_control.enforcement_mode() == EnforcementMode::Enforced
+        let is_enforced = self.access_control.are_grants_enforced()
             && Behaviour::new(self.behaviour_version).enforces_daily_limits();
         let Some(principal) = requesters.requester.filter(|_| is_enforced) else { return Ok(None) };
         let permissions = self

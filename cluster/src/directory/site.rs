@@ -22,7 +22,7 @@
 
 use super::Directory;
 use super::error::ChangeError;
-use fen_access::{EnforcementMode, Operation, Principal};
+use fen_access::{Operation, Principal};
 use fen_book::Behaviour;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -385,7 +385,7 @@ impl Directory {
         at: u64,
         accept_data_loss: bool,
     ) -> Result<(), ChangeError> {
-        let is_enforced = self.access_control.enforcement_mode() == EnforcementMode::Enforced;
+        let is_enforced = self.access_control.are_grants_enforced();
         let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
         if standby.is_promotion_approved(accept_data_loss) {
             return Ok(());

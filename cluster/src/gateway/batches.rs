@@ -10,7 +10,7 @@ use crate::peer_request::{self, PeerRequest, RemittanceTextsRequest, ShardQuery}
 use crate::shard::books::parse_denial;
 use crate::shard::caller::Caller;
 use crate::shard::new_ids::IdKind;
-use fen_access::{EnforcementMode, Operation};
+use fen_access::Operation;
 use fen_api::payment_files::REGISTRY_ENTRIES_PER_PAGE_MAX;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{ErrorCause, payment_files, records, wire};
@@ -160,8 +160,8 @@ impl Gateway {
         let principal = caller.as_ref().and_then(|caller| caller.principal.as_ref());
         let permissions =
             principal.and_then(|principal| directory.access_control.permission_table().get(principal));
-        let (Some(principal), Some(permissions), EnforcementMode::Enforced) =
-            (principal, permissions, directory.access_control.enforcement_mode())
+        let (Some(principal), Some(permissions), true) =
+            (principal, permissions, directory.access_control.are_grants_enforced())
         else {
             return Ok(command);
         };
@@ -282,7 +282,7 @@ impl Gateway {
     fn has_role_for(&self, operation: Operation) -> bool {
         let directory = self.node_context.shard_router.directory();
         let principal = Caller::current().and_then(|caller| caller.principal.clone());
-        directory.access_control.enforcement_mode() != EnforcementMode::Enforced
+        !directory.access_control.are_grants_enforced()
             || directory.access_control.authorize(principal.as_ref(), operation).is_ok()
     }
 

@@ -16,7 +16,7 @@ use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
 use crate::shard::caller::Caller;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
-use fen_access::{AccessDenial, EnforcementMode, Operation, Principal};
+use fen_access::{AccessDenial, Operation, Principal};
 use fen_api::{records, wire};
 use fen_book::AccountId;
 use fen_book::loan::control::product_bits_from_product_id;
@@ -45,10 +45,8 @@ impl Gateway {
         let principal = Caller::current()?.principal.clone()?;
         let cluster_directory = self.node_context.shard_router.directory();
         let permissions = cluster_directory.access_control.permission_table().get(&principal)?;
-        let (permission, is_enforced) = (
-            operation.permission(),
-            cluster_directory.access_control.enforcement_mode() == EnforcementMode::Enforced,
-        );
+        let (permission, is_enforced) =
+            (operation.permission(), cluster_directory.access_control.are_grants_enforced());
         let is_limited =
             is_enforced && permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
         if !is_limited {

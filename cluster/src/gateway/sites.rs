@@ -9,7 +9,6 @@ use crate::node::{NodeContext, readiness};
 use crate::shard::caller::Caller;
 use axum::http::HeaderValue;
 use axum::response::Response;
-use fen_access::EnforcementMode;
 use fen_api::wire::change::ChangePayload;
 use fen_api::{ErrorCause, RESPONSE_AGE_METADATA_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
@@ -126,7 +125,7 @@ impl Gateway {
             .standby
             .as_ref()
             .is_some_and(|standby| !standby.is_promotion_approved(accept_data_loss));
-        if awaits_approval && directory.access_control.enforcement_mode() == EnforcementMode::Enforced {
+        if awaits_approval && directory.access_control.are_grants_enforced() {
             return Err(to_grpc_status(ServeError::forbidden(
                 ErrorCause::AccessRule,
                 "awaiting approval: a second operator must run the same command within an hour",

@@ -20,8 +20,8 @@ use crate::shard::books::grants::preview::encode_access_preview_query;
 use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_denial};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
+use fen_access::Permission;
 use fen_access::check::EffectivePermissions;
-use fen_access::{EnforcementMode, Permission};
 use fen_api::wire;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanAction;
@@ -60,7 +60,7 @@ fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u1
 
 /// Returns whether shards are queried for their authorisation in advance.
 pub(super) fn authorises_on_shards(directory: &Directory) -> bool {
-    directory.access_control.enforcement_mode() == EnforcementMode::Enforced
+    directory.access_control.are_grants_enforced()
         && Behaviour::new(directory.behaviour_version).authorises_requests_as_a_whole()
 }
 

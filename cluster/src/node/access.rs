@@ -311,7 +311,7 @@ pub(crate) fn reauthorise_peer_caller(
     let principal = behalf.caller.parse::<Principal>().ok();
     let has_newer_grants =
         access.grants_version() > behalf.grants_version && directory.behaviour_version < GRANTS_SINCE;
-    if access.enforcement_mode() != EnforcementMode::Enforced || !has_newer_grants || principal.is_none() {
+    if !access.are_grants_enforced() || !has_newer_grants || principal.is_none() {
         return Ok(());
     }
     let facts = GatewayAuthorisationFacts::from_directory(directory);

@@ -8,7 +8,7 @@ use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::proposal::Proposal;
 use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
 use fen_access::role::Permission;
-use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Principal, Role};
+use fen_access::{AccessChange, AccessDenial, Operation, Principal, Role};
 use fen_api::{ErrorCause, wire};
 use fen_book::Behaviour;
 use fen_net::{CertificateId, newest_crls, revoked_certificates};
@@ -190,7 +190,7 @@ impl Gateway {
             principal.and_then(|principal| directory.access_control.permission_table().get(principal));
         let may_read_customers =
             permissions.is_some_and(|permissions| permissions.is_unrestricted(Permission::ReadCustomers));
-        if directory.access_control.enforcement_mode() != EnforcementMode::Enforced || may_read_customers {
+        if !directory.access_control.are_grants_enforced() || may_read_customers {
             return;
         }
         for line in lines {
@@ -259,8 +259,7 @@ impl Gateway {
             .read_latest_directory(call.deadline)
             .await?
             .access_control
-            .enforcement_mode()
-            == EnforcementMode::Enforced;
+            .are_grants_enforced();
         if let (true, Some(caller), Some(by)) = (is_enforced, caller, &by) {
             let proposal = Proposal::new(Operation::Grant, command.to_string(), content, by.clone(), at);
             self.propose_for_approval(

@@ -10,8 +10,8 @@ use crate::gateway::receivables::{as_receivable_command, referenced_accounts};
 use crate::gateway::{CallContext, Gateway};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
+use fen_access::AccessDenial;
 use fen_access::check::{EffectivePermissions, EventAttributes, ScopeCheckResult};
-use fen_access::{AccessDenial, EnforcementMode};
 use fen_api::wire;
 use fen_book::agreement::command::AgreementOperation;
 use fen_json::loan_reply::LoanResponse;
@@ -118,7 +118,7 @@ impl Gateway {
             return Ok(());
         };
         let directory = self.node_context.shard_router.directory();
-        let is_enforced = directory.access_control.enforcement_mode() == EnforcementMode::Enforced;
+        let is_enforced = directory.access_control.are_grants_enforced();
         let permissions = directory.access_control.permission_table().get(&principal).filter(|_| is_enforced);
         let Some(permissions) = permissions else { return Ok(()) };
         let mut restricted = Vec::new();
