@@ -133,12 +133,27 @@ impl Gateway {
         query: &'a (dyn Fn(u32) -> ShardQuery + Sync),
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.read_parts(&directory, home, query, call).await
+        })
+    }
+
+    /// Runs a read with this node's copy of the directory, and repeats it with a newer copy if a split has added a shard.
+    pub(super) fn repeat_if_shard_added<'a, T, F>(
+        &'a self,
+        call: &'a CallContext,
+        read: impl Fn(Arc<Directory>) -> F + Send + Sync + 'a,
+    ) -> BoxFuture<'a, Result<T, ServeError>>
+    where
+        T: Send + 'a,
+        F: Future<Output = Result<T, ServeError>> + Send + 'a,
+    {
         Box::pin(async move {
             loop {
                 let directory = self.node_context.shard_router.directory();
-                let result = self.read_parts(&directory, home, query, call).await;
-                if let Some(responses) = self.unless_shard_added(&directory, result, call).await? {
-                    return Ok(responses);
+                let result = read(Arc::clone(&directory)).await;
+                if let Some(value) = self.unless_shard_added(&directory, result, call).await? {
+                    return Ok(value);
                 }
             }
         })
@@ -146,7 +161,7 @@ impl Gateway {
 
     /// Returns the result of a read that was routed with `routed_with`, or `None` if the cluster has gained a shard and
     /// the caller must repeat the read.
-    pub(super) async fn unless_shard_added<T>(
+    async fn unless_shard_added<T>(
         &self,
         routed_with: &Directory,
         result: Result<T, ServeError>,

@@ -133,13 +133,11 @@ impl Gateway {
                 self.read_shard(shard, &ShardQuery::Statement(request), call).await?,
             );
         }
-        loop {
-            let directory = self.node_context.shard_router.directory();
-            let result = Box::pin(self.bank_account_statement(&directory, request.clone(), call)).await;
-            if let Some(page) = self.unless_shard_added(&directory, result, call).await? {
-                return Ok(page);
-            }
-        }
+        let request = &request;
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.bank_account_statement(&directory, request.clone(), call).await
+        })
+        .await
     }
 
     async fn bank_account_statement(

@@ -89,27 +89,35 @@ impl Gateway {
         is_certain: IsResultDetermined<'_>,
         call: &CallContext,
     ) -> Result<ShardResponses, ServeError> {
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.read_parts_until_conclusive(&directory, query, is_certain, call).await
+        })
+        .await
+    }
+
+    async fn read_parts_until_conclusive(
+        &self,
+        directory: &Directory,
+        query: &ShardQuery,
+        is_certain: IsResultDetermined<'_>,
+        call: &CallContext,
+    ) -> Result<ShardResponses, ServeError> {
         let router = &self.node_context.shard_router;
-        loop {
-            let directory = router.directory();
-            let shards = shards_of_home(&directory, Home::Everywhere)?;
-            let mut reads: Vec<PendingShardRead<'_>> = Vec::with_capacity(shards.len());
-            for group in &shards {
-                reads.push((*group, self.read_part(&directory, *group, query.clone(), call)));
-            }
-            let result = router.gather_shard_reads(reads, is_certain).await;
-            if matches!(result, Err(ServeError::Busy)) {
-                // A result that is certain without the new shard must not wait for a split.
-                let reads = self.prepare_shard_reads(&shards, query, call);
-                let responses = router.gather_shard_reads(reads, is_certain).await?;
-                if is_certain(&responses) {
-                    return Ok(responses);
-                }
-            }
-            if let Some(responses) = self.unless_shard_added(&directory, result, call).await? {
+        let shards = shards_of_home(directory, Home::Everywhere)?;
+        let mut reads: Vec<PendingShardRead<'_>> = Vec::with_capacity(shards.len());
+        for group in &shards {
+            reads.push((*group, self.read_part(directory, *group, query.clone(), call)));
+        }
+        let result = router.gather_shard_reads(reads, is_certain).await;
+        if matches!(result, Err(ServeError::Busy)) {
+            // A result that is certain without the new shard must not wait for a split.
+            let reads = self.prepare_shard_reads(&shards, query, call);
+            let responses = router.gather_shard_reads(reads, is_certain).await?;
+            if is_certain(&responses) {
                 return Ok(responses);
             }
         }
+        result
     }
 
     /// Queries all shards and omits those that are down, unless all are. For data that every shard has, and for
@@ -193,29 +201,34 @@ impl Gateway {
     ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
         // A shard rejects a query for a customer who has moved, but cannot detect that a bank account has another part.
         let has_bank_account = ids.ids.iter().any(|id| home_of_wire_id(Some(*id)) == Home::Everywhere);
-        loop {
+        if !has_bank_account {
             let directory = self.node_context.shard_router.directory();
-            let routed_with: &Directory = &directory;
-            let requests =
-                indexes_by_shard(routed_with, ids)?.into_iter().map(|(group, indexes)| async move {
-                    let query =
-                        make_query(wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() });
-                    let response = if has_bank_account {
-                        self.read_part(routed_with, group, query, call).await?
-                    } else {
-                        self.read_shard(group, &query, call).await?
-                    };
-                    Ok((indexes, peer_request::decode_message(response)?))
-                });
-            let result: Result<Vec<(Vec<usize>, M)>, ServeError> =
-                require_all_shard_results(join_all(requests).await);
-            if !has_bank_account {
-                return result;
-            }
-            if let Some(parts) = self.unless_shard_added(routed_with, result, call).await? {
-                return Ok(parts);
-            }
+            return self.read_home_parts(&directory, ids, make_query, false, call).await;
         }
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.read_home_parts::<M>(&directory, ids, make_query, true, call).await
+        })
+        .await
+    }
+
+    async fn read_home_parts<M: Message + Default>(
+        &self,
+        directory: &Directory,
+        ids: &wire::Ids,
+        make_query: fn(wire::Ids) -> ShardQuery,
+        checks_slots: bool,
+        call: &CallContext,
+    ) -> Result<Vec<(Vec<usize>, M)>, ServeError> {
+        let requests = indexes_by_shard(directory, ids)?.into_iter().map(|(group, indexes)| async move {
+            let query = make_query(wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() });
+            let response = if checks_slots {
+                self.read_part(directory, group, query, call).await?
+            } else {
+                self.read_shard(group, &query, call).await?
+            };
+            Ok((indexes, peer_request::decode_message(response)?))
+        });
+        require_all_shard_results(join_all(requests).await)
     }
 }
 

@@ -117,13 +117,10 @@ impl Gateway {
         request: wire::GeneralLedgerRequest,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::ShardGeneralLedger)>, ServeError> {
-        loop {
-            let directory = self.node_context.shard_router.directory();
-            let result = Box::pin(self.try_general_ledger_parts(&directory, request, call)).await;
-            if let Some(parts) = self.unless_shard_added(&directory, result, call).await? {
-                return Ok(parts);
-            }
-        }
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.try_general_ledger_parts(&directory, request, call).await
+        })
+        .await
     }
 
     async fn try_general_ledger_parts(
@@ -190,13 +187,10 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<Vec<(GroupId, wire::TrialBalance)>, ServeError> {
-        loop {
-            let directory = self.node_context.shard_router.directory();
-            let result = Box::pin(self.try_ledger_totals_by_shard(&directory, call)).await;
-            if let Some(parts) = self.unless_shard_added(&directory, result, call).await? {
-                return Ok(parts);
-            }
-        }
+        self.repeat_if_shard_added(call, move |directory| async move {
+            self.try_ledger_totals_by_shard(&directory, call).await
+        })
+        .await
     }
 
     /// Reads each shard separately. Returns `Busy` after a split, because the next attempt may need a cut.
