@@ -369,11 +369,18 @@ impl Gateway {
         loans_max: u32,
         call: &CallContext,
     ) -> Result<wire::DayEndStepResult, ServeError> {
-        if !self.node_context.shard_router.directory().is_initialised() {
+        let mut directory = self.node_context.shard_router.directory();
+        if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
-        let mut directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
-        let is_new = directory.last_closed_day.is_none_or(|closed| closed < through.get());
+        let is_open =
+            |directory: &Directory| directory.last_closed_day.is_none_or(|closed| closed < through.get());
+        // A closed day stays closed, so only an open one needs confirming. So does a single shard: after a missed split,
+        // the chunk would run before the payments that the previous one has ordered.
+        if is_open(&directory) || directory.shards.len() < 2 {
+            directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        }
+        let is_new = is_open(&directory);
         if is_new {
             self.node_context
                 .shard_router
