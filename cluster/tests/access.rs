@@ -11,12 +11,14 @@ use fen_access::request::{AccessControlRequest, AccessReply};
 use fen_access::{Principal, Proposal, Role};
 use fen_api::wire::batches_server::Batches;
 use fen_api::wire::cluster_server::Cluster;
+use fen_api::wire::ledger_server::Ledger;
 use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, payment_files, wire};
 use fen_book::non_money::NonMoneyCommand;
 use fen_book::payment_files::BatchOperation;
 use fen_book::{AccountId, CreateTransferStatus, LimitChange};
+use fen_cluster::ServeError;
 use fen_cluster::entry_batch::PackedCommand;
-use fen_cluster::peer_request::PeerRequest;
+use fen_cluster::peer_request::{PeerRequest, ShardQuery};
 use fen_cluster::shard::cross_shard_transfer::steps::kind::REPLACE_GRANTS;
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
 use fen_ledger::Change;
@@ -287,7 +289,7 @@ async fn node_that_missed_a_revocation_neither_changes_nor_exports_customers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn requests_admitted_under_outdated_grants_must_be_retried() {
     let ca = CertificateAuthority::create().unwrap();
-    let roles = [("li", Role::Operator), ("li", Role::PaymentFileSubmitter)];
+    let roles = [("li", Role::Operator), ("li", Role::PaymentFileSubmitter), ("bo", Role::Reader)];
     let test_cluster = enforcing_cluster(&ca, &roles).await;
     let [sun, wu] = ["sun", "wu"].map(|name| client(&test_cluster, &ca, name));
     let gateway = test_cluster.nodes[0].as_ref().unwrap().gateway();
@@ -308,4 +310,25 @@ async fn requests_admitted_under_outdated_grants_must_be_retried() {
     });
     let codes = gateway.run_as_principal(&parse_principal("li"), calls).await;
     assert_eq!(codes, [tonic::Code::ResourceExhausted; 4]);
+
+    // The gateway receives a revocation between its check and a read from the shard.
+    let reads = Box::pin(async {
+        let json = format!(r#"{{"op":"lookup_accounts","ids":["{BANK}"]}}"#);
+        Ledger::execute(gateway, tonic::Request::new(wire::JsonCommandRequest { json })).await.unwrap();
+        let router = &test_cluster.nodes[0].as_ref().unwrap().context().shard_router;
+        let (version, deadline) = (
+            router.directory().access_control.grants_version(),
+            tokio::time::Instant::now() + Duration::from_mins(1),
+        );
+        let revocation = AccessCommand::Revoke { principal: parse_principal("bo"), role: None };
+        access_request(&sun, AccessControlRequest::GrantOrRevokeRole(revocation)).await.unwrap_err();
+        approve(&wu, &proposals(&wu).await.pop().unwrap()).await.unwrap();
+        let is_revoked = |directory: &fen_cluster::directory::Directory| {
+            directory.access_control.grants_version() > version
+        };
+        assert!(router.wait_for_directory(is_revoked, deadline).await);
+        let read = PeerRequest::Read(ShardQuery::BusinessDate);
+        router.request_from_leader(GroupId(1), &read, deadline).await.err()
+    });
+    assert_eq!(gateway.run_as_principal(&parse_principal("bo"), reads).await, Some(ServeError::Busy));
 }

@@ -266,7 +266,7 @@ impl AccessControl {
         let operation = Operation::from_name(&proposal.operation);
         let operation = operation
             .ok_or_else(|| ProposalAuthorizationError::UnknownOperation(proposal.operation.clone()))?;
-        if self.enforcement_mode() == EnforcementMode::Enforced {
+        if self.are_grants_enforced() {
             self.authorize(Some(by), operation)?;
         }
         Ok(())
@@ -281,7 +281,7 @@ impl AccessControl {
         proposal: Option<u64>,
     ) -> Result<(), AccessChangeError> {
         let mut approved_by = None;
-        if self.enforcement_mode() == EnforcementMode::Enforced {
+        if self.are_grants_enforced() {
             let content = serde_json::to_string(&order).ok();
             let is_matching = |proposal: &&Proposal| {
                 proposal.operation == Operation::Grant.name()
@@ -337,9 +337,7 @@ impl AccessControl {
                 }
             }
         }
-        if self.enforcement_mode() == EnforcementMode::Enforced
-            && self.security_officer_count() < SECURITY_OFFICERS_MIN
-        {
+        if self.are_grants_enforced() && self.security_officer_count() < SECURITY_OFFICERS_MIN {
             return Err(AccessChangeError::OfficersMustRemain { min: SECURITY_OFFICERS_MIN });
         }
         Ok(())
@@ -472,6 +470,14 @@ impl AccessControl {
     /// Returns the number of permission changes, which the shards' logs must catch up to.
     pub fn grants_version(&self) -> u32 {
         self.persisted_state.grants_version
+    }
+
+    /// Returns whether a principal's permissions have changed after a [grants version](Self::grants_version).
+    pub fn have_permissions_changed_since(&self, principal: &Principal, grants_version: u32) -> bool {
+        self.persisted_state
+            .last_change_by_principal
+            .get(principal)
+            .is_some_and(|last| *last > grants_version)
     }
 
     /// Returns the next update for a shard that has applied `since` changes, or `None` if it is up to date.

@@ -18,7 +18,7 @@ use crate::node::router::backoff::RetryBackoff;
 use crate::node::router::fail_fast::without_fail_fast;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
-use fen_access::{EnforcementMode, Operation};
+use fen_access::Operation;
 use fen_api::{ErrorCause, wire};
 use fen_ledger::FeedPosition;
 use fen_raft::GroupId;
@@ -90,6 +90,10 @@ impl FeedCursor {
 
 fn shard_numbers(directory: &Directory) -> BTreeSet<u32> {
     directory.shards.iter().map(|shard| shard.group).collect()
+}
+
+fn has_content(page: &wire::FeedPage) -> bool {
+    !page.changes.is_empty() || !page.gaps.is_empty()
 }
 
 fn shards_changed_error() -> ServeError {
@@ -209,7 +213,7 @@ impl Gateway {
     /// Checks that the current grants allow the caller to read the feed of a ledger, or of all ledgers.
     fn authorise_feed(&self, ledger: Option<u32>) -> Result<(), ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let is_enforced = directory.access_control.enforcement_mode() == EnforcementMode::Enforced;
+        let is_enforced = directory.access_control.are_grants_enforced();
         let Some(caller) = Caller::current().filter(|caller| is_enforced && !caller.has_second_user_approval)
         else {
             return Ok(());
@@ -218,6 +222,8 @@ impl Gateway {
             .access_control
             .authorize(caller.principal.as_ref(), Operation::ReadFeed)
             .map_err(ServeError::denied)?;
+        // After a change to the caller's grants, the shards are read again only once this is recorded.
+        caller.record_authorisation(directory.access_control.grants_version(), None);
         let Some(scope) = self.caller_reading_scope(Operation::ReadFeed) else { return Ok(()) };
         let allowed = scope.resolve_ledger_filter(ledger)?;
         if allowed != ledger.filter(|ledger| *ledger != 0) {
@@ -255,8 +261,7 @@ impl Gateway {
             };
             request.from.clone_from(&page.position);
             let is_last = page.is_end && !request.follow;
-            let has_content = !page.changes.is_empty() || !page.gaps.is_empty();
-            if has_content
+            if has_content(&page)
                 || is_last
                 || last_sent_at.is_none_or(|at| at.elapsed() >= EMPTY_FEED_PAGE_INTERVAL)
             {
@@ -282,12 +287,20 @@ struct PageChecks {
 }
 
 impl PageChecks {
-    async fn check(&self, page: ShardFeedPage) -> ShardFeedPage {
-        let page = self.gateway.authorise_feed(self.ledger).and(page)?;
-        if page.is_end && !self.is_following {
-            self.gateway.confirm_feed_shards(&self.directory).await?;
+    /// Sends a page if it passes the checks, or else the error. Returns whether the stream continues.
+    async fn deliver(&self, page: ShardFeedPage, pages: &mpsc::Sender<ShardFeedPage>) -> bool {
+        let mut page = self.gateway.authorise_feed(self.ledger).and(page);
+        let is_last = !self.is_following && page.as_ref().is_ok_and(|page| page.is_end);
+        if is_last && let Err(error) = self.gateway.confirm_feed_shards(&self.directory).await {
+            // Only the end is in doubt, so the page's changes precede the error.
+            if let Some(last) = page.ok().filter(has_content) {
+                // The reader may have disconnected.
+                let _send_result = pages.send(Ok(wire::FeedPage { is_end: false, ..last })).await;
+            }
+            page = Err(error);
         }
-        Ok(page)
+        let is_ok = page.is_ok();
+        pages.send(page).await.is_ok() && is_ok
     }
 }
 
@@ -351,9 +364,7 @@ async fn merge(
     checks: PageChecks,
 ) {
     for page in merged.receive_first_pages(&mut parts).await {
-        let page = checks.check(page).await;
-        let is_error = page.is_err();
-        if pages.send(page).await.is_err() || is_error {
+        if !checks.deliver(page, &pages).await {
             return;
         }
     }
@@ -373,9 +384,7 @@ async fn merge(
             () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive_page()),
             () = pages.closed() => return,
         };
-        let merged_page = checks.check(merged_page).await;
-        let is_error = merged_page.is_err();
-        if pages.send(merged_page).await.is_err() || is_error {
+        if !checks.deliver(merged_page, &pages).await {
             return;
         }
     }

@@ -3,7 +3,8 @@
 //! The gateway authorises a read against its copy of the cluster directory, which is stale on a node that is
 //! partitioned or has just started. It therefore sends the reader, the operation and its grants version with the
 //! read. A shard with newer grants rejects a reader who has lost the role. If the role has a scope, which only the
-//! gateway can apply, the read is retried until the gateway has caught up.
+//! gateway can apply, the read is retried until the gateway has caught up. If the reader's own grants have changed since
+//! the gateway's check, the read fails with a retryable error, so that the client's retry is checked against the new ones.
 //!
 //! The log entry that changes a customer record has no caller, so the gateway precedes it with a read that is checked
 //! in the same way ([`ShardRouter::check_change_against_grants`]).
@@ -14,7 +15,7 @@ use super::ShardRouter;
 use crate::error::ServeError;
 use crate::peer_request::{CallerContext, PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
-use fen_access::{EnforcementMode, Operation, Permission, Principal, ShardGrants};
+use fen_access::{Operation, Permission, Principal, ShardGrants};
 use fen_book::Behaviour;
 use fen_raft::GroupId;
 use std::sync::Arc;
@@ -95,23 +96,32 @@ impl AuthorisedRead {
 }
 
 impl ShardRouter {
-    /// Returns the client's read that a request of the current task is part of, if shards must check it.
-    pub(super) fn authorised_read(&self, request: &PeerRequest) -> Option<AuthorisedRead> {
+    /// Returns the client's read that a request of the current task is part of, if shards must check it. Returns `Busy`
+    /// if the reader's grants have changed since they were authorised.
+    pub(super) fn authorised_read(
+        &self,
+        request: &PeerRequest,
+    ) -> Result<Option<AuthorisedRead>, ServeError> {
         if !can_return_customer_data(request) {
-            return None;
+            return Ok(None);
         }
-        let caller = Caller::current().filter(|caller| !caller.has_second_user_approval)?;
-        let operation = caller.lock_audit_details().operation?;
+        let Some(caller) = Caller::current().filter(|caller| !caller.has_second_user_approval) else {
+            return Ok(None);
+        };
+        let Some(operation) = caller.lock_audit_details().operation else { return Ok(None) };
         let directory = self.directory();
-        let is_checked = directory.access_control.enforcement_mode() == EnforcementMode::Enforced
+        let access = &directory.access_control;
+        let is_checked = access.are_grants_enforced()
             && Behaviour::new(directory.behaviour_version).authorises_reads_on_shards()
             && is_checked_by_shard(operation, request);
-        let principal = caller.principal.clone().filter(|_| is_checked)?;
-        Some(AuthorisedRead {
-            principal,
-            operation,
-            grants_version: directory.access_control.grants_version(),
-        })
+        let Some(principal) = caller.principal.clone().filter(|_| is_checked) else { return Ok(None) };
+        // The gateway's check holds for the current version only if the reader's grants are the same in both.
+        if let Some(checked) = caller.logged_identity()
+            && access.have_permissions_changed_since(&principal, checked.grants_version())
+        {
+            return Err(ServeError::Busy);
+        }
+        Ok(Some(AuthorisedRead { principal, operation, grants_version: access.grants_version() }))
     }
 
     /// Checks the current caller against a shard's latest grants before they change its customer records. This
