@@ -20,6 +20,7 @@ mod request_merging;
 mod shard_split;
 mod sharding;
 mod sources;
+mod stale_directory;
 mod stale_disks;
 mod standby_site;
 mod test_cluster;

@@ -7,12 +7,7 @@ use crate::test_cluster;
 
 use bytes::Bytes;
 use fen_api::{Client, ClientOptions};
-use fen_book::home::{SLOTS, Slots};
-use fen_book::reversal::reversal_id_after_rejections;
-use fen_book::{
-    Account, AccountId, Code, CreateTransferStatus, LimitChange, QueryFilter, Transfer, TransferFlags,
-    TransferId,
-};
+use fen_book::CreateTransferStatus;
 use fen_cluster::NodeResourceLimits;
 use fen_cluster::directory::{Directory, DirectoryChange};
 use fen_cluster::entry_batch::PackedCommand;
@@ -24,14 +19,14 @@ use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use test_cluster::{BANK, CLIENT_OPTIONS, CNY, TestCluster, customer, pay, post};
+use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
 
 const TIMEOUT: Duration = Duration::from_mins(3);
 const CUSTOMERS: u64 = 16;
 
-fn router(test_cluster: &TestCluster, index: usize) -> &ShardRouter {
+pub(crate) fn router(test_cluster: &TestCluster, index: usize) -> &ShardRouter {
     &test_cluster.nodes[index].as_ref().unwrap().context().shard_router
 }
 
@@ -45,7 +40,10 @@ async fn await_replica(router: &ShardRouter, shard: u32, predicate: impl Fn(&Gro
     tokio::time::timeout(TIMEOUT, reached).await.expect("the replica reaches the expected status");
 }
 
-async fn await_directory(router: &ShardRouter, predicate: impl Fn(&Directory) -> bool) -> Arc<Directory> {
+pub(crate) async fn await_directory(
+    router: &ShardRouter,
+    predicate: impl Fn(&Directory) -> bool,
+) -> Arc<Directory> {
     assert!(router.wait_for_directory(predicate, Instant::now() + TIMEOUT).await, "{:?}", router.directory());
     router.directory()
 }
@@ -188,62 +186,4 @@ async fn removed_node_rejects_ledger_calls_and_clients_fail_over() {
     let client = Client::new(&endpoints, CLIENT_OPTIONS).unwrap();
     assert_eq!(post(&client, pay(1, BANK, customer(1), 100)).await, CreateTransferStatus::Created);
     assert_eq!(test_cluster.balance(customer(1)).await, 100);
-}
-
-/// The parent completes a split that the directory does not record, so every gateway is like one that has missed it.
-#[tokio::test(flavor = "multi_thread")]
-async fn bank_wide_requests_fail_instead_of_omitting_a_shard_that_the_gateway_has_missed() {
-    let test_cluster = TestCluster::bootstrap(1, None).await;
-    let accounts: Vec<_> = (1..=CUSTOMERS).map(customer).chain([BANK]).collect();
-    test_cluster.open_accounts(&accounts).await;
-    let (mut kept, mut moved) = (Slots::NONE, Slots::NONE);
-    for slot in 0..SLOTS / 2 {
-        kept.add(slot);
-        moved.add(slot + SLOTS / 2);
-    }
-    let staying = (1..=CUSTOMERS).map(customer).find(|id| kept.contains_account(*id)).unwrap();
-    assert_eq!(post(&test_cluster.client, pay(1, BANK, staying, 100)).await, CreateTransferStatus::Created);
-    for index in 0..3 {
-        await_directory(router(&test_cluster, index), |directory| directory.behaviour_version >= 6).await;
-    }
-    for kind in [kind::SPLIT_RELEASE_SLOTS_KIND, kind::SPLIT_STOP_SERVING_KIND, kind::SPLIT_RESUME_KIND] {
-        let body = Bytes::copy_from_slice(SplitCommand::new(2, kept, moved).as_bytes());
-        let command = PeerRequest::SubmitCommand(PackedCommand { kind, body });
-        router(&test_cluster, 0)
-            .request_from_leader(GroupId(1), &command, Instant::now() + TIMEOUT)
-            .await
-            .unwrap();
-    }
-
-    // These requests can never succeed, so the timeout only limits the retries.
-    let addresses = vec![test_cluster.configs[0].client_address.to_string()];
-    let client = Client::new(&addresses, CLIENT_OPTIONS.with_timeout(Duration::from_secs(1))).unwrap();
-    client.portfolio().await.unwrap_err();
-    client.trial_balance().await.unwrap_err();
-    client.query_accounts(&QueryFilter { limit: 100, ..QueryFilter::default() }).await.unwrap_err();
-    client.lookup_accounts(&[BANK]).await.unwrap_err();
-    client.lookup_transfers(&[TransferId::new(2)]).await.unwrap_err();
-    let id = AccountId::new(BANK.get() + 1);
-    client
-        .create_accounts(&[Account { id, ledger: CNY, code: Code::new(1), ..Account::default() }])
-        .await
-        .unwrap_err();
-
-    // The parent alone would accept these commands, or reject them permanently.
-    client.set_limits(&[LimitChange { account_id: BANK, limit: 5.into() }]).await.unwrap_err();
-    let reversal_id = reversal_id_after_rejections(TransferId::new(1), 0);
-    let reversal = Transfer { user_data_128: 1, ..pay(reversal_id.get(), staying, BANK, 100) };
-    client.create_transfers(&[reversal]).await.unwrap_err();
-    let void = Transfer {
-        id: TransferId::new(3),
-        pending_id: TransferId::new(4),
-        flags: TransferFlags::VOID_PENDING_TRANSFER,
-        ..Transfer::default()
-    };
-    client.create_transfers(&[void]).await.unwrap_err();
-
-    // Requests that the parent can complete alone are unaffected.
-    assert_eq!(post(&test_cluster.client, pay(2, BANK, staying, 100)).await, CreateTransferStatus::Created);
-    assert_eq!(test_cluster.balance(staying).await, 200);
-    assert!(test_cluster.client.lookup_transfers(&[TransferId::new(1)]).await.unwrap()[0].is_some());
 }
