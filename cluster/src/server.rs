@@ -17,7 +17,7 @@ use crate::error::{FatalError, NodeError};
 use crate::gateway::listener::GatewayListener;
 use crate::gateway::{CallContext, Gateway};
 use crate::node::access::NodeAccess;
-use crate::node::backup::is_partially_restored;
+use crate::node::backup::{is_partially_restored, read_restore_origin};
 use crate::node::health::{HealthProbeState, HostResources};
 use crate::node::identity::DataDirectoryIdentity;
 use crate::node::log_archive::LogArchiver;
@@ -103,6 +103,7 @@ impl Node {
         ));
         let peer_versions = HandshakeContext::new(environment.supported_versions)
             .with_identity(records.incarnation())
+            .with_restore_origin(read_restore_origin(&*environment.disk)?)
             .with_disk_history(records.clone());
         let peer_connections =
             LinkPool::with_transport(environment.peer_transport.clone(), cluster, node_id, security.clone())

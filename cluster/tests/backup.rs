@@ -399,6 +399,74 @@ async fn restore_that_fails_on_a_later_node_can_be_run_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn node_restored_from_another_backup_is_rejected_until_it_is_restored_again() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let directory = tempfile::tempdir().unwrap();
+    let (client, ignore_progress) = (&test_cluster.client, |_progress: BackupProgress| {});
+    let (earlier, _) = backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap();
+    client.create_transfers(&[pay(1, BANK, customer(1), 1)]).await.unwrap();
+    let (later, _) = backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap();
+    let restore_node = |configs: &[Config], node: u64, name: &str| {
+        backup::restore(directory.path(), Some(name), configs, Some(node), &ignore_progress).unwrap();
+    };
+    let prepare = |configs: &mut [Config]| {
+        for config in configs.iter_mut() {
+            config.cluster_id = "feed".to_owned();
+        }
+        for (node, name) in [(1, &later), (2, &later), (3, &earlier)] {
+            restore_node(configs, node, name);
+        }
+    };
+    let mut restored = TestCluster::start_uninitialised(Vec::new(), None, &limits(), prepare).await;
+    let address = [restored.configs[2].client_address.to_string()];
+    let third_node = Client::new(&address, fen_api::ClientOptions::default()).unwrap();
+    let rejection = async {
+        loop {
+            if let Some(reason) = third_node.health().await.ok().and_then(|mut health| health.refusals.pop())
+            {
+                return reason;
+            }
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    let reason = tokio::time::timeout(Duration::from_mins(1), rejection).await.expect("node 3 is rejected");
+    assert!(reason.contains(&earlier) && reason.contains(&later), "{reason}");
+
+    restored.stop(2).await;
+    std::fs::remove_dir_all(&restored.configs[2].data_dir).unwrap();
+    restore_node(&restored.configs, 3, &later);
+    restored.start(2).await;
+    assert_consistent(&restored.client).await;
+    assert!(restored.client.lookup_transfers(&[pay(1, BANK, customer(1), 1).id]).await.unwrap()[0].is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_requires_the_key_if_the_latest_backup_is_corrupt() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let directory = tempfile::tempdir().unwrap();
+    let take = async |key: Option<&str>| {
+        let keys = key.map(|key| backup::Keys::read(&key.repeat(32)).unwrap());
+        let backups = backup::BackupDirectory::from(directory.path()).with_encryption_keys(keys);
+        backup::take_backup(&test_cluster.client, backups, false, &|_progress| {}).await
+    };
+    for is_manifest_corrupt in [false, true] {
+        let mut path = directory.path().join(take(Some("5a")).await.unwrap().0);
+        if !is_manifest_corrupt {
+            let manifest: serde_json::Value = serde_json::from_slice(&std::fs::read(&path).unwrap()).unwrap();
+            path = directory.path().join("contents").join(manifest["directory"].as_str().unwrap());
+        }
+        std::fs::write(path, "").unwrap();
+        let error = take(None).await.unwrap_err().to_string();
+        assert!(error.contains("specify the key with --key"), "{error}");
+        let error = take(Some("6b")).await.unwrap_err().to_string();
+        assert!(error.contains("with a different key"), "{error}");
+    }
+    take(Some("5a")).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn backup_does_not_reuse_a_file_that_is_known_to_be_corrupt() {
     let test_cluster = TestCluster::bootstrap(1, None).await;
     test_cluster.open_accounts(&[BANK, customer(1)]).await;

@@ -100,6 +100,8 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     // The node that responds at its own address is authoritative for its start id, so skip that check.
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
     admission.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
+    let origin_check = peer_versions.check_restore_origin((hello.from, reply.from), &body[HELLO_BYTES..]);
+    origin_check.map_err(|error| NetError::SecurityCheckFailed(error.reason()))?;
     let disk_check =
         peer_versions.check_for_stale_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
     disk_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
@@ -124,6 +126,7 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
             peer_versions.negotiate_protocol(hello.supported_versions)?;
             let hello = validate_hello(hello, local, certificate)?;
             peer_versions.admit(hello.from, Incarnation::decode(&bytes[HELLO_BYTES..]))?;
+            peer_versions.check_restore_origin((local.1, hello.from), &bytes[HELLO_BYTES..])?;
             peer_versions.check_for_stale_disks((local.1, hello.from), &bytes[HELLO_BYTES..], false)?;
             Ok(hello)
         })

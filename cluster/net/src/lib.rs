@@ -29,6 +29,7 @@ mod links;
 mod listener;
 mod log_limiter;
 mod release;
+mod restore_origin;
 mod security;
 mod stale_disk;
 mod transport;

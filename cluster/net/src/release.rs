@@ -29,7 +29,8 @@
 //! that the active version does not support.
 
 use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection};
-use crate::stale_disk::{DiskHistory, LocalDisk, StaleDiskError, StaleDiskSide};
+use crate::restore_origin::RestoreOrigin;
+use crate::stale_disk::{DiskHistory, LocalDisk, StaleDiskError, StaleDiskSide, bytes_after_disk_state};
 use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -69,6 +70,7 @@ pub struct HandshakeContext {
     active_behaviour_version: Arc<AtomicU16>,
     local_incarnation: Incarnation,
     local_disk_state: LocalDisk,
+    restore_origin: RestoreOrigin,
     known_peers: Arc<Mutex<KnownPeers>>,
 }
 
@@ -87,6 +89,7 @@ impl HandshakeContext {
             active_behaviour_version: Arc::new(AtomicU16::new(INITIAL_BEHAVIOUR)),
             local_incarnation,
             local_disk_state,
+            restore_origin: RestoreOrigin::default(),
             known_peers,
         }
     }
@@ -101,6 +104,13 @@ impl HandshakeContext {
     #[must_use]
     pub fn with_disk_history(self, history: Arc<dyn DiskHistory>) -> Self {
         Self { local_disk_state: LocalDisk::new(history), ..self }
+    }
+
+    /// Sets the description of what this node was restored from, which is empty if it was not restored. Nodes with
+    /// different descriptions reject each other.
+    #[must_use]
+    pub fn with_restore_origin(self, description: String) -> Self {
+        Self { restore_origin: RestoreOrigin::new(description), ..self }
     }
 
     /// Returns this node's identity.
@@ -122,9 +132,19 @@ impl HandshakeContext {
         self.local_disk_state.start_raft_participation()
     }
 
-    /// Encodes the trailer of a hello to the given peer: this node's incarnation and disk state.
+    /// Encodes the trailer of a hello to the given peer: this node's incarnation, disk state and restore origin.
     pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
-        [&self.local_incarnation.encode()[..], &self.local_disk_state.hello_trailer(to)].concat()
+        let incarnation = self.local_incarnation.encode().to_vec();
+        [incarnation, self.local_disk_state.hello_trailer(to), self.restore_origin.encode()].concat()
+    }
+
+    /// Uses the trailer of a peer's hello to check that this node and the peer were not restored differently.
+    pub(crate) fn check_restore_origin(
+        &self,
+        nodes: (NodeId, NodeId),
+        trailer: &[u8],
+    ) -> Result<(), NetError> {
+        self.restore_origin.check_peer(nodes, bytes_after_disk_state(trailer))
     }
 
     /// Uses the trailer of a peer's hello to check that neither node runs on a stale disk. A peer that has
@@ -154,6 +174,10 @@ impl HandshakeContext {
 
     /// Converts a peer's rejection of this node's hello into an error, and records any stale disk that it reports.
     pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
+        // A node that reports a rejection is not ready, so one wrongly restored peer would take the others out of service.
+        if self.restore_origin.record_rejection(nodes.1, reason) && !self.restore_origin.is_in_minority() {
+            return NetError::SecurityCheckFailed(reason.to_owned());
+        }
         match self.local_disk_state.parse_rejection(nodes, reason) {
             // The rejection is not specific to this node: the peer would reject any node.
             Some(StaleDiskSide::Peer(error)) => {

@@ -192,7 +192,9 @@ impl LocalDisk {
 
     /// Encodes the data that follows [`Incarnation`] in a hello to this peer.
     pub(crate) fn hello_trailer(&self, to: NodeId) -> Vec<u8> {
-        let Some(history) = &self.start_and_log_history else { return Vec::new() };
+        let Some(history) = &self.start_and_log_history else {
+            return DiskStateHelloTrailer::default().encode();
+        };
         let is_disk_stale = self.stale_reason.borrow().is_some();
         let stale_before_participating =
             is_disk_stale && !self.has_participated_in_raft.load(Ordering::SeqCst);
@@ -298,6 +300,12 @@ impl LocalDisk {
         }
         reports_stale_disk(reason, peer).then(|| StaleDiskSide::Peer(error()))
     }
+}
+
+/// Returns the bytes of a hello's trailer that follow the [`Incarnation`] and the disk state.
+pub(crate) fn bytes_after_disk_state(trailer: &[u8]) -> &[u8] {
+    let disk = trailer.get(Incarnation::ENCODED_BYTES..).unwrap_or_default();
+    disk.get(DiskStateHelloTrailer::decode(disk).encode().len()..).unwrap_or_default()
 }
 
 /// The sender's disk state and its observations of the recipient's disk, which follow [`Incarnation`] in a hello.

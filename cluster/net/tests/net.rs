@@ -116,6 +116,45 @@ async fn wrong_cluster_node_or_name_is_rejected() {
 }
 
 #[tokio::test]
+async fn nodes_that_were_restored_differently_reject_each_other() {
+    let restored_from = |origin: &str| HandshakeContext::default().with_restore_origin(origin.to_owned());
+    let serve = async |context: HandshakeContext| {
+        let address = "127.0.0.1:0".parse().unwrap();
+        let listener =
+            PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plaintext).await.unwrap();
+        listener.with_handshake_context(context).serve(Arc::new(ReverseEchoServer)).unwrap()
+    };
+    let connects = async |node: u64, context: &HandshakeContext, server: &ListenerHandle| {
+        let links = LinkPool::new(CLUSTER, NodeId(node), SecurityMode::Plaintext)
+            .with_handshake_context(context.clone());
+        let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Control);
+        link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok()
+    };
+    let (restored, joined) = (serve(restored_from("a.json")).await, serve(restored_from("")).await);
+    assert!(connects(4, &restored_from(""), &restored).await);
+    assert!(connects(2, &restored_from("a.json"), &joined).await);
+
+    let other = restored_from("b.json");
+    assert!(!connects(3, &other, &restored).await);
+    let (_, reason) = other.rejections_by_peers().remove(0);
+    assert!(reason.contains("node 1 from a.json; node 3 from b.json"), "{reason}");
+    assert!(reason.contains("empty its data directory"), "{reason}");
+
+    // A node without an origin must not relay the log to a node that differs from most of its peers.
+    assert!(!connects(3, &other, &joined).await);
+    assert!(!connects(4, &restored_from(""), &restored).await);
+    assert!(connects(2, &restored_from("a.json"), &restored).await);
+    assert!(connects(4, &restored_from(""), &restored).await);
+    assert!(connects(3, &restored_from("a.json"), &restored).await, "node 3 was restored again");
+
+    // A node that agrees with another peer does not report itself as rejected.
+    let majority = restored_from("a.json");
+    assert!(connects(2, &restored_from("a.json"), &serve(majority.clone()).await).await);
+    assert!(!connects(3, &majority, &serve(restored_from("b.json")).await).await);
+    assert!(majority.rejections_by_peers().is_empty());
+}
+
+#[tokio::test]
 async fn malformed_input_closes_only_its_connection() {
     let server = start_echo_server(SecurityMode::Plaintext).await;
     for garbage in [&b"GET / HTTP/1.1\r\n\r\n................"[..], &[0; 64], b"FEN1"] {

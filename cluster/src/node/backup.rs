@@ -33,6 +33,7 @@ pub use fen_encryption::Keys;
 use fen_encryption::keys;
 pub use fetch::{BackupOutcome, SnapshotSource, take_and_verify_backup, take_backup};
 pub use point_in_time::{InvalidTimestamp, RestorePoint, are_other_groups_archived};
+pub(crate) use restore::read_restore_origin;
 pub use restore::{
     RestoreOutcome, is_partially_restored, restore, restore_standby, restore_to_point_in_time,
 };
@@ -231,20 +232,46 @@ impl BackupDirectory {
     /// because backups share files.
     fn reject_mixed_encryption(&self) -> Result<(), BackupError> {
         let Some(last) = self.list_backups()?.pop() else { return Ok(()) };
-        let Ok(manifest) = self.read_manifest(&last) else { return Ok(()) };
-        let path = self.contents_list_path(&manifest.cluster_directory_hash);
-        if !self.storage.read(&path).is_ok_and(|bytes| keys::has_encryption_header(&bytes)) {
+        let directory_hash = self.read_manifest(&last).ok().map(|manifest| manifest.cluster_directory_hash);
+        let lacks_key = match directory_hash {
+            Some(hash) if self.read_by_hash(&hash).is_ok() => false,
+            Some(hash) if self.is_encrypted(&self.contents_list_path(&hash)).unwrap_or(false) => true,
+            Some(_) | None => self.lacks_key_for_contents_lists()?,
+        };
+        if !lacks_key {
             return Ok(());
         }
-        let reason = match &self.encryption_keys {
-            None => "its backups are encrypted: specify the key with --key",
-            Some(_) if self.read(&path).is_err() => {
-                "its backups are encrypted with a different key: put the new key on the first line \
-                 of the key file and keep the old one below it, or specify another directory"
-            }
-            Some(_) => return Ok(()),
+        let reason = if self.encryption_keys.is_some() {
+            "its backups are encrypted with a different key: put the new key on the first line \
+             of the key file and keep the old one below it, or specify another directory"
+        } else {
+            "its backups are encrypted: specify the key with --key"
         };
         Err(BackupError::InvalidRequest(format!("{}: {reason}", self.path.display())))
+    }
+
+    fn is_encrypted(&self, path: &Path) -> io::Result<bool> {
+        self.storage.read(path).map(|bytes| keys::has_encryption_header(&bytes))
+    }
+
+    /// Returns whether `contents` has encrypted files and the keys decrypt none of them. Returns an error if the
+    /// answer depends on a file that cannot be read.
+    fn lacks_key_for_contents_lists(&self) -> Result<bool, BackupError> {
+        let directory = self.path.join("contents");
+        let names = match self.storage.list_names(&directory) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
+            listed => listed.map_err(file_error(&directory))?,
+        };
+        let mut lacks_key = Ok(false);
+        for path in names.iter().map(|name| directory.join(name)) {
+            match self.is_encrypted(&path) {
+                Ok(true) if self.read(&path).is_ok() => return Ok(false),
+                Ok(true) => lacks_key = Ok(true),
+                Err(error) if matches!(lacks_key, Ok(false)) => lacks_key = Err(file_error(&path)(error)),
+                Ok(false) | Err(_) => {}
+            }
+        }
+        lacks_key
     }
 
     fn contents_list_path(&self, hash: &str) -> PathBuf {
@@ -320,7 +347,7 @@ impl BackupDirectory {
 
     /// Lists the existing backups, oldest first.
     fn list_backups(&self) -> Result<Vec<String>, BackupError> {
-        let mut names = self.storage.list_root_names().map_err(file_error(&self.path))?;
+        let mut names = self.storage.list_names(&self.path).map_err(file_error(&self.path))?;
         names.retain(|name| Path::new(name).extension().is_some_and(|extension| extension == "json"));
         names.sort();
         Ok(names)

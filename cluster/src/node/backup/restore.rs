@@ -7,12 +7,13 @@
 //! **Invariants.** A directory that contains a node's data is never overwritten. A partially restored
 //! directory is reported when a node is started on it, and can be restored into again, from any backup: the
 //! earlier attempt's shards are discarded. The directories of one command all count as partially restored until
-//! the last one is written. Every page and segment is verified against its hash.
+//! the last one is written. Every page and segment is verified against its hash. Each directory records what was
+//! restored into it, and nodes whose records differ reject each other (`fen_net`'s `restore_origin.rs`).
 
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
 use super::{
     BackupDirectory, BackupError, BackupProgress, Manifest, ProgressCallback, file_error,
-    raft_members_from_configs, rejection_error,
+    raft_members_from_configs, rejection_error, sha256_hex,
 };
 use crate::config::Config;
 use crate::directory::{DirectoryBackup, NodeEntry, Standby};
@@ -30,12 +31,15 @@ use fen_store::disk::{Disk, RealDisk};
 use fen_store::segment::file_name;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
+use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
 use std::{fs, io};
 
 /// Marker file that exists in a node's data directory while a restore is in progress.
 const RESTORE_MARKER_FILE: &str = "RESTORING";
+/// The file in a node's data directory that describes what was restored into it.
+const RESTORE_ORIGIN_FILE: &str = "RESTORED_FROM";
 
 /// The result of a restore.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -53,6 +57,40 @@ pub struct RestoreOutcome {
 /// Returns whether a node's data directory contains an incomplete restore.
 pub fn is_partially_restored(disk: &dyn Disk) -> bool {
     disk.open(Path::new(RESTORE_MARKER_FILE)).is_ok()
+}
+
+/// Returns the description of what was restored into a data directory. It is empty if the node was not restored, or
+/// was restored by a release up to 0.3.0.
+pub(crate) fn read_restore_origin(disk: &dyn Disk) -> io::Result<String> {
+    let file = match disk.open(Path::new(RESTORE_ORIGIN_FILE)) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(String::new()),
+        opened => opened?,
+    };
+    let mut bytes = vec![0; usize::try_from(file.size()?).map_err(io::Error::other)?];
+    file.read_at(&mut bytes, 0)?;
+    Ok(String::from_utf8_lossy(&bytes).trim_end().to_owned())
+}
+
+/// Describes the inputs that determine the restored state. A backup's name contains the hash of its manifest. Paths
+/// are omitted, because they can differ between machines. Nodes compare this text, so its format must not change.
+fn describe_restore_origin(
+    backup_name: &str,
+    target: Option<&RestorePoint>,
+    standby_site: Option<&str>,
+    nodes: &BTreeMap<u64, NodeEntry>,
+) -> String {
+    let name = BackupDirectory::name(Path::new(backup_name));
+    let until = target.map_or_else(String::new, |target| {
+        let time = jiff::Timestamp::from_nanosecond(i128::from(target.target_time_ns)).unwrap_or_default();
+        format!(" until {time}")
+    });
+    let standby = standby_site.map_or_else(String::new, |site| format!(" as standby {site}"));
+    let nodes: Vec<String> = nodes
+        .iter()
+        .map(|(id, node)| format!("{id} {} {}", node.peer_address, node.client_address))
+        .collect();
+    let nodes_hash = sha256_hex(nodes.join("\n").as_bytes());
+    format!("backup {name}{until}{standby} (hash of node ids and addresses: {})", &nodes_hash[..16])
 }
 
 /// Restores the data of all nodes, or of `only` one. `configs` must list every node of the new cluster.
@@ -137,6 +175,7 @@ fn restore_all_nodes(
         .map(|standby_source| initial_standby_state(backup_dir, &manifest, standby_source))
         .transpose()?;
     let nodes = validate_new_cluster_nodes(node_configs, &manifest)?;
+    let origin = describe_restore_origin(&backup_name, target, standby_source.map(|(site, _)| site), &nodes);
     let selected: Vec<&Config> =
         node_configs.iter().filter(|config| only.is_none_or(|only| only == config.node_id)).collect();
     if selected.is_empty() {
@@ -175,7 +214,7 @@ fn restore_all_nodes(
     let disks: Vec<Arc<dyn Disk>> =
         selected.iter().map(|config| open_unused_data_directory(config)).collect::<Result<_, _>>()?;
     for (config, disk) in selected.iter().zip(&disks) {
-        begin_restore(&**disk, &config.data_dir).map_err(file_error(&config.data_dir))?;
+        begin_restore(&**disk, &config.data_dir, &origin).map_err(file_error(&config.data_dir))?;
     }
     for (config, disk) in selected.iter().zip(&disks) {
         job.restore_node(config, disk, &directory, &contents)?;
@@ -215,10 +254,14 @@ fn open_unused_data_directory(config: &Config) -> Result<Arc<dyn Disk>, BackupEr
 
 /// Marks a data directory as partially restored, and removes the shards of an earlier attempt. That attempt may have
 /// used another backup or target time, and a journal would take its segments for part of the restored history.
-fn begin_restore(disk: &dyn Disk, data: &Path) -> io::Result<()> {
+/// Also records the `origin` of this attempt.
+fn begin_restore(disk: &dyn Disk, data: &Path, origin: &str) -> io::Result<()> {
     if !is_partially_restored(disk) {
         disk.create(Path::new(RESTORE_MARKER_FILE))?.sync()?;
     }
+    let mut origin_file = fs::File::create(data.join(RESTORE_ORIGIN_FILE))?;
+    writeln!(origin_file, "{origin}")?;
+    origin_file.sync_all()?;
     match fs::remove_dir_all(data.join("shards")) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         Ok(()) | Err(_) => disk.sync_dir(Path::new("")),

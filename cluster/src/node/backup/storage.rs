@@ -2,6 +2,7 @@
 
 use super::{BackupError, file_error, rejection_error};
 use fen_objects::Bucket;
+use fen_store::disk::RealDisk;
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write as _};
 use std::path::{Path, PathBuf};
@@ -42,7 +43,7 @@ impl BackupStorage {
     pub(super) fn prepare_for_writing(&self, is_encrypted: bool) -> Result<(), BackupError> {
         if self.bucket.is_none() {
             fen_objects::reject_mounted_bucket(&self.root).map_err(rejection_error)?;
-            return fs::create_dir_all(&self.root).map_err(file_error(&self.root));
+            return RealDisk::create_dir_durably(&self.root).map_err(file_error(&self.root));
         }
         if is_encrypted {
             return Ok(());
@@ -84,12 +85,12 @@ impl BackupStorage {
         }
     }
 
-    /// Returns the names at the top of the directory.
-    pub(super) fn list_root_names(&self) -> io::Result<Vec<String>> {
-        if let Some((bucket, key)) = self.bucket_and_path(&self.root)? {
+    /// Returns the names in the backup directory or one of its subdirectories.
+    pub(super) fn list_names(&self, directory: &Path) -> io::Result<Vec<String>> {
+        if let Some((bucket, key)) = self.bucket_and_path(directory)? {
             return bucket.list(key);
         }
-        fs::read_dir(&self.root)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+        fs::read_dir(directory)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
     }
 
     pub(super) fn remove(&self, path: &Path) -> io::Result<()> {
@@ -102,7 +103,7 @@ impl BackupStorage {
             return bucket.put(key, bytes).map_err(file_error(path));
         }
         let directory = path.parent().unwrap_or(Path::new("."));
-        fs::create_dir_all(directory).map_err(file_error(directory))?;
+        RealDisk::create_dir_durably(directory).map_err(file_error(directory))?;
         let (mut file, temporary_path) = create_temporary_file(path).map_err(file_error(path))?;
         let renamed = file
             .write_all(bytes)

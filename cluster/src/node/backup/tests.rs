@@ -95,5 +95,5 @@ fn concurrent_writers_of_one_file_never_expose_a_partial_file() {
             });
         }
     });
-    assert_eq!(storage.list_root_names().unwrap(), ["file"]);
+    assert_eq!(storage.list_names(directory.path()).unwrap(), ["file"]);
 }

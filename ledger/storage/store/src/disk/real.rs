@@ -88,7 +88,7 @@ impl RealDisk {
     pub fn open(directory: &Path) -> Result<Self, OpenError> {
         let error = |source| OpenError::from_io(directory, source);
         // No other user may read the ledger. An existing directory keeps its permissions.
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory).map_err(error)?;
+        create_and_sync_dirs(directory, 0o700).map_err(error)?;
         let mut lock = fs::OpenOptions::new()
             .read(true)
             .write(true)
@@ -118,6 +118,14 @@ impl RealDisk {
     /// are opened read-only.
     pub fn for_shared_directory(directory: &Path) -> Self {
         Self { root: directory.to_owned(), lock: None }
+    }
+
+    /// Creates a directory and its missing parents so that they survive a power loss. Succeeds if it exists.
+    ///
+    /// # Errors
+    /// Returns an error if a directory cannot be created or synced.
+    pub fn create_dir_durably(path: &Path) -> io::Result<()> {
+        create_and_sync_dirs(path, 0o777)
     }
 
     /// Returns the id of the process that last opened a directory, whether or not it still holds the lock.
@@ -166,7 +174,7 @@ impl Disk for RealDisk {
             let reason = "it does not exist: mount it or create it";
             return Err(io::Error::new(io::ErrorKind::NotFound, reason));
         }
-        fs::create_dir_all(self.resolve_path(path))
+        Self::create_dir_durably(&self.resolve_path(path))
     }
 
     fn list(&self, directory: &Path) -> io::Result<Vec<String>> {
@@ -192,6 +200,15 @@ impl Disk for RealDisk {
     fn sync_dir(&self, directory: &Path) -> io::Result<()> {
         fs::File::open(self.resolve_path(directory))?.sync_all()
     }
+}
+
+/// Creates a directory and its missing parents with these permissions, and syncs the parent of each new one.
+fn create_and_sync_dirs(path: &Path, mode: u32) -> io::Result<()> {
+    // The last ancestor of a relative path is empty, which cannot be opened.
+    let path = Path::new(".").join(path);
+    let missing_count = path.ancestors().take_while(|ancestor| !ancestor.exists()).count();
+    fs::DirBuilder::new().recursive(true).mode(mode).create(&path)?;
+    path.ancestors().skip(1).take(missing_count).try_for_each(|parent| fs::File::open(parent)?.sync_all())
 }
 
 struct RealFile {
