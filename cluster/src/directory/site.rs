@@ -33,6 +33,7 @@ const PROMOTION_REQUEST_TTL_MS: u64 = 3_600_000;
 
 /// A standby site, which replicates a primary site.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "each is a stored, independent fact")]
 pub struct Standby {
     /// This site's name.
     #[serde(rename = "site")]
@@ -71,6 +72,9 @@ pub struct Standby {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "accepts_data_loss")]
     pub(crate) is_data_loss_approved: bool,
+    /// Whether the primary kept writing long after the fence. Its silence then does not show that it is down.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_primary_missed_fence: bool,
 }
 
 impl Standby {
@@ -93,6 +97,7 @@ impl Standby {
             promotion_started_at: None,
             request_accepts_data_loss: false,
             is_data_loss_approved: false,
+            has_primary_missed_fence: false,
         }
     }
 
@@ -221,6 +226,8 @@ pub enum SiteChange {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         accept_data_loss: bool,
     },
+    /// The primary kept writing long after the fence, without confirming it. Requires behaviour version 6.
+    PrimaryMissedFence,
     /// Fixes the cut at which all shards stop following. Requires behaviour version 6.
     EndReplication {
         /// The cut, which must be the standby's current position. See [`Standby`].
@@ -299,6 +306,10 @@ impl Directory {
             }
             SiteChange::Promote { by, at, accept_data_loss } => {
                 self.promote_standby(by, at, accept_data_loss)
+            }
+            SiteChange::PrimaryMissedFence => {
+                self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?.has_primary_missed_fence = true;
+                Ok(())
             }
             SiteChange::TakenOver {
                 change_feed_resume_cursor,

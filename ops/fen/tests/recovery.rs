@@ -375,6 +375,12 @@ async fn a_standby_does_not_take_over_from_a_primary_that_keeps_writing() {
     let rejection = sites.while_copying_archive(|| sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND));
     assert!(rejection.contains("still running"), "{rejection}");
 
+    // With the link down, a restarted standby sees no activity of the primary.
+    sites.nodes.kill(STANDBY_NODE);
+    sites.nodes.start(STANDBY_NODE);
+    let rejection = sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND);
+    assert!(rejection.contains("still running"), "{rejection}");
+
     sites.pay(2);
     let takeover = sites.while_copying_archive(|| {
         sites.succeed(

@@ -32,6 +32,8 @@ pub(super) struct PrimaryStateEvidence<'a> {
     pub(super) replication_blocked_reason: Option<&'a str>,
     /// Whether a started round is incomplete and the archive cannot supply its entries.
     pub(super) is_started_round_lost: bool,
+    /// Whether the cluster directory records that the primary kept writing long after the fence.
+    pub(super) is_missed_fence_recorded: bool,
     /// The primary's `every_seconds`.
     pub(super) archive_interval: Option<Duration>,
     /// The time since the fence was written; zero if it was not.
@@ -78,6 +80,14 @@ impl PrimaryStateEvidence<'_> {
             && (accepts_data_loss || self.time_since_primary_activity > self.primary_down_timeout())
     }
 
+    /// Returns whether the primary kept writing long after the fence and has not confirmed it.
+    pub(super) fn has_primary_missed_fence(&self) -> bool {
+        let active_after_fence = self.time_since_fence.saturating_sub(self.time_since_primary_activity);
+        self.primary_stopped_log_time.is_none()
+            && (self.is_missed_fence_recorded
+                || active_after_fence > self.primary_down_timeout().saturating_add(CONFIRMATION_TIMEOUT))
+    }
+
     /// After this long without a write to its archive, the primary is presumed down.
     fn primary_down_timeout(&self) -> Duration {
         self.archive_interval.unwrap_or(ARCHIVE_INTERVAL_DEFAULT).saturating_add(PRIMARY_DOWN_TIMEOUT_MARGIN)
@@ -104,7 +114,7 @@ impl PrimaryStateEvidence<'_> {
         }
         // The primary kept writing long after the fence. This blocks the promotion even if the writes stop later;
         // otherwise a link failure would complete the promotion unattended.
-        if self.time_since_fence.saturating_sub(self.time_since_primary_activity) > timeout {
+        if self.has_primary_missed_fence() {
             let reason = "the primary is still running and has not confirmed the fence, so both sites would accept payments";
             return PromotionDecision::BlockedByDataLoss(reason.to_owned());
         }
@@ -177,6 +187,7 @@ mod tests {
             PrimaryStateEvidence { time_since_primary_activity: Duration::from_mins(10), ..long },
             PrimaryStateEvidence { newest_archived_log_time: 200 * SECOND_NS, ..long },
             PrimaryStateEvidence { is_started_round_lost: true, ..long },
+            PrimaryStateEvidence { is_missed_fence_recorded: true, ..long },
         ] {
             assert!(matches!(evidence.decide_promotion(false), PromotionDecision::BlockedByDataLoss(_)));
             assert_eq!(evidence.decide_promotion(true), PromotionDecision::TakeOver);

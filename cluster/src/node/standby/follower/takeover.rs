@@ -40,11 +40,19 @@ impl StandbyReplicator {
             primary_stopped_log_time: stopped_at,
             replication_blocked_reason: self.replication_blocked_reason.as_deref(),
             is_started_round_lost: !entered && standby.incomplete_round_log_time().is_some(),
+            is_missed_fence_recorded: standby.has_primary_missed_fence,
             archive_interval: interval,
             time_since_fence: self.fence_attempted_at.map_or(Duration::ZERO, |at| at.elapsed()),
             time_since_primary_activity: self.newest_archived_log_time.1.elapsed(),
             time_since_standby_progress: self.last_progress_at.elapsed(),
         };
+        // The timers restart on the next directory leader, which would take a failed link for a primary that is down.
+        if evidence.has_primary_missed_fence()
+            && !standby.has_primary_missed_fence
+            && directory.records_replication_cut()
+        {
+            self.submit_site_change(SiteChange::PrimaryMissedFence).await?;
+        }
         let decision = evidence.decide_promotion(standby.is_data_loss_approved);
         let is_primary_gone = evidence.should_stop_waiting_for_entries(standby.is_data_loss_approved);
         self.promotion_blocked_reason = None;
