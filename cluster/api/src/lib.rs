@@ -90,7 +90,7 @@ pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_error_code};
 pub use feed::Feed;
 pub use security::{ClientSecurity, ReadFileError};
-pub use sites::{accepts_data_loss, promote_request};
+pub use sites::{accepts_data_loss, is_switchover, promote_request};
 pub use token::{TOKEN_VARIABLE, Token, TokenFileError};
 
 /// Maximum message size in either direction: a full batch of records plus framing.

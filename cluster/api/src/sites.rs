@@ -9,6 +9,8 @@ use tonic::metadata::MetadataValue;
 /// The metadata key that lets a standby site be promoted despite data loss. It is not a field of
 /// [`wire::PromoteStandbyRequest`], because released programs construct that message with a struct literal.
 const ACCEPT_DATA_LOSS_METADATA_KEY: &str = "fen-accept-data-loss";
+/// The metadata key that marks a promotion as a planned switchover.
+const SWITCHOVER_METADATA_KEY: &str = "fen-switchover";
 
 /// Builds the request that promotes the standby `site`, so that it takes over from the site that it follows.
 #[doc(hidden)]
@@ -26,24 +28,40 @@ pub fn accepts_data_loss(request: &Request<wire::PromoteStandbyRequest>) -> bool
     request.metadata().get(ACCEPT_DATA_LOSS_METADATA_KEY).is_some_and(|value| value == "1")
 }
 
+/// Returns whether a request to promote a standby site is part of a planned switchover.
+#[doc(hidden)]
+pub fn is_switchover(request: &Request<wire::PromoteStandbyRequest>) -> bool {
+    request.metadata().get(SWITCHOVER_METADATA_KEY).is_some_and(|value| value == "1")
+}
+
 impl Client {
     /// Promotes the standby site with this name, so that it takes over from the site that it follows. If access grants
     /// are enforced, the call is rejected until a second user requests the same promotion.
     pub fn promote(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote_request(site, false)
+        self.send_promote_request(site, None)
     }
 
     /// Like [`Client::promote`], but the standby takes over even if it has detected that it lacks data: see
     /// `StandbyStatus::data_loss`.
     pub fn promote_accepting_data_loss(&self, site: &str) -> ClientFuture<'_, ()> {
-        self.send_promote_request(site, true)
+        self.send_promote_request(site, Some(ACCEPT_DATA_LOSS_METADATA_KEY))
     }
 
-    fn send_promote_request(&self, site: &str, accept_data_loss: bool) -> ClientFuture<'_, ()> {
+    /// Like [`Client::promote`], but the standby takes over only after the primary has confirmed the fence, so nothing
+    /// is lost. A later [`Client::promote`] turns the promotion into a failover.
+    #[doc(hidden)]
+    pub fn promote_for_switchover(&self, site: &str) -> ClientFuture<'_, ()> {
+        self.send_promote_request(site, Some(SWITCHOVER_METADATA_KEY))
+    }
+
+    fn send_promote_request(&self, site: &str, metadata_key: Option<&'static str>) -> ClientFuture<'_, ()> {
         let site = site.to_owned();
         Box::pin(async move {
             let request = |channel| {
-                let message = promote_request(&site, accept_data_loss);
+                let mut message = promote_request(&site, false);
+                if let Some(key) = metadata_key {
+                    message.metadata_mut().insert(key, MetadataValue::from_static("1"));
+                }
                 async move { new_cluster_client(channel).promote(message).await }
             };
             self.call_with_retry(request).await.map(drop)

@@ -19,6 +19,9 @@
 //! **Maker-checker approval.** If grants are enforced, a standby is promoted when a second user requests it
 //! within [`PROMOTION_REQUEST_TTL_MS`]. This is separate from proposals, because proposals are part of the
 //! grants, which are replicated from the primary.
+//!
+//! **Planned switchover.** A promotion that either user requests as a switchover waits for the primary's confirmation
+//! of the fence, however long the primary is silent. Turning it into a failover needs the approval of both users.
 
 use super::Directory;
 use super::error::ChangeError;
@@ -72,6 +75,12 @@ pub struct Standby {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     #[serde(rename = "accepts_data_loss")]
     pub(crate) is_data_loss_approved: bool,
+    /// Whether the request in `asked` is for a planned switchover.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    is_request_for_switchover: bool,
+    /// Whether the promotion is a planned switchover, which needs the primary's confirmation of the fence.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) is_switchover: bool,
     /// Whether the primary kept writing long after the fence. Its silence then does not show that it is down.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_primary_missed_fence: bool,
@@ -97,13 +106,18 @@ impl Standby {
             promotion_started_at: None,
             request_accepts_data_loss: false,
             is_data_loss_approved: false,
+            is_request_for_switchover: false,
+            is_switchover: false,
             has_primary_missed_fence: false,
         }
     }
 
-    /// Whether a promotion is approved; with `accept_data_loss`, one that may lose data.
-    pub(crate) fn is_promotion_approved(&self, accept_data_loss: bool) -> bool {
-        self.promotion_started_at.is_some() && (self.is_data_loss_approved || !accept_data_loss)
+    /// Whether a promotion is approved; with `accept_data_loss`, one that may lose data. An approved failover covers
+    /// a switchover, but not the reverse.
+    pub(crate) fn is_promotion_approved(&self, accept_data_loss: bool, is_switchover: bool) -> bool {
+        self.promotion_started_at.is_some()
+            && (self.is_data_loss_approved || !accept_data_loss)
+            && (is_switchover || !self.is_switchover)
     }
 
     /// Returns whether progress up to this log time belongs to a started round that no other round has overtaken.
@@ -225,6 +239,9 @@ pub enum SiteChange {
         /// Whether to take over although data is known to be missing.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         accept_data_loss: bool,
+        /// Whether the takeover needs the primary's confirmation of the fence. Requires behaviour version 6.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        is_switchover: bool,
     },
     /// The primary kept writing long after the fence, without confirming it. Requires behaviour version 6.
     PrimaryMissedFence,
@@ -304,8 +321,8 @@ impl Directory {
                 }
                 self.start_standby_shard_copy(copy, local_parent_log_index)
             }
-            SiteChange::Promote { by, at, accept_data_loss } => {
-                self.promote_standby(by, at, accept_data_loss)
+            SiteChange::Promote { by, at, accept_data_loss, is_switchover } => {
+                self.promote_standby(by, at, accept_data_loss, is_switchover)
             }
             SiteChange::PrimaryMissedFence => {
                 self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?.has_primary_missed_fence = true;
@@ -395,13 +412,15 @@ impl Directory {
         by: Option<Principal>,
         at: u64,
         accept_data_loss: bool,
+        is_switchover: bool,
     ) -> Result<(), ChangeError> {
         let is_enforced = self.access_control.are_grants_enforced();
         let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
-        if standby.is_promotion_approved(accept_data_loss) {
+        if standby.is_promotion_approved(accept_data_loss, is_switchover) {
             return Ok(());
         }
         let mut is_loss_approved = accept_data_loss;
+        let mut needs_confirmation = is_switchover;
         if is_enforced {
             let principal = by.as_ref().ok_or(ChangeError::AnonymousPromotion)?;
             self.access_control
@@ -417,16 +436,19 @@ impl Directory {
             });
             // Data loss needs the approval of both operators, too.
             is_loss_approved &= is_second_user && standby.request_accepts_data_loss;
+            needs_confirmation |= standby.is_request_for_switchover;
             if pending.is_none() || is_second_user {
                 standby.promotion_request = Some((by, at));
             }
             standby.request_accepts_data_loss = accept_data_loss;
+            standby.is_request_for_switchover = is_switchover;
             if !is_second_user {
                 return Ok(());
             }
         }
         standby.promotion_started_at.get_or_insert(at);
         standby.is_data_loss_approved = is_loss_approved;
+        standby.is_switchover = needs_confirmation;
         Ok(())
     }
 }
@@ -465,7 +487,13 @@ mod tests {
     fn promotion_needs_two_users_only_when_grants_are_enforced() {
         let mut open = sample_standby_directory();
         assert!(open.read_only_reason().unwrap().contains("is a standby"));
-        open.apply_site_change(SiteChange::Promote { by: None, at: 5, accept_data_loss: false }).unwrap();
+        open.apply_site_change(SiteChange::Promote {
+            by: None,
+            at: 5,
+            accept_data_loss: false,
+            is_switchover: false,
+        })
+        .unwrap();
         assert!(open.read_only_reason().unwrap().contains("taking over"));
         open.apply_site_change(SiteChange::TakenOver {
             change_feed_resume_cursor: "1:1.1.1".into(),
@@ -506,8 +534,40 @@ mod tests {
                 by: Some(principal(name)),
                 at,
                 accept_data_loss: false,
+                is_switchover: false,
             })
         };
+
+        // Each step is a user, whether the user requests a switchover, and whether the promotion is then a switchover.
+        for steps in [
+            [
+                ("li", true, false),
+                ("wang", true, true),
+                ("li", false, true),
+                ("li", false, true),
+                ("wang", false, false),
+            ],
+            [
+                ("li", false, false),
+                ("wang", true, true),
+                ("wang", false, true),
+                ("li", false, false),
+                ("wang", true, false),
+            ],
+        ] {
+            let mut directory = closed.clone();
+            for (name, is_switchover, expected) in steps {
+                let by = Some(principal(name));
+                let change = SiteChange::Promote { by, at: 5, accept_data_loss: false, is_switchover };
+                directory.apply_site_change(change).unwrap();
+                assert_eq!(
+                    directory.standby.as_ref().unwrap().is_switchover,
+                    expected,
+                    "{name} in {steps:?}"
+                );
+            }
+        }
+
         assert!(request_promotion(&mut closed, "chen", 5).is_err(), "a security officer is not an operator");
         for at in [6, 7, 8 + PROMOTION_REQUEST_TTL_MS] {
             request_promotion(&mut closed, "li", at).unwrap();
@@ -522,7 +582,14 @@ mod tests {
 
         for (name, is_approved) in [("li", false), ("li", false), ("wang", true)] {
             let (by, at) = (Some(principal(name)), 10 + PROMOTION_REQUEST_TTL_MS);
-            closed.apply_site_change(SiteChange::Promote { by, at, accept_data_loss: true }).unwrap();
+            closed
+                .apply_site_change(SiteChange::Promote {
+                    by,
+                    at,
+                    accept_data_loss: true,
+                    is_switchover: false,
+                })
+                .unwrap();
             assert_eq!(closed.standby.as_ref().unwrap().is_data_loss_approved, is_approved, "after {name}");
         }
     }

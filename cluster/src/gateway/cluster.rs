@@ -192,7 +192,8 @@ async_service! {
         async fn promote(&self, request: Request<wire::PromoteStandbyRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let accept_data_loss = fen_api::accepts_data_loss(&request);
-            Self::promote_standby(self, request.into_inner(), accept_data_loss, &call).await?;
+            let is_switchover = fen_api::is_switchover(&request);
+            Self::promote_standby(self, request.into_inner(), accept_data_loss, is_switchover, &call).await?;
             Ok(Response::new(wire::ClusterChangeReply {}))
         }
 

@@ -91,6 +91,7 @@ impl Gateway {
         &self,
         request: wire::PromoteStandbyRequest,
         accept_data_loss: bool,
+        is_switchover: bool,
         call: &CallContext,
     ) -> Result<(), Status> {
         let directory = self
@@ -116,15 +117,23 @@ impl Gateway {
                 format!("this is site {}, not {}: nothing was changed", standby.site_name, request.site);
             return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("site"), reason)));
         }
-        let requested_by = Caller::current().and_then(|caller| caller.principal.clone());
-        self.change_site(SiteChange::Promote { by: requested_by, at: self.now_ms(), accept_data_loss }, call)
-            .await
-            .map_err(to_grpc_status)?;
+        // Only a switchover that needs approval starts the promotion before the standby has everything.
+        let is_supported = directory.records_replication_cut();
+        if is_switchover && !is_supported && directory.access_control.are_grants_enforced() {
+            return Err(to_grpc_status(ServeError::conflict(
+                "a switchover with approval needs `fen cluster upgrade` on the primary first; \
+                 or run `fen cluster fence`, then `fen cluster promote`",
+            )));
+        }
+        let is_switchover = is_switchover && is_supported;
+        let by = Caller::current().and_then(|caller| caller.principal.clone());
+        let change = SiteChange::Promote { by, at: self.now_ms(), accept_data_loss, is_switchover };
+        self.change_site(change, call).await.map_err(to_grpc_status)?;
         let directory = self.node_context.shard_router.directory();
         let awaits_approval = directory
             .standby
             .as_ref()
-            .is_some_and(|standby| !standby.is_promotion_approved(accept_data_loss));
+            .is_some_and(|standby| !standby.is_promotion_approved(accept_data_loss, is_switchover));
         if awaits_approval && directory.access_control.are_grants_enforced() {
             return Err(to_grpc_status(ServeError::forbidden(
                 ErrorCause::AccessRule,

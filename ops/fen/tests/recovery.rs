@@ -221,6 +221,39 @@ async fn a_planned_switchover_needs_a_standby_and_loses_nothing() {
     assert!(sites.has_credits_posted(STANDBY_NODE, 2));
 }
 
+/// Starts a switchover's promotion, as the second operator's command does, while the copy of the archive is stalled.
+async fn stalled_switchover() -> PrimaryAndStandbySites {
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.copy("archive", "copy");
+    sites.follow("copy");
+    sites.pay(2);
+    let client = sites.client(STANDBY_NODE);
+    client.promote_for_switchover("north").await.unwrap();
+    wait_until("the promotion is blocked", async || {
+        let standby = client.status().await.unwrap().standby.expect("the standby must not take over");
+        standby.data_loss.contains("planned switchover")
+    })
+    .await;
+    sites
+}
+
+#[tokio::test]
+async fn a_switchover_waits_for_a_stalled_archive_and_loses_nothing() {
+    let sites = stalled_switchover().await;
+    let switchover = ["cluster", "switchover", "--confirm", "north", "--to", &sites.address(STANDBY_NODE)];
+    let takeover = sites.while_copying_archive(|| sites.succeed(PRIMARY_NODE, &switchover));
+    assert_eq!(takeover["lossless"], true);
+    assert!(sites.has_credits_posted(STANDBY_NODE, 2));
+}
+
+#[tokio::test]
+async fn a_failover_completes_a_stalled_switchover() {
+    let mut sites = stalled_switchover().await;
+    sites.nodes.kill(PRIMARY_NODE);
+    assert_eq!(sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND)["lossless"], false);
+    assert!(sites.has_credits_posted(STANDBY_NODE, 1));
+}
+
 #[tokio::test]
 async fn a_switchover_and_a_restore_after_splits_need_no_new_backup() {
     let mut sites = PrimaryAndStandbySites::new().await;

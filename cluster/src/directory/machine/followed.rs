@@ -91,7 +91,10 @@ mod tests {
             .unwrap();
         directory.behaviour_version = behaviour_version;
         directory.standby = Some(Standby::from_backup(("north", "c0"), "archive".into(), (cut_at(10), 10)));
-        assert!(submit(&mut machine, SiteChange::Promote { by: None, at: 5, accept_data_loss: false }));
+        assert!(submit(
+            &mut machine,
+            SiteChange::Promote { by: None, at: 5, accept_data_loss: false, is_switchover: false }
+        ));
         machine
     }
 
@@ -135,7 +138,7 @@ mod tests {
     }
 
     fn approve_data_loss() -> SiteChange {
-        SiteChange::Promote { by: None, at: 6, accept_data_loss: true }
+        SiteChange::Promote { by: None, at: 6, accept_data_loss: true, is_switchover: false }
     }
 
     fn taken_over() -> SiteChange {

@@ -4,6 +4,7 @@
 //! |---|---|---|
 //! | confirmed the fence | has applied everything up to the confirmation | takes over; nothing is lost |
 //! | is silent | has applied the archive to its end | takes over; the unarchived tail is lost, and the fence is unconfirmed |
+//! | is silent | was promoted by a planned switchover | blocked |
 //! | keeps writing and does not confirm | | blocked |
 //! | | cannot read the archive, or apply it to its end | blocked |
 //! | | has started a round whose entries are missing from the archive | blocked |
@@ -34,6 +35,8 @@ pub(super) struct PrimaryStateEvidence<'a> {
     pub(super) is_started_round_lost: bool,
     /// Whether the cluster directory records that the primary kept writing long after the fence.
     pub(super) is_missed_fence_recorded: bool,
+    /// Whether the promotion is a planned switchover, in which a silent primary is not presumed down.
+    pub(super) is_switchover: bool,
     /// The primary's `every_seconds`.
     pub(super) archive_interval: Option<Duration>,
     /// The time since the fence was written; zero if it was not.
@@ -76,8 +79,9 @@ impl PrimaryStateEvidence<'_> {
 
     /// Returns whether the standby should stop waiting for more entries to arrive in the archive.
     pub(super) fn should_stop_waiting_for_entries(&self, accepts_data_loss: bool) -> bool {
-        self.time_since_fence > self.primary_down_timeout()
-            && (accepts_data_loss || self.time_since_primary_activity > self.primary_down_timeout())
+        let is_primary_down =
+            !self.is_switchover && self.time_since_primary_activity > self.primary_down_timeout();
+        self.time_since_fence > self.primary_down_timeout() && (accepts_data_loss || is_primary_down)
     }
 
     /// Returns whether the primary kept writing long after the fence and has not confirmed it.
@@ -122,6 +126,10 @@ impl PrimaryStateEvidence<'_> {
             <= silence
         {
             return PromotionDecision::Wait;
+        }
+        if self.is_switchover {
+            let reason = "the primary has not confirmed the fence, which a planned switchover requires";
+            return PromotionDecision::BlockedByDataLoss(reason.to_owned());
         }
         let lag = lag_behind(self.newest_archived_log_time);
         if lag > timeout {
@@ -188,6 +196,7 @@ mod tests {
             PrimaryStateEvidence { newest_archived_log_time: 200 * SECOND_NS, ..long },
             PrimaryStateEvidence { is_started_round_lost: true, ..long },
             PrimaryStateEvidence { is_missed_fence_recorded: true, ..long },
+            PrimaryStateEvidence { is_switchover: true, ..long },
         ] {
             assert!(matches!(evidence.decide_promotion(false), PromotionDecision::BlockedByDataLoss(_)));
             assert_eq!(evidence.decide_promotion(true), PromotionDecision::TakeOver);

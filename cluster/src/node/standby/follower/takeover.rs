@@ -41,6 +41,7 @@ impl StandbyReplicator {
             replication_blocked_reason: self.replication_blocked_reason.as_deref(),
             is_started_round_lost: !entered && standby.incomplete_round_log_time().is_some(),
             is_missed_fence_recorded: standby.has_primary_missed_fence,
+            is_switchover: standby.is_switchover,
             archive_interval: interval,
             time_since_fence: self.fence_attempted_at.map_or(Duration::ZERO, |at| at.elapsed()),
             time_since_primary_activity: self.newest_archived_log_time.1.elapsed(),

@@ -86,15 +86,16 @@ async fn hand_over(
                 .with_help("fen cluster status on both sites shows the cause; see ops/runbooks/SecondSite.md")
         })?;
     }
-    // The first operator's request fails here, before customers are affected.
+    // The first operator's request fails here, before customers are affected. The second operator's starts the promotion,
+    // which waits for the primary's confirmation.
     if needs_approval {
-        successor.client.promote(&site).await.map_err(client_failure)?;
+        successor.client.promote_for_switchover(&site).await.map_err(client_failure)?;
     }
     primary.fence(cluster, "", 0).await.map_err(client_failure)?;
     let stopped_at = confirm_fence(primary).await?;
     await_handover(primary, Some(successor), stopped_at).await.map_err(|error| {
         error.with_help("restore the path from the log archive to the standby, then repeat the command")
     })?;
-    successor.client.promote(&site).await.map_err(client_failure)?;
+    successor.client.promote_for_switchover(&site).await.map_err(client_failure)?;
     promote::await_takeover(&successor.connection_args, &successor.client).await
 }
