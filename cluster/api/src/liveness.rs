@@ -3,6 +3,8 @@
 use crate::services::new_cluster_client;
 use crate::token::AuthChannel;
 use crate::wire;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -12,6 +14,8 @@ use tonic::Status;
 /// doubles with each node that is abandoned, so that a busy cluster is not flooded with requests.
 pub(crate) const PROBE_TIMEOUT: Duration = Duration::from_millis(900);
 pub(crate) const PROBE_TIMEOUT_MAX: Duration = Duration::from_secs(5);
+/// The delay between the probes of successive nodes, while none of them has responded.
+const PROBE_STAGGER: Duration = Duration::from_millis(100);
 
 /// How long a call waits before its node is sent a status probe, and how long the node then has to answer the probe.
 const HANG_PROBE_INTERVAL: Duration = Duration::from_secs(2);
@@ -78,6 +82,41 @@ pub(crate) async fn responds_to_probe(channel: AuthChannel, timeout: Duration) -
     tokio::time::timeout(timeout, node.status(wire::StatusRequest {})).await.is_ok()
 }
 
+/// Probes nodes in order, without waiting for each, and returns the position of the first that responds. A connection
+/// error counts as a response of the first node only, so that the request to it reports the cause.
+pub(crate) async fn first_node_to_respond(channels: Vec<AuthChannel>, timeout: Duration) -> Option<usize> {
+    let mut probes = Vec::with_capacity(channels.len());
+    for (position, channel) in channels.into_iter().enumerate() {
+        probes.push(async move {
+            match new_cluster_client(channel).status(wire::StatusRequest {}).await {
+                Ok(_) => true,
+                Err(status) => position == 0 || std::error::Error::source(&status).is_none(),
+            }
+        });
+    }
+    tokio::time::timeout(timeout, first_successful_probe(probes)).await.ok().flatten()
+}
+
+/// Starts each probe [`PROBE_STAGGER`] after the previous one, and returns the position of the first that succeeds.
+async fn first_successful_probe<P: Future<Output = bool>>(probes: Vec<P>) -> Option<usize> {
+    let (mut pending, mut delay) = (FuturesUnordered::new(), Duration::ZERO);
+    for (position, probe) in probes.into_iter().enumerate() {
+        pending.push(async move {
+            if !delay.is_zero() {
+                tokio::time::sleep(delay).await;
+            }
+            probe.await.then_some(position)
+        });
+        delay += PROBE_STAGGER;
+    }
+    while let Some(position) = pending.next().await {
+        if position.is_some() {
+            return position;
+        }
+    }
+    None
+}
+
 /// Completes once the node at `channel`, which has an outstanding call, ignores a status probe that the node at `other`
 /// answers. The first node is then hung or its host is down. If all nodes are slow, they are overloaded and a retry
 /// would only add load.
@@ -106,4 +145,32 @@ pub(crate) fn format_status_with_causes(status: &Status) -> String {
         cause = error.source();
     }
     message
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A probe with this result, or one of a frozen node for `None`.
+    async fn probe(result: Option<bool>) -> bool {
+        match result {
+            Some(result) => result,
+            None => std::future::pending().await,
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn frozen_and_stopped_nodes_delay_the_next_probe_only_by_the_stagger() {
+        let started = Instant::now();
+        let probes = [None, Some(false), None, Some(true), Some(true)].map(probe);
+        assert_eq!(first_successful_probe(Vec::from(probes)).await, Some(3));
+        assert_eq!(started.elapsed(), PROBE_STAGGER * 3);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn responsive_first_node_is_chosen_without_delay() {
+        let started = Instant::now();
+        assert_eq!(first_successful_probe(vec![probe(Some(true)), probe(Some(true))]).await, Some(0));
+        assert_eq!(started.elapsed(), Duration::ZERO);
+    }
 }

@@ -90,6 +90,13 @@ impl NodePool {
         self.channels.len() < 2 || self.responsive_nodes.contains(&index)
     }
 
+    /// Returns the nodes to probe before a request is sent to the node at `index`, beginning with that node. The others
+    /// are included only if no node is known to be responsive, so that a leader is not abandoned for a closer follower.
+    pub(crate) fn probe_candidates(&self, index: usize) -> Vec<(usize, Channel)> {
+        let count = if self.responsive_nodes.is_empty() { self.channels.len() } else { 1 };
+        (index..index + count).map(|index| self.channel(index)).collect()
+    }
+
     pub(crate) fn mark_responsive(&mut self, index: usize) {
         self.responsive_nodes.insert(index);
     }
@@ -172,6 +179,18 @@ fn create_channel(address: &str, security: Option<&ClientSecurity>) -> Result<Ch
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn all_nodes_are_probed_only_while_none_is_responsive() {
+        let addresses = [1, 2, 3].map(|port| format!("127.0.0.1:{port}"));
+        let mut nodes = NodePool::from_addresses(&addresses, None).unwrap();
+        let candidates = |nodes: &NodePool| -> Vec<usize> {
+            nodes.probe_candidates(1).into_iter().map(|(index, _)| index).collect()
+        };
+        assert_eq!(candidates(&nodes), [1, 2, 0]);
+        nodes.mark_responsive(0);
+        assert_eq!(candidates(&nodes), [1]);
+    }
 
     #[tokio::test]
     async fn hints_to_an_unreachable_leader_are_ignored_until_it_responds() {

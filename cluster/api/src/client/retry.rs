@@ -7,7 +7,7 @@ use crate::error::{
     unknown_outcome_message,
 };
 use crate::liveness::{
-    PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, format_status_with_causes, responds_to_probe, wait_until_node_hangs,
+    PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, first_node_to_respond, format_status_with_causes, wait_until_node_hangs,
 };
 use crate::nodes::NodePool;
 use crate::tls_diagnosis::{detect_tls_required, diagnose_tls};
@@ -182,13 +182,13 @@ impl Client {
         let (mut schedule, mut probe_timeout) = (RetrySchedule::default(), PROBE_TIMEOUT);
         let mut unavailable_shard = None;
         loop {
-            let (index, mut connection) = self.node_or_preferred(schedule.own_next_node);
+            let (mut index, mut connection) = self.node_or_preferred(schedule.own_next_node);
             let remaining = deadline.saturating_duration_since(Instant::now());
             connection.server_side_timeout = server_side_timeout(remaining);
             let timeouts = (probe_timeout, attempt_timeout.min(remaining));
             let result = tokio::select! {
                 biased;
-                result = self.run_attempt(index, &connection, timeouts, &mut *call) => result,
+                result = self.run_attempt(&mut index, &connection, timeouts, &mut *call) => result,
                 () = self.shared.first_contact_timeout.wait_for_timeout(&connection, started) => None,
             };
             self.shared.first_contact_timeout.record_if_node_responded(result.as_ref());
@@ -254,20 +254,31 @@ impl Client {
         }
     }
 
-    /// Makes one attempt. Returns `None` if it times out or the node hangs.
+    /// Makes one attempt. Returns `None` if it times out or the node hangs. If another node responds to a probe
+    /// first, the request goes to that node, and `node_index` is updated.
     async fn run_attempt<'call>(
         &self,
-        index: usize,
+        node_index: &mut usize,
         connection: &AuthChannel,
         (probe_timeout, attempt_timeout): (Duration, Duration),
         call: &mut (dyn FnMut(AuthChannel) -> AttemptFuture<'call> + Send),
     ) -> Option<Result<Response<AnyReply>, Status>> {
         // Probe a node that has not responded yet before sending it the request: if the request had to be repeated, the
         // response could differ.
-        if !self.with_node_pool(|nodes| nodes.is_responsive(index))
-            && !responds_to_probe(connection.clone(), probe_timeout).await
-        {
-            return None;
+        let (mut index, mut connection) = (*node_index, connection.clone());
+        if !self.with_node_pool(|nodes| nodes.is_responsive(index)) {
+            let mut candidates = self.with_node_pool(|nodes| nodes.probe_candidates(index));
+            let mut channels = Vec::with_capacity(candidates.len());
+            for (_, channel) in &candidates {
+                channels.push(AuthChannel { channel: channel.clone(), ..connection.clone() });
+            }
+            let position = first_node_to_respond(channels, probe_timeout).await?;
+            if position > 0 {
+                (index, connection.channel) = candidates.swap_remove(position);
+                *node_index = index;
+                self.with_node_pool(|nodes| nodes.prefer(index));
+                self.shared.first_contact_timeout.record_if_node_responded(Some(&Ok(())));
+            }
         }
         self.with_node_pool(|nodes| nodes.mark_responsive(index));
         let other = AuthChannel {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import json
+import socket
 import threading
 import time
 import unittest
@@ -47,6 +48,8 @@ class MockCluster:
         self.timeout_ms = 0
         self.feed_opened, self.feed_closed = threading.Event(), threading.Event()
         self.now = float(int(time.monotonic()))
+        # The first node is chosen however slowly it responds.
+        cleanup.enter_context(mock.patch("fen_client.transport.PROBE_STAGGER_SECONDS", TIMEOUT_SECONDS))
         nodes = [cleanup.enter_context(MockNode(self, number)) for number in range(3)]
         for node in nodes:
             threading.Thread(target=node.serve_forever, args=(0.01,), daemon=True).start()
@@ -258,6 +261,20 @@ class OutageTest(unittest.TestCase):
             self.client.query_transfers(code=7)
         self.assertEqual(execute.call_count, 3)
         execute.assert_called_with("query_transfers", filter={"limit": 100, "code": 7})
+
+
+class FrozenNodeTest(unittest.TestCase):
+    def test_first_request_is_not_sent_to_a_frozen_node(self) -> None:
+        with ExitStack() as cleanup:
+            cluster = MockCluster(cleanup)
+            cleanup.enter_context(mock.patch("fen_client.transport.PROBE_STAGGER_SECONDS", 0.01))
+            frozen = [cleanup.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(2)]
+            addresses = [f"127.0.0.1:{node.getsockname()[1]}" for node in frozen]
+            client = cleanup.enter_context(Client(addresses + cluster.addresses))
+            client.create_transfers([Transfer(id=HEALTHY)])
+            self.assertEqual(len(cluster.healthy_visited), 1)
+            connection = cleanup.enter_context(frozen[0].accept()[0])
+            self.assertEqual(connection.recv(3), b"GET")
 
 
 class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):

@@ -9,6 +9,7 @@ import http.client
 import json
 import math
 import os
+import queue
 import selectors
 import ssl
 import threading
@@ -37,6 +38,8 @@ its calls. The next attempt repeats the report sooner than this, so merging resu
 CONNECT_SECONDS = 2.0
 PROBE_SECONDS = 2.0
 """A node that has not responded for this long is probed, to tell a busy node from a hung one."""
+PROBE_STAGGER_SECONDS = 0.1
+"""Until a node has responded, the delay between the probes of successive nodes."""
 HINT_SECONDS = 5.0
 """The interval between two probes of a node that `Fen-Leader` names."""
 SILENCE_SECONDS = 8.0
@@ -174,6 +177,8 @@ class Transport:
 
     def send(self, request: Request, call: Call) -> Steps[bytes]:
         """Returns the response body, retrying until the timeout."""
+        if not self._has_responded and len(self._addresses) > 1:
+            self._prefer_first_to_respond(call.started + min(call.timeout, self._timeout) / 2)
         picker = NodePicker(self)
         try:
             return (yield from self._retry(request, call, picker))
@@ -309,6 +314,27 @@ class Transport:
                 self.preferred = leader
 
         threading.Thread(target=probe, name="fen-client-probe", daemon=True).start()
+
+    def _prefer_first_to_respond(self, deadline: float) -> None:
+        """Probes the nodes in order without waiting for each, because a frozen node accepts connections and never responds."""
+        results: queue.SimpleQueue[str | None] = queue.SimpleQueue()
+
+        def probe(address: str) -> None:
+            results.put(address if self._responds(address, deadline) else None)
+
+        untried, pending = deque(self._addresses), len(self._addresses)
+        while pending:
+            is_last_wait = not untried
+            if untried:
+                threading.Thread(target=probe, args=(untried.popleft(),), name="fen-client-probe", daemon=True).start()
+            try:
+                if address := results.get(timeout=PROBE_SECONDS if is_last_wait else PROBE_STAGGER_SECONDS):
+                    self.preferred = address
+                    return
+                pending -= 1
+            except queue.Empty:
+                if is_last_wait:
+                    return
 
     def _headers(self) -> dict[str, str]:
         headers = {"Fen-Fail-Fast": "true"}
