@@ -65,7 +65,12 @@ impl From<CodedError> for ConnectionError {
             ClientError::Unreachable { ref endpoints, seconds, ref last } => Self::Unavailable {
                 code,
                 cause,
-                message: error.to_string(),
+                // A node has responded if the error names a shard.
+                message: if code.shard().is_some() {
+                    format!("the request did not complete within {seconds} s: {last}")
+                } else {
+                    error.to_string()
+                },
                 tried_addresses: endpoints.clone(),
                 elapsed_seconds: seconds,
                 last_error: last.clone(),

@@ -3,7 +3,7 @@
 use crate::exit::Failure;
 use crate::i18n;
 use fen_cluster::certificates::CertificateError;
-use fen_connection::ConnectionError;
+use fen_connection::{ConnectionError, ErrorCode};
 use fen_import::{ImportError, ImportErrorCause};
 use fen_ledger::{Ledger, LedgerError};
 use fen_store::disk::{OpenError, RealDisk};
@@ -131,6 +131,20 @@ impl From<ConnectionError> for Failure {
             ConnectionError::DiskFull(rejected) => crate::connect::disk_full_failure(rejected.message)
                 .with_unknown_outcome(rejected.is_outcome_unknown),
             ConnectionError::Unreachable(reason) => crate::connect::unreachable_failure(reason),
+            ConnectionError::Unavailable {
+                code: ErrorCode::ShardUnavailable { shard_number },
+                elapsed_seconds,
+                last_error,
+                ..
+            } => {
+                let message = translate!(
+                    "cli-connect-request-did-not-complete",
+                    seconds = elapsed_seconds,
+                    reason = last_error
+                );
+                Self::unreachable(message)
+                    .with_help(translate!("cli-connect-restore-nodes-of-shard", shard = shard_number))
+            }
             ConnectionError::Unavailable { tried_addresses, elapsed_seconds, last_error, .. } => {
                 let message = translate!(
                     "cli-connect-no-node-responded",
@@ -190,6 +204,24 @@ mod tests {
         }
         let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() };
         assert!(client_failure(error.clone()).to_string().starts_with(&error.to_string()));
+    }
+
+    #[test]
+    fn unavailable_shard_is_not_reported_as_a_connection_problem() {
+        let last = "shard 2 is unavailable".to_owned();
+        let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last };
+        let mut coded = fen_api::CodedError::from(error);
+        coded.code = fen_api::ErrorCode::ShardUnavailable { shard_number: 2 };
+        let error = fen_connection::ConnectionError::from(coded);
+        let reason = "the request did not complete within 3 s: shard 2 is unavailable";
+        assert_eq!(error.to_string(), reason);
+        let failure = crate::exit::Failure::from(error);
+        assert_eq!(failure.exit(), Exit::Unreachable);
+        let json = failure.to_json();
+        assert_eq!(json["error"]["reason"], reason);
+        assert_eq!(json["error"]["code"], "shard_unavailable");
+        assert_eq!(json["error"]["shard"], 2);
+        assert!(failure.to_string().contains("nodes of shard 2"), "{failure}");
     }
 
     #[test]

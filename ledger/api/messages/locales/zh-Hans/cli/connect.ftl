@@ -5,3 +5,5 @@ cli-connect-free-space-on-disk-that-fen-cluster = 请在 `fen cluster status` �
 cli-connect-check-that-cluster-is-running = 请检查：集群是否在运行，地址是否为客户端地址，证书是否属于该集群
 cli-connect-specify-directory-that-contains-authority-pem = 请指定存放 authority.pem、client.pem 和 client.key 的文件夹
 cli-connect-no-node-responded = { $nodes } 的节点在 { $seconds } 秒内都没有应答；最后的原因：{ $reason }
+cli-connect-request-did-not-complete = 请求在 { $seconds } 秒内未能完成：{ $reason }
+cli-connect-restore-nodes-of-shard = 请用 `fen cluster status` 找出分片 { $shard } 中不可用的节点，重启节点或恢复其网络连接，然后重试
