@@ -26,6 +26,8 @@ const CLOCK_SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
 /// Number of consecutive missed clock samples after which a peer is considered unresponsive. A busy peer may
 /// miss a few.
 const MISSED_CLOCK_SAMPLES_MAX: u32 = 5;
+/// How long a broadcast waits for an unresponsive peer. The peer still gets the request, because it may have just returned.
+const UNRESPONSIVE_PEER_TIMEOUT: Duration = Duration::from_millis(100);
 /// The skew threshold. Clocks synchronised over the network differ by a few milliseconds, so this offset
 /// means that one is not synchronised.
 pub(super) const CLOCK_SKEW_MAX_NS: i64 = 1_000_000_000;
@@ -166,6 +168,11 @@ impl PeerClockMonitor {
             .is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
     }
 
+    /// Returns how long a broadcast waits for a peer: `usual`, or less if the peer is unresponsive.
+    pub(crate) fn broadcast_timeout(&self, node: u64, usual: Duration) -> Duration {
+        if self.is_unresponsive(node) { usual.min(UNRESPONSIVE_PEER_TIMEOUT) } else { usual }
+    }
+
     /// Returns whether the system clock has jumped forward since its value was last accepted.
     pub(super) fn has_unaccepted_jump(&self) -> bool {
         self.time_without_jump(self.system_clock.now()).is_some()
@@ -191,6 +198,19 @@ mod tests {
 
     const HOUR_MS: i64 = 3_600_000;
     const SECOND_NS: u64 = 1_000_000_000;
+
+    #[test]
+    fn broadcast_waits_briefly_for_a_peer_while_it_is_unresponsive() {
+        let clocks = PeerClockMonitor::new(Arc::new(ManualClock(AtomicU64::new(0))));
+        let usual = Duration::from_secs(2);
+        for _ in 0..MISSED_CLOCK_SAMPLES_MAX {
+            assert_eq!(clocks.broadcast_timeout(2, usual), usual);
+            clocks.record_probe(2, false);
+        }
+        assert_eq!(clocks.broadcast_timeout(2, usual), UNRESPONSIVE_PEER_TIMEOUT);
+        clocks.record_probe(2, true);
+        assert_eq!(clocks.broadcast_timeout(2, usual), usual);
+    }
 
     struct ManualClock(AtomicU64);
 

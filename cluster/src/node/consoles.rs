@@ -157,6 +157,9 @@ impl ShardRouter {
         &self,
         request: &ConsoleRequest,
     ) -> Vec<(u64, Result<T, ServeError>)> {
+        // Requests that concern the withdrawal of access get the full timeout on every node.
+        let tolerates_missing_nodes = matches!(request, ConsoleRequest::QueryAuditLog(_))
+            || matches!(request, ConsoleRequest::AnnounceLoginOrLogout(login) if login.principal.is_some());
         let (directory, request) = (self.directory(), encode_json(request).unwrap_or_default());
         let request = &PeerRequest::Console(request);
         let others = directory.nodes.iter().filter(|(node, _)| **node != self.node().0);
@@ -164,8 +167,12 @@ impl ShardRouter {
             let pending =
                 self.request_directory_node(NodeId(*node), &entry.peer_address, self.encode_request(request));
             let timed_out = |_elapsed| Err(ServeError::timed_out());
-            let response =
-                tokio::time::timeout(PEER_CONSOLE_TIMEOUT, pending).await.unwrap_or_else(timed_out);
+            let timeout = if tolerates_missing_nodes {
+                self.clocks().broadcast_timeout(*node, PEER_CONSOLE_TIMEOUT)
+            } else {
+                PEER_CONSOLE_TIMEOUT
+            };
+            let response = tokio::time::timeout(timeout, pending).await.unwrap_or_else(timed_out);
             let decode = |response: Bytes| {
                 serde_json::from_slice(&response).map_err(|error| malformed_console_error(&error))
             };

@@ -24,7 +24,8 @@ impl ShardRouter {
     }
 
     /// Sends a request to all nodes concurrently and returns each node's result. Queries skip the nodes that have been
-    /// unresponsive for several seconds, which would delay every statement by a timeout.
+    /// unresponsive for several seconds, which would delay every statement by a timeout. An upload waits for those only
+    /// briefly, because they catch up later.
     async fn broadcast_texts_request(
         &self,
         request: &RemittanceTextsRequest,
@@ -37,8 +38,12 @@ impl ShardRouter {
         let requests = nodes.into_iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
             let response = self.send_texts_request(node, &entry.peer_address, request);
+            let mut timeout = deadline.saturating_duration_since(Instant::now());
+            if matches!(request, RemittanceTextsRequest::Store(_)) {
+                timeout = self.clocks().broadcast_timeout(*id, timeout);
+            }
             let timed_out = |_elapsed| Err(ServeError::timed_out());
-            (node, tokio::time::timeout_at(deadline, response).await.unwrap_or_else(timed_out))
+            (node, tokio::time::timeout(timeout, response).await.unwrap_or_else(timed_out))
         });
         join_all(requests).await
     }

@@ -120,16 +120,16 @@ impl ShardRouter {
         Ok(self.request_from_leader(group, &PeerRequest::Read(request.clone()), deadline).await?.bytes)
     }
 
-    /// Picks a follower of a shard: this node, or else the one with the least lag.
+    /// Picks a follower of a shard: this node, or else the responsive one with the least lag.
     fn pick_follower(&self, group: GroupId) -> Option<NodeId> {
         let status = self.proposer(group)?.group().status();
         if !status.is_leader {
             return status.leader.map(|_leader| self.node);
         }
-        let responsive = status
-            .lag_entries_by_replica
-            .iter()
-            .filter(|(replica, _)| !status.replicas_without_ack.contains(replica));
+        // A frozen follower of an idle shard has no lag.
+        let responsive = status.lag_entries_by_replica.iter().filter(|(replica, _)| {
+            !status.replicas_without_ack.contains(replica) && !self.clocks().has_missed_probe(replica.0)
+        });
         responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
     }
 
