@@ -26,8 +26,10 @@ const CLOCK_SAMPLE_AGE_MAX: Duration = Duration::from_secs(5);
 /// Number of consecutive missed clock samples after which a peer is considered unresponsive. A busy peer may
 /// miss a few.
 const MISSED_CLOCK_SAMPLES_MAX: u32 = 5;
-/// How long a broadcast waits for an unresponsive peer. The peer still gets the request, because it may have just returned.
-const UNRESPONSIVE_PEER_TIMEOUT: Duration = Duration::from_millis(100);
+/// A peer counts as frozen only if another one has responded within this time.
+const OTHER_RESPONSE_AGE_MAX: Duration = Duration::from_secs(2);
+/// How long a broadcast waits for a frozen peer. The peer still gets the request, because it may have just returned.
+const FROZEN_PEER_TIMEOUT: Duration = Duration::from_millis(100);
 /// The skew threshold. Clocks synchronised over the network differ by a few milliseconds, so this offset
 /// means that one is not synchronised.
 pub(super) const CLOCK_SKEW_MAX_NS: i64 = 1_000_000_000;
@@ -49,6 +51,8 @@ pub(crate) struct PeerClockMonitor {
     samples: Arc<Mutex<BTreeMap<u64, ClockSample>>>,
     /// The number of consecutive missed responses of each peer.
     missed_responses_by_peer: Arc<Mutex<BTreeMap<u64, u32>>>,
+    /// When any peer last responded to a clock request.
+    last_response_at: Arc<Mutex<Option<Instant>>>,
     /// The time of the last comparison and the system clock's value then.
     last_comparison: Arc<Mutex<(Instant, u64)>>,
     log_time: LogTime,
@@ -85,6 +89,7 @@ impl PeerClockMonitor {
             system_clock,
             samples,
             missed_responses_by_peer,
+            last_response_at: Arc::default(),
             last_comparison: Arc::new(Mutex::new(compared)),
             log_time,
         }
@@ -150,6 +155,9 @@ impl PeerClockMonitor {
 
     /// Records whether a peer responded to a clock request.
     pub(super) fn record_probe(&self, node: u64, has_responded: bool) {
+        if has_responded {
+            *lock_ignoring_poison(&self.last_response_at) = Some(Instant::now());
+        }
         let mut missed = lock_ignoring_poison(&self.missed_responses_by_peer);
         let missed = missed.entry(node).or_default();
         *missed = if has_responded { 0 } else { missed.saturating_add(1) };
@@ -168,9 +176,17 @@ impl PeerClockMonitor {
             .is_some_and(|missed| *missed >= MISSED_CLOCK_SAMPLES_MAX)
     }
 
-    /// Returns how long a broadcast waits for a peer: `usual`, or less if the peer is unresponsive.
+    /// Returns whether a peer is unresponsive although another one responds. If none does, the cause may be this node's
+    /// own load, and its requests must wait for all peers as usual.
+    pub(crate) fn is_frozen(&self, node: u64) -> bool {
+        self.is_unresponsive(node)
+            && lock_ignoring_poison(&self.last_response_at)
+                .is_some_and(|at| at.elapsed() <= OTHER_RESPONSE_AGE_MAX)
+    }
+
+    /// Returns how long a broadcast waits for a peer: `usual`, or less if the peer is frozen.
     pub(crate) fn broadcast_timeout(&self, node: u64, usual: Duration) -> Duration {
-        if self.is_unresponsive(node) { usual.min(UNRESPONSIVE_PEER_TIMEOUT) } else { usual }
+        if self.is_frozen(node) { usual.min(FROZEN_PEER_TIMEOUT) } else { usual }
     }
 
     /// Returns whether the system clock has jumped forward since its value was last accepted.
@@ -199,15 +215,18 @@ mod tests {
     const HOUR_MS: i64 = 3_600_000;
     const SECOND_NS: u64 = 1_000_000_000;
 
-    #[test]
-    fn broadcast_waits_briefly_for_a_peer_while_it_is_unresponsive() {
+    #[tokio::test(start_paused = true)]
+    async fn broadcast_waits_briefly_for_an_unresponsive_peer_only_while_another_responds() {
         let clocks = PeerClockMonitor::new(Arc::new(ManualClock(AtomicU64::new(0))));
         let usual = Duration::from_secs(2);
+        clocks.record_probe(3, true);
         for _ in 0..MISSED_CLOCK_SAMPLES_MAX {
             assert_eq!(clocks.broadcast_timeout(2, usual), usual);
             clocks.record_probe(2, false);
         }
-        assert_eq!(clocks.broadcast_timeout(2, usual), UNRESPONSIVE_PEER_TIMEOUT);
+        assert_eq!(clocks.broadcast_timeout(2, usual), FROZEN_PEER_TIMEOUT);
+        tokio::time::advance(OTHER_RESPONSE_AGE_MAX * 2).await;
+        assert_eq!(clocks.broadcast_timeout(2, usual), usual);
         clocks.record_probe(2, true);
         assert_eq!(clocks.broadcast_timeout(2, usual), usual);
     }

@@ -23,9 +23,8 @@ impl ShardRouter {
         }
     }
 
-    /// Sends a request to all nodes concurrently and returns each node's result. Queries skip the nodes that have been
-    /// unresponsive for several seconds, which would delay every statement by a timeout. An upload waits for those only
-    /// briefly, because they catch up later.
+    /// Sends a request to all nodes concurrently and returns each node's result. Queries skip frozen nodes, which
+    /// would delay every statement by a timeout. An upload waits for those only briefly, because they catch up later.
     async fn broadcast_texts_request(
         &self,
         request: &RemittanceTextsRequest,
@@ -34,7 +33,7 @@ impl ShardRouter {
         let directory = self.directory();
         let is_query = matches!(request, RemittanceTextsRequest::Read(_) | RemittanceTextsRequest::List(_));
         let mut nodes: Vec<_> = directory.nodes.iter().collect();
-        nodes.retain(|(id, _)| !(is_query && self.clocks().is_unresponsive(**id)));
+        nodes.retain(|(id, _)| !(is_query && self.clocks().is_frozen(**id)));
         let requests = nodes.into_iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
             let response = self.send_texts_request(node, &entry.peer_address, request);

@@ -198,7 +198,7 @@ impl ShardRouter {
         let mut probes = Vec::with_capacity(holders.len());
         for holder in holders {
             // The probe of a frozen node would take a full timeout.
-            if !self.clocks().is_unresponsive(*holder) {
+            if !self.clocks().is_frozen(*holder) {
                 probes.push(self.hosts_shard(NodeId(*holder), group));
             }
         }
