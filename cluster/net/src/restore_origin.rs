@@ -6,7 +6,7 @@
 //!
 //! **Invariants.** A node without an origin accepts every peer: it was not restored, joined later or was restored
 //! by an earlier release. Such a node could relay the log between nodes of different origins, so a node whose origin
-//! is in the minority rejects it.
+//! is in the minority rejects it. It counts as agreeing, so that one wrong peer cannot separate the two.
 //!
 //! **Limit.** A node knows only the origins of the peers that it has been in contact with since it started.
 
@@ -58,6 +58,7 @@ impl RestoreOrigin {
             return Ok(());
         }
         let Some(peer_description) = decode(encoded) else {
+            self.lock_peers().insert(peer, true);
             if !self.is_in_minority() {
                 return Ok(());
             }

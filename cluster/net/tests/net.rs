@@ -118,20 +118,19 @@ async fn wrong_cluster_node_or_name_is_rejected() {
 #[tokio::test]
 async fn nodes_that_were_restored_differently_reject_each_other() {
     let restored_from = |origin: &str| HandshakeContext::default().with_restore_origin(origin.to_owned());
-    let serve = async |context: HandshakeContext| {
+    let serve = async |node: u64, context: HandshakeContext| {
         let address = "127.0.0.1:0".parse().unwrap();
         let listener =
-            PeerListener::bind(address, CLUSTER, NodeId(1), SecurityMode::Plaintext).await.unwrap();
-        listener.with_handshake_context(context).serve(Arc::new(ReverseEchoServer)).unwrap()
+            PeerListener::bind(address, CLUSTER, NodeId(node), SecurityMode::Plaintext).await.unwrap();
+        (NodeId(node), listener.with_handshake_context(context).serve(Arc::new(ReverseEchoServer)).unwrap())
     };
-    let connects = async |node: u64, context: &HandshakeContext, server: &ListenerHandle| {
+    let connects = async |node: u64, context: &HandshakeContext, server: &(NodeId, ListenerHandle)| {
         let links = LinkPool::new(CLUSTER, NodeId(node), SecurityMode::Plaintext)
             .with_handshake_context(context.clone());
-        let link = links.link_to(NodeId(1), &server.address().to_string(), StreamKind::Control);
+        let link = links.link_to(server.0, &server.1.address().to_string(), StreamKind::Control);
         link.call(REQUEST, 0, FrameBody::from(b"abc".to_vec()), TIMEOUT).await.is_ok()
     };
-    let (restored, joined) = (serve(restored_from("a.json")).await, serve(restored_from("")).await);
-    assert!(connects(4, &restored_from(""), &restored).await);
+    let (restored, joined) = (serve(1, restored_from("a.json")).await, serve(4, restored_from("")).await);
     assert!(connects(2, &restored_from("a.json"), &joined).await);
 
     let other = restored_from("b.json");
@@ -139,18 +138,18 @@ async fn nodes_that_were_restored_differently_reject_each_other() {
     let (_, reason) = other.rejections_by_peers().remove(0);
     assert!(reason.contains("node 1 from a.json; node 3 from b.json"), "{reason}");
     assert!(reason.contains("empty its data directory"), "{reason}");
+    assert!(connects(4, &restored_from(""), &restored).await, "one wrong peer must not separate the others");
 
     // A node without an origin must not relay the log to a node that differs from most of its peers.
+    assert!(!connects(3, &other, &serve(2, restored_from("a.json")).await).await);
     assert!(!connects(3, &other, &joined).await);
-    assert!(!connects(4, &restored_from(""), &restored).await);
     assert!(connects(2, &restored_from("a.json"), &restored).await);
-    assert!(connects(4, &restored_from(""), &restored).await);
     assert!(connects(3, &restored_from("a.json"), &restored).await, "node 3 was restored again");
 
     // A node that agrees with another peer does not report itself as rejected.
     let majority = restored_from("a.json");
-    assert!(connects(2, &restored_from("a.json"), &serve(majority.clone()).await).await);
-    assert!(!connects(3, &majority, &serve(restored_from("b.json")).await).await);
+    assert!(connects(2, &restored_from("a.json"), &serve(1, majority.clone()).await).await);
+    assert!(!connects(1, &majority, &serve(3, restored_from("b.json")).await).await);
     assert!(majority.rejections_by_peers().is_empty());
 }
 
