@@ -252,7 +252,7 @@ fn open_unused_data_directory(config: &Config) -> Result<Arc<dyn Disk>, BackupEr
     Ok(Arc::new(disk))
 }
 
-/// Marks a data directory as partially restored, and removes the shards of an earlier attempt. That attempt may have
+/// Marks a data directory as partially restored, and removes the shards and the key source of an earlier attempt. It may have
 /// used another backup or target time, and a journal would take its segments for part of the restored history.
 /// Also records the `origin` of this attempt.
 fn begin_restore(disk: &dyn Disk, data: &Path, origin: &str) -> io::Result<()> {
@@ -262,6 +262,7 @@ fn begin_restore(disk: &dyn Disk, data: &Path, origin: &str) -> io::Result<()> {
     let mut origin_file = fs::File::create(data.join(RESTORE_ORIGIN_FILE))?;
     writeln!(origin_file, "{origin}")?;
     origin_file.sync_all()?;
+    ArchiveSource::remove_from_data_directory(data)?;
     match fs::remove_dir_all(data.join("shards")) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
         Ok(()) | Err(_) => disk.sync_dir(Path::new("")),

@@ -52,6 +52,16 @@ impl ArchiveSource {
         self.write(&data.join(CUSTOMER_KEYS_DIR))
     }
 
+    /// Removes the archive location from a node's data directory, if it has one.
+    pub(crate) fn remove_from_data_directory(data: &Path) -> io::Result<()> {
+        let keys_dir = data.join(CUSTOMER_KEYS_DIR);
+        match std::fs::remove_file(keys_dir.join(ARCHIVE_SOURCE_FILE_NAME)) {
+            Ok(()) => File::open(keys_dir)?.sync_all(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+
     pub(super) fn write(&self, keys_dir: &Path) -> io::Result<()> {
         if Self::read(keys_dir).as_ref() == Some(self) {
             return Ok(());
