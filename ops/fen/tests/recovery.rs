@@ -171,7 +171,7 @@ impl PrimaryAndStandbySites {
         let client = self.client(STANDBY_NODE);
         wait_until("the standby finds another standby's fence", async || {
             let standby = client.status().await.unwrap().standby.expect("the standby must not take over");
-            standby.fault.contains("has already taken over")
+            standby.fault.contains("has written the fence")
         })
         .await;
     }
@@ -444,7 +444,7 @@ async fn a_fence_that_could_not_be_written_is_retried() {
 }
 
 #[tokio::test]
-async fn a_second_standby_with_the_same_name_does_not_take_over() {
+async fn a_second_standby_with_the_same_name_waits_until_the_first_fence_is_deleted() {
     let mut sites = PrimaryAndStandbySites::new().await;
     sites.follow("archive");
     sites.succeed(STANDBY_NODE, &PROMOTE_COMMAND);
@@ -452,8 +452,13 @@ async fn a_second_standby_with_the_same_name_does_not_take_over() {
     fs::remove_dir_all(sites.nodes.directory().join("node-9")).unwrap();
     sites.nodes.run_ok(&["cluster", "follow", "north.toml"]);
     sites.nodes.start(STANDBY_NODE);
-    sites.client(STANDBY_NODE).promote("north").await.unwrap();
+    let standby = sites.client(STANDBY_NODE);
+    standby.promote("north").await.unwrap();
     sites.await_foreign_fence().await;
+    // The first standby is gone, so the operator deletes its fence.
+    fs::remove_file(sites.fence_path()).unwrap();
+    wait_until("the standby takes over", async || standby.status().await.unwrap().takeover.is_some()).await;
+    assert!(sites.has_credits_posted(STANDBY_NODE, 1));
 }
 
 #[tokio::test]

@@ -54,7 +54,11 @@ pub(super) enum StandbyError {
     UnexpectedLogPosition { group: u32, position: u64, expected: u64 },
     #[error("directory: {0}")]
     ClusterDirectory(ServeError),
-    #[error("site {site} has already taken over: this site remains a standby")]
+    #[error(
+        "another standby, site {site}, has written the fence and may have taken over, so this site remains a \
+         standby. If the other one is lost and cannot return, delete the file `fence` in the cluster's directory \
+         of the archive"
+    )]
     AlreadyTakenOver { site: String },
     #[error(
         "shard {group} has replicated more of the other site's log than the other shards: the archive \
