@@ -89,11 +89,7 @@ impl Node {
         let cluster = config.cluster_id().map_err(error)?;
         let node_id = config.node_id();
         let credentials = config.read_tls_credentials()?.map(Credentials::new).transpose()?;
-        if is_partially_restored(&*environment.disk) {
-            let reason =
-                "the data directory holds a partially restored backup: run fen cluster restore again";
-            return Err(NodeError::DataDirectory(reason.to_owned()));
-        }
+        reject_partial_restore(&environment)?;
         let security = credentials.clone().map_or(SecurityMode::Plaintext, SecurityMode::MutualTls);
         let log_writer = open_log(&environment, &config, cluster).await?;
         let (log_failure, disk_space) = (log_writer.failed(), log_writer.disk_space().clone());
@@ -370,6 +366,14 @@ fn periodic_tasks(
     }
     loops.extend(archiver.map(|archiver| async move { archiver.run().await }.boxed()));
     loops
+}
+
+fn reject_partial_restore(environment: &NodeEnvironment) -> Result<(), NodeError> {
+    if is_partially_restored(&*environment.disk) {
+        let reason = "the data directory holds a partially restored backup: run fen cluster restore again";
+        return Err(NodeError::DataDirectory(reason.to_owned()));
+    }
+    Ok(())
 }
 
 /// Opens the node's log and recovers the entries of all its groups.
