@@ -9,7 +9,7 @@ use bytes::Bytes;
 use fen_api::{Client, ClientOptions};
 use fen_book::CreateTransferStatus;
 use fen_cluster::NodeResourceLimits;
-use fen_cluster::directory::{Directory, DirectoryChange};
+use fen_cluster::directory::{Directory, DirectoryChange, SplitChange};
 use fen_cluster::entry_batch::PackedCommand;
 use fen_cluster::node::router::ShardRouter;
 use fen_cluster::peer_request::PeerRequest;
@@ -91,9 +91,8 @@ async fn interrupted_change_of_voters_is_completed() {
     assert_eq!(status, CreateTransferStatus::Created);
 }
 
-/// Starts a split whose final copy precedes the release of the slots, as after a read index that is too low. Node 3
-/// stays down, which stalls the split.
-async fn start_split_from_outdated_copy() -> TestCluster {
+/// Commits changes that start a split, and waits for its final copy. Node 3 stays down, which stalls the split.
+async fn start_stalled_split(changes: [DirectoryChange; 2]) -> TestCluster {
     let limits = NodeResourceLimits::default();
     let mut test_cluster = TestCluster::start_uninitialised(Vec::new(), None, &limits, |configs| {
         for config in configs {
@@ -115,14 +114,20 @@ async fn start_split_from_outdated_copy() -> TestCluster {
     }
     test_cluster.stop(2).await;
     let context = test_cluster.nodes[0].as_ref().unwrap().context().clone();
-    for change in [
-        DirectoryChange::AddShard { group: 2, nodes: vec![1, 2, 3], from: 1 },
-        DirectoryChange::ParentReleasedSlots { group: 2, parent_log_index: 1 },
-    ] {
+    for change in changes {
         context.commit_directory_change(&change, Instant::now() + TIMEOUT).await.unwrap();
     }
     await_replica(&context.shard_router, 2, |status| !status.voters.is_empty()).await;
     test_cluster
+}
+
+/// Starts a split whose final copy precedes the release of the slots, as after a read index that is too low.
+async fn start_split_from_outdated_copy() -> TestCluster {
+    start_stalled_split([
+        DirectoryChange::AddShard { group: 2, nodes: vec![1, 2, 3], from: 1 },
+        DirectoryChange::ParentReleasedSlots { group: 2, parent_log_index: 1 },
+    ])
+    .await
 }
 
 /// Lets the split end. Checks the resulting shards, and that the balances are those of one book.
@@ -157,6 +162,21 @@ async fn split_restarts_if_its_copy_lacks_the_release() {
 #[tokio::test(flavor = "multi_thread")]
 async fn split_is_cancelled_if_the_parent_lacks_the_release_too() {
     assert_split_ends_with_shards(start_split_from_outdated_copy().await, &[1]).await;
+}
+
+/// Node 3 is a desired voter that is down and has not been promoted, like the failed target of a late move.
+#[tokio::test(flavor = "multi_thread")]
+async fn fully_replicated_split_does_not_wait_for_a_new_replica() {
+    let test_cluster = start_stalled_split([
+        DirectoryChange::AddShard { group: 2, nodes: vec![1, 3], from: 1 },
+        DirectoryChange::Split { group: 2, change: SplitChange::Release { parent: 1 } },
+    ])
+    .await;
+    let context = test_cluster.nodes[0].as_ref().unwrap().context().clone();
+    let ready = DirectoryChange::NewShardReplicasReady { group: 2 };
+    context.commit_directory_change(&ready, Instant::now() + TIMEOUT).await.unwrap();
+    await_directory(&context.shard_router, |directory| directory.split_in_progress.is_none()).await;
+    assert_split_ends_with_shards(test_cluster, &[1, 2]).await;
 }
 
 /// A removed node's directory is frozen, so it would route by the slots from before a later split.

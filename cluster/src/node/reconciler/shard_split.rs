@@ -84,7 +84,11 @@ impl ReconcilerRound<'_> {
                 .await;
             return Ok(format!("shard {parent} has released its customers"));
         }
-        if !self.reconcile_group_membership(child_id, &shard_split.new_shard.desired_voters, &[]).await {
+        // A fully replicated split cannot be aborted, so it must not wait for the target of a later move. That
+        // move continues once the shard is open.
+        if !shard_split.is_fully_replicated
+            && !self.reconcile_group_membership(child_id, &shard_split.new_shard.desired_voters, &[]).await
+        {
             return Ok(format!("its replicas are catching up with shard {parent}"));
         }
         // Checked first because a split that is recorded as fully replicated cannot be aborted.
