@@ -9,6 +9,7 @@ use super::error::ChangeError;
 use super::{Directory, is_default};
 use fen_access::Operation;
 use fen_book::Behaviour;
+use fen_raft::GroupId;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -70,7 +71,7 @@ pub enum BalancerChange {
     Move {
         /// The revision on which the move was planned.
         revision: u64,
-        /// The shard.
+        /// The shard, or 0 for a voter of the directory.
         group: u32,
         /// The source node.
         from: u64,
@@ -139,8 +140,20 @@ impl Directory {
                     .zones_by_node
                     .extend(zone.filter(|_| self.nodes.contains_key(&node)).map(|zone| (node, zone)));
             }
+            BalancerChange::Move { group, from, to, .. } if group == GroupId::DIRECTORY.0 => {
+                self.move_directory_voter(from, to)?;
+            }
             BalancerChange::Move { group, from, to, .. } => self.move_replica(group, from, to)?,
         }
+        Ok(())
+    }
+
+    fn move_directory_voter(&mut self, from: u64, to: u64) -> Result<(), ChangeError> {
+        let is_spare = self.nodes.contains_key(&to)
+            && !self.departing_nodes.contains(&to)
+            && !self.directory_voters.contains(&to);
+        let voter = self.directory_voters.iter_mut().find(|voter| is_spare && **voter == from);
+        *voter.ok_or(ChangeError::StaleBalancerPlan)? = to;
         Ok(())
     }
 
@@ -243,6 +256,20 @@ mod tests {
             changed.apply_change(change).unwrap();
             assert!(matches!(changed.change_balancer(planned.clone()), Err(ChangeError::StaleBalancerPlan)));
         }
+    }
+
+    #[test]
+    fn directory_voter_moves_only_to_a_spare_node() {
+        let mut directory = sample_cluster_directory(7);
+        directory.apply_change(DirectoryChange::Remove { node: 1 }).unwrap();
+        let revision = directory.balancer.revision;
+        let change = |from, to| BalancerChange::Move { revision, group: 0, from, to };
+        for (from, to) in [(6, 1), (6, 2), (6, 9), (1, 7)] {
+            let result = directory.clone().change_balancer(change(from, to));
+            assert!(matches!(result, Err(ChangeError::StaleBalancerPlan)), "{from} to {to}");
+        }
+        directory.change_balancer(change(6, 7)).unwrap();
+        assert_eq!(directory.directory_voters, [2, 3, 4, 5, 7]);
     }
 
     #[test]

@@ -13,11 +13,14 @@
 //! Each kind of move improves its own measure and worsens none above it, so planning ends and never returns to
 //! an earlier placement. `placement/tests.rs` checks this on random clusters.
 //!
-//! **Limits.** All shards count the same, whatever their size or load. The directory's voters are not placed.
+//! **Limits.** All shards count the same, whatever their size or load. The directory's voters are not placed,
+//! except that a node which is lost before it becomes one is replaced.
 
 #[cfg(test)]
 mod tests;
 
+use fen_api::cluster_status::group_display_name;
+use fen_raft::GroupId;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fmt;
@@ -52,7 +55,10 @@ pub(crate) enum NodeState {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct PlacedShard {
     pub(crate) group: u32,
+    /// The desired voters.
     pub(crate) replica_nodes: Vec<u64>,
+    /// The voters that the shard's leader reports. They differ from the desired ones during a move.
+    pub(crate) current_voters: Vec<u64>,
     /// `None` if the shard has no leader, so that its membership cannot change.
     pub(crate) leader: Option<u64>,
     /// Whether an operator has placed the shard recently. Only its lost replicas are moved.
@@ -112,10 +118,8 @@ impl fmt::Display for PlannedMove {
             MovePurpose::BalanceReplicaCounts => ("a replica", "to even out replicas"),
             MovePurpose::BalanceLeaderCounts => ("the leadership", "to even out leaders"),
         };
-        write!(
-            formatter,
-            "shard {group}: move {subject} from node {source_node} to node {target_node}, {purpose}"
-        )
+        let group = group_display_name(*group);
+        write!(formatter, "{group}: move {subject} from node {source_node} to node {target_node}, {purpose}")
     }
 }
 
@@ -143,8 +147,9 @@ impl ClusterPlacement {
 
     /// Returns the replacement of a lost replica in one of the selected shards.
     pub(crate) fn next_repair(&self, is_selected: impl Fn(u32) -> bool) -> Option<PlannedMove> {
-        let has_quorum =
-            |shard: &PlacedShard| self.responsive_replica_count(shard) * 2 > shard.replica_nodes.len();
+        let has_quorum = |shard: &PlacedShard| {
+            self.responsive_count(&shard.current_voters) * 2 > shard.current_voters.len()
+        };
         let is_source = |shard: &PlacedShard, node| {
             self.node_state(node) == NodeState::Lost && is_selected(shard.group) && has_quorum(shard)
         };
@@ -152,6 +157,43 @@ impl ClusterPlacement {
             .replica_move_candidates(is_source)
             .min_by_key(|option| (Reverse(option.zone_spread_gain), option.target_load))?;
         Some(PlannedMove { reason: MovePurpose::ReplaceLostNode, ..best.planned_move })
+    }
+
+    /// Returns the replacement of a desired voter of the directory that was lost before its promotion. Every other
+    /// change of the directory's voters, such as a node's removal, waits for that promotion.
+    pub(crate) fn next_directory_repair(
+        &self,
+        desired: &[u64],
+        current_voters: &[u64],
+    ) -> Option<PlannedMove> {
+        let is_stuck =
+            |node: &u64| !current_voters.contains(node) && self.node_state(*node) == NodeState::Lost;
+        let source_node = desired.iter().copied().find(is_stuck)?;
+        let voters_in_zone = |node: &u64| {
+            let zone = self.node_zone(*node);
+            desired.iter().filter(|voter| **voter != source_node && self.node_zone(**voter) == zone).count()
+        };
+        let is_spare = |node: &u64| !desired.contains(node) && self.node_state(*node) == NodeState::Up;
+        let target_node = self.nodes.keys().copied().filter(is_spare).min_by_key(voters_in_zone)?;
+        let group = GroupId::DIRECTORY.0;
+        Some(PlannedMove { group, source_node, target_node, reason: MovePurpose::ReplaceLostNode })
+    }
+
+    /// Returns the node that takes the replica of a failed move. This is the move's source, unless another replica
+    /// has been assigned to the source's zone since the move began and there is a target that crowds no zone.
+    pub(crate) fn target_after_failure(&self, failed: &PlannedMove) -> u64 {
+        let source_zone = self.node_zone(failed.source_node);
+        let is_source_zone_taken = |shard: &PlacedShard| {
+            let mut arriving = shard.replica_nodes.iter().filter(|node| !shard.current_voters.contains(node));
+            source_zone.is_some()
+                && arriving.any(|node| *node != failed.target_node && self.node_zone(*node) == source_zone)
+        };
+        let is_source = |shard: &PlacedShard, node: u64| {
+            shard.group == failed.group && node == failed.target_node && is_source_zone_taken(shard)
+        };
+        self.replica_move_candidates(is_source)
+            .min_by_key(|option| (Reverse(option.zone_spread_gain), option.target_load))
+            .map_or(failed.source_node, |option| option.planned_move.target_node)
     }
 
     /// Returns a responsive node that has no zone although others have one. Its failure domain is unknown, so
@@ -192,8 +234,8 @@ impl ClusterPlacement {
         self.nodes.values().any(|node| node.zone.is_some())
     }
 
-    fn responsive_replica_count(&self, shard: &PlacedShard) -> usize {
-        shard.replica_nodes.iter().filter(|node| self.node_state(**node).is_responsive()).count()
+    fn responsive_count(&self, nodes: &[u64]) -> usize {
+        nodes.iter().filter(|node| self.node_state(**node).is_responsive()).count()
     }
 
     fn next_replica_move(&self) -> Option<PlannedMove> {
@@ -202,7 +244,7 @@ impl ClusterPlacement {
         }
         // A shard that has lost a replica is left alone: a membership change would add to its risk.
         let is_source = |shard: &PlacedShard, _node| {
-            !shard.is_pinned && self.responsive_replica_count(shard) == shard.replica_nodes.len()
+            !shard.is_pinned && self.responsive_count(&shard.replica_nodes) == shard.replica_nodes.len()
         };
         self.replica_move_candidates(is_source)
             .filter(|option| option.zone_spread_gain > 0 || option.source_load > option.target_load + 1)
@@ -305,6 +347,7 @@ impl ClusterPlacement {
         if planned.reason != MovePurpose::BalanceLeaderCounts {
             shard.replica_nodes.retain(|node| *node != planned.source_node);
             shard.replica_nodes.push(planned.target_node);
+            shard.current_voters.clone_from(&shard.replica_nodes);
         }
         if shard.leader == Some(planned.source_node) {
             shard.leader = Some(planned.target_node);

@@ -76,6 +76,7 @@ pub(crate) async fn run(
                 day_end_progress_by_shard,
                 balancer_timers,
                 leaders_by_group,
+                voters_by_group: BTreeMap::new(),
                 lagging_learners_by_group: BTreeMap::new(),
                 pending_steps: Vec::new(),
                 running_day_ends: 0,
@@ -162,6 +163,8 @@ struct ReconcilerRound<'a> {
     balancer_timers: &'a mut BalancerTimers,
     /// The leader of each group that has responded in this round.
     leaders_by_group: BTreeMap<u32, u64>,
+    /// The voters that each of those leaders has reported.
+    voters_by_group: BTreeMap<u32, Vec<u64>>,
     /// The new replica for which a group is waiting in this round.
     lagging_learners_by_group: BTreeMap<u32, u64>,
     /// The pending steps found in this round.
@@ -277,6 +280,7 @@ impl ReconcilerRound<'_> {
             }
         };
         self.leaders_by_group.insert(group.0, status.leader);
+        self.voters_by_group.insert(group.0, status.voters.clone());
         let step = next_membership_step(&status, desired, learners);
         if let MembershipStep::WaitForCatchUp { node, .. } = step {
             self.lagging_learners_by_group.insert(group.0, node);

@@ -8,6 +8,7 @@ fn sample_shard(group: u32, replicas: &[u64]) -> PlacedShard {
     PlacedShard {
         group,
         replica_nodes: replicas.to_vec(),
+        current_voters: replicas.to_vec(),
         leader: replicas.first().copied(),
         is_pinned: false,
     }
@@ -38,7 +39,14 @@ fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacemen
                 let leader =
                     replica_nodes.iter().copied().find(|node| nodes[node].availability.is_responsive());
                 let leader = leader.filter(|_| is_healthy || flaw != 0);
-                PlacedShard { group, replica_nodes, leader, is_pinned: !is_healthy && flaw == 1 }
+                let current_voters = replica_nodes.clone();
+                PlacedShard {
+                    group,
+                    replica_nodes,
+                    current_voters,
+                    leader,
+                    is_pinned: !is_healthy && flaw == 1,
+                }
             };
             let shards = (1..).zip(shards).map(place).collect();
             ClusterPlacement { nodes, shards }
@@ -139,6 +147,55 @@ fn lost_replica_is_replaced_in_its_zone_only() {
         PlannedMove { group: 1, source_node: 3, target_node: 5, reason: MovePurpose::ReplaceLostNode };
     assert_eq!(next_with(3, NodeState::Lost), Some(repair));
     assert_eq!(next_with(5, NodeState::Lost), None, "zone a must not get a quorum of the replicas");
+}
+
+fn mark_lost(placement: &mut ClusterPlacement, node: u64) {
+    placement.nodes.get_mut(&node).unwrap().availability = NodeState::Lost;
+}
+
+/// The replica on node 1 is moving to node 4.
+#[test]
+fn repair_requires_a_quorum_of_the_current_voters() {
+    let shard = PlacedShard { current_voters: vec![1, 2, 3], ..sample_shard(1, &[2, 3, 4]) };
+    let mut placement = healthy_placement(&[None; 5], vec![shard]);
+    mark_lost(&mut placement, 3);
+    mark_lost(&mut placement, 4);
+    let mut repaired = run_planner_to_completion(placement.clone(), 0).shards.remove(0).replica_nodes;
+    repaired.sort_unstable();
+    assert_eq!(repaired, [1, 2, 5]);
+    placement.shards[0].current_voters.push(4);
+    assert_eq!(placement.next_repair(|_| true), None, "two of four voters are no quorum");
+}
+
+/// Node 1 is being removed, and node 6 is to take its place.
+#[test]
+fn directory_voter_that_is_lost_before_its_promotion_is_replaced() {
+    let mut placement = healthy_placement(&["a", "b", "c", "b", "c", "a", "b", "a"].map(Some), Vec::new());
+    placement.nodes.get_mut(&1).unwrap().availability = NodeState::Unschedulable;
+    let (desired, current) = ([2, 3, 4, 5, 6], [1, 2, 3, 4, 5]);
+    assert_eq!(placement.next_directory_repair(&desired, &current), None);
+    mark_lost(&mut placement, 6);
+    let repair = placement.next_directory_repair(&desired, &current).unwrap();
+    assert_eq!(
+        repair.to_string(),
+        "directory: move a replica from node 6 to node 8, because its node is lost"
+    );
+    assert_eq!(placement.next_directory_repair(&desired, &desired), None, "a promoted voter stays");
+}
+
+#[test]
+fn failed_move_avoids_its_source_zone_if_another_replica_is_moving_there() {
+    let failed =
+        PlannedMove { group: 1, source_node: 1, target_node: 4, reason: MovePurpose::BalanceReplicaCounts };
+    let target = |zones: &[Option<&str>], desired: &[u64]| {
+        let shard = PlacedShard { current_voters: vec![1, 2, 3], ..sample_shard(1, desired) };
+        healthy_placement(zones, vec![shard]).target_after_failure(&failed)
+    };
+    let zones = ["a", "b", "a", "d", "a", "d"].map(Some);
+    assert_eq!(target(&zones, &[2, 3, 4]), 1, "the earlier placement is restored");
+    assert_eq!(target(&zones, &[2, 4, 5]), 6);
+    assert_eq!(target(&zones[..5], &[2, 4, 5]), 1, "the shard must not wait for the failed target");
+    assert_eq!(target(&[None; 6], &[2, 4, 5]), 1);
 }
 
 #[test]

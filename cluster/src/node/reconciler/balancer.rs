@@ -182,7 +182,7 @@ impl ReconcilerRound<'_> {
         if self.balancer_timers.placement_hold_remaining_seconds() == Some(0) {
             self.try_change_directory(&finish).await;
         } else if let Some(failed) = self.find_failed_move().await {
-            self.revert_move(failed).await;
+            self.revert_move(failed, placement.target_after_failure(&failed)).await;
         } else if state.is_automatic || state.is_run_requested {
             let is_free = waiting.is_none();
             match self.next_repair(&placement).or_else(|| is_free.then(|| placement.next_move())?) {
@@ -231,8 +231,14 @@ impl ReconcilerRound<'_> {
 
     /// Returns the next move that replaces a lost replica. While some shards are changing their replicas, only
     /// those are considered, because they may be waiting for the lost node. Once all those changes are overdue,
-    /// every shard is considered.
+    /// every shard is considered. The directory comes first, because its repair copies no data.
     fn next_repair(&self, placement: &ClusterPlacement) -> Option<PlannedMove> {
+        if let Some(voters) = self.voters_by_group.get(&GroupId::DIRECTORY.0)
+            && let Some(planned) =
+                placement.next_directory_repair(&self.cluster_directory.directory_voters, voters)
+        {
+            return Some(planned);
+        }
         let moving: Vec<u32> = self.moving_shards().collect();
         let is_unblocked = moving.iter().all(|group| self.balancer_timers.is_change_overdue(*group));
         let is_selected = |group: u32| is_unblocked || moving.contains(&group);
@@ -273,10 +279,10 @@ impl ReconcilerRound<'_> {
         None
     }
 
-    /// Returns a replica to the source of its move, which is still a voter, and marks the target as unfit. If the
-    /// source is lost, the next repair chooses another target.
-    async fn revert_move(&mut self, failed: PlannedMove) {
-        let PlannedMove { group, source_node, target_node, .. } = failed;
+    /// Assigns the replica of a failed move to node `to`, and marks the target as unfit. That node is usually the
+    /// move's source, which is still a voter. If it is lost, the next repair chooses another target.
+    async fn revert_move(&mut self, failed: PlannedMove, to: u64) {
+        let PlannedMove { group, target_node, .. } = failed;
         tracing::warn!(
             shard = group,
             to = target_node,
@@ -286,7 +292,7 @@ impl ReconcilerRound<'_> {
         let attempts = (MOVE_ATTEMPTS_MAX, Instant::now());
         self.balancer_timers.replica_move_attempts.insert((group, target_node), attempts);
         let revision = self.cluster_directory.balancer.revision;
-        let change = BalancerChange::Move { revision, group, from: target_node, to: source_node };
+        let change = BalancerChange::Move { revision, group, from: target_node, to };
         self.try_change_directory(&DirectoryChange::Balancer(change)).await;
     }
 
@@ -305,6 +311,7 @@ impl ReconcilerRound<'_> {
         let shards = directory.shards.iter().map(|shard| PlacedShard {
             group: shard.group,
             replica_nodes: shard.desired_voters.clone(),
+            current_voters: self.voters_by_group.get(&shard.group).cloned().unwrap_or_default(),
             leader: self.leaders_by_group.get(&shard.group).copied(),
             is_pinned: hold.is_some_and(|hold| hold.pinned_groups.contains(&shard.group)),
         });
