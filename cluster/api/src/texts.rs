@@ -7,12 +7,31 @@ use crate::payment_files::new_payment_files_client;
 use crate::records::{u128_from_wire, u128_to_wire};
 use crate::wire;
 use fen_connection::{ConnectionError, RemittanceNodes, RemittanceUploadChunk};
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 use tokio::runtime::{Handle, Runtime};
+use tonic::Response;
 
 /// Maximum size of one chunk of a payment file's remittance texts, in bytes.
 pub const TEXTS_CHUNK_BYTES_MAX: usize = 256 << 10;
+
+/// The response metadata of `ReadTexts` and `ListTexts`: one entry with the id of each node that did not respond and may
+/// therefore have texts that the response omits.
+pub const UNREACHABLE_NODES_METADATA_KEY: &str = "fen-unreachable-nodes";
+
+/// Adds to a response's message the nodes that did not respond, each with the consequence for an erasure.
+fn with_unconfirmed_nodes<T>(response: Response<T>) -> Response<(T, Vec<String>)> {
+    let ids = response.metadata().get_all(UNREACHABLE_NODES_METADATA_KEY);
+    let nodes: Vec<String> = ids
+        .iter()
+        .map(|id| {
+            let id = id.to_str().unwrap_or_default();
+            format!("node {id}: did not respond and may have the only copy, so the erasure must be repeated")
+        })
+        .collect();
+    response.map(|message| (message, nodes))
+}
 
 impl Client {
     /// Stores a chunk of a payment file's remittance texts on every node. The response lists each node that failed,
@@ -40,7 +59,25 @@ impl Client {
     /// Returns the keys of all payment files with stored remittance texts or, with `loans_only`, of those that disburse
     /// or repay loans.
     pub async fn list_remittance_texts(&self, loans_only: bool) -> Result<Vec<u128>, ClientError> {
-        let mut keys = Vec::new();
+        Ok(self.list_texts_and_unconfirmed_nodes(loans_only).await?.0)
+    }
+
+    /// Returns the total size of a file's texts and, if it is zero, the nodes that did not respond.
+    async fn texts_size_and_unconfirmed_nodes(&self, key: u128) -> Result<(u64, Vec<String>), ClientError> {
+        let query =
+            wire::RemittanceTextQuery { key: u128_to_wire(key), of_loans: false, offset: 0, length: 0 };
+        let read = self.call_with_retry(move |channel| async move {
+            new_payment_files_client(channel).read_texts(query).await.map(with_unconfirmed_nodes)
+        });
+        let (chunk, unconfirmed) = read.await?;
+        Ok((chunk.size, unconfirmed))
+    }
+
+    async fn list_texts_and_unconfirmed_nodes(
+        &self,
+        loans_only: bool,
+    ) -> Result<(Vec<u128>, Vec<String>), ClientError> {
+        let (mut keys, mut unconfirmed) = (Vec::new(), BTreeSet::new());
         loop {
             let after = keys.last().copied().unwrap_or_default();
             let query = wire::RemittanceTextQuery {
@@ -49,9 +86,13 @@ impl Client {
                 offset: 0,
                 length: 0,
             };
-            let page = call!(self.call_with_retry, new_payment_files_client.list_texts(query)).await?;
+            let list = self.call_with_retry(move |channel| async move {
+                new_payment_files_client(channel).list_texts(query).await.map(with_unconfirmed_nodes)
+            });
+            let (page, nodes) = list.await?;
+            unconfirmed.extend(nodes);
             if page.ids.is_empty() {
-                return Ok(keys);
+                return Ok((keys, unconfirmed.into_iter().collect()));
             }
             keys.extend(page.ids.into_iter().map(|key| u128_from_wire(Some(key))));
         }
@@ -113,6 +154,18 @@ impl RemittanceNodes for BlockingRemittanceTextClient {
 
     fn list_file_keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError> {
         Ok(self.runtime.block_on(crate::with_error_code(self.client.list_remittance_texts(loans_only)))?)
+    }
+
+    fn size_for_erasure(&self, key: u128) -> Result<(u64, Vec<String>), ConnectionError> {
+        Ok(self
+            .runtime
+            .block_on(crate::with_error_code(self.client.texts_size_and_unconfirmed_nodes(key)))?)
+    }
+
+    fn list_file_keys_for_erasure(&self) -> Result<(Vec<u128>, Vec<String>), ConnectionError> {
+        Ok(self
+            .runtime
+            .block_on(crate::with_error_code(self.client.list_texts_and_unconfirmed_nodes(false)))?)
     }
 
     fn erase(&self, key: u128, part: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError> {

@@ -12,16 +12,28 @@ use crate::shard::caller::Caller;
 use crate::shard::new_ids::IdKind;
 use fen_access::Operation;
 use fen_api::payment_files::REGISTRY_ENTRIES_PER_PAGE_MAX;
+use fen_api::texts::UNREACHABLE_NODES_METADATA_KEY;
 use fen_api::wire::batches_server::Batches;
 use fen_api::{ErrorCause, payment_files, records, wire};
 use fen_book::payment_files::{BatchOperation, BatchReply};
 use fen_book::{Amount, BusinessDate, LedgerCode};
+use fen_net::NodeId;
+use tonic::metadata::MetadataValue;
 use tonic::{Request, Response, Status};
 
 type RpcReply<T> = Result<Response<T>, Status>;
 
 /// Describes a resource that no role limited to some ledgers may access.
 const STANDING_INSTRUCTIONS_LABEL: &str = "a day's standing instructions, which span all ledgers";
+
+/// Builds the response to a query for texts, naming the nodes that did not respond to it.
+fn with_unreachable_nodes<T>(message: T, nodes: &[NodeId]) -> Response<T> {
+    let mut response = Response::new(message);
+    for node in nodes {
+        response.metadata_mut().append(UNREACHABLE_NODES_METADATA_KEY, MetadataValue::from(node.0));
+    }
+    response
+}
 
 /// How much of the payment files a caller may see.
 enum FileVisibility {
@@ -121,16 +133,17 @@ async_service! {
             if !self.is_file_visible(query.key, &call).await.map_err(to_grpc_status)? {
                 return Ok(Response::new(wire::RemittanceTextChunk::default()));
             }
-            let chunk = self.node_context.shard_router.read_texts_chunk(query, call.deadline).await;
-            Ok(Response::new(chunk.map_err(to_grpc_status)?))
+            let read = self.node_context.shard_router.read_texts_chunk(query, call.deadline).await;
+            let (chunk, unreachable) = read.map_err(to_grpc_status)?;
+            Ok(with_unreachable_nodes(chunk, &unreachable))
         }
 
         async fn list_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::Ids> {
             let call = CallContext::from_metadata(request.metadata());
             Self::set_audit_subject(|| "which payment files have texts".to_owned());
-            let found = self.node_context.shard_router.list_cluster_text_keys(request.into_inner(), call.deadline).await;
+            let (found, unreachable) = self.node_context.shard_router.list_cluster_text_keys(request.into_inner(), call.deadline).await;
             if self.caller_reading_scope(Operation::ReadTransfers).is_none() {
-                return Ok(Response::new(found));
+                return Ok(with_unreachable_nodes(found, &unreachable));
             }
             let mut visible = wire::Ids::default();
             for key in found.ids {
@@ -138,7 +151,7 @@ async_service! {
                     visible.ids.push(key);
                 }
             }
-            Ok(Response::new(visible))
+            Ok(with_unreachable_nodes(visible, &unreachable))
         }
 
         async fn erase_texts(&self, request: Request<wire::RemittanceTextQuery>) -> RpcReply<wire::RemittanceTextWriteResult> {

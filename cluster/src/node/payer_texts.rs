@@ -6,7 +6,8 @@
 //! the bytes.
 //!
 //! **Invariants.** Texts are readable once their last chunk is durable. Erased data never reappears: an empty
-//! tombstone file remains, whose name gives the key and, for a partial erasure, the range. Uploading a chunk
+//! tombstone file remains, whose name gives the key and, for a partial erasure, the range. A node never returns
+//! data for which it has a tombstone, not even from a peer that missed the erasure. Uploading a chunk
 //! is idempotent. A node that is new or was down catches up from the others (`payer_texts/catch_up.rs`), and reads
 //! go to them until then. **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
 
@@ -25,6 +26,7 @@ use std::collections::BTreeSet;
 use std::io;
 use std::ops::Bound;
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The subdirectory of the node's data directory that holds the texts.
@@ -43,6 +45,10 @@ const PLAIN_TEXTS_FILE_EXTENSION: &str = "plain";
 const LOAN_TEXTS_FILE_EXTENSION: &str = "loans";
 const ERASED_EXTENSION: &str = "erased";
 
+/// The extensions of the files that contain texts.
+const DATA_EXTENSIONS: [&str; 3] =
+    [UPLOADING_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION, LOAN_TEXTS_FILE_EXTENSION];
+
 /// A node's local text store. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct RemittanceTextStore {
@@ -50,6 +56,8 @@ pub(crate) struct RemittanceTextStore {
     executor: Executor,
     /// Held while a file is modified or renamed.
     write_lock: Arc<Mutex<()>>,
+    /// Whether [`Self::complete_interrupted_erasures`] has succeeded.
+    are_erasures_complete: Arc<AtomicBool>,
 }
 
 fn path(key: u128, kind: &str) -> PathBuf {
@@ -91,13 +99,21 @@ fn none_if_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 
 impl RemittanceTextStore {
     pub(crate) fn new(disk: Arc<dyn Disk>, executor: Executor) -> Self {
-        Self { disk, executor, write_lock: Arc::default() }
+        Self { disk, executor, write_lock: Arc::default(), are_erasures_complete: Arc::default() }
     }
 
     /// Handles a request for this node's texts.
     async fn serve(&self, request: RemittanceTextsRequest) -> Result<Bytes, ServeError> {
+        self.run_blocking(move |store| store.handle_request(request)).await
+    }
+
+    /// Runs a job that accesses the disk.
+    async fn run_blocking<T: Send + 'static>(
+        &self,
+        job: impl FnOnce(&Self) -> io::Result<T> + Send + 'static,
+    ) -> Result<T, ServeError> {
         let store = self.clone();
-        let result = self.executor.run_blocking(move || store.handle_request(request)).await.flatten();
+        let result = self.executor.run_blocking(move || job(&store)).await.flatten();
         result.map_err(|error| {
             let (kind, text) = (error.kind(), error.to_string());
             if kind == io::ErrorKind::InvalidInput {
@@ -111,6 +127,7 @@ impl RemittanceTextStore {
     }
 
     fn handle_request(&self, request: RemittanceTextsRequest) -> io::Result<Bytes> {
+        self.complete_interrupted_erasures()?;
         Ok(match request {
             RemittanceTextsRequest::Store(chunk) => {
                 self.write_chunk(&chunk)?;
@@ -137,6 +154,52 @@ impl RemittanceTextStore {
                     .into()
             }
         })
+    }
+
+    /// Erases the data that remains beside a tombstone, once per start. Releases up to 0.3.0 write the tombstone first,
+    /// so a crash can leave both.
+    fn complete_interrupted_erasures(&self) -> io::Result<()> {
+        if self.are_erasures_complete.load(Ordering::Acquire) {
+            return Ok(());
+        }
+        let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
+        let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
+        let files: BTreeSet<(u128, &str)> = names
+            .iter()
+            .filter_map(|name| {
+                let (key, kind) = name.split_once('.')?;
+                Some((u128::from_str_radix(key, 16).ok()?, kind))
+            })
+            .collect();
+        for &(key, kind) in &files {
+            if kind == ERASED_EXTENSION && DATA_EXTENSIONS.iter().any(|data| files.contains(&(key, *data))) {
+                self.remove_texts(key)?;
+            } else if let Some((offset, length)) = parse_erased_range(kind)
+                && let Some(file) = self.open(key)?
+                && !is_zeroed(&*file, offset, length)?
+            {
+                overwrite_with_zeros(&*file, offset, length)?;
+                file.sync()?;
+            }
+        }
+        self.are_erasures_complete.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    /// Applies this node's tombstones to a chunk from a peer, which may have missed the erasures.
+    fn redact(&self, mut chunk: wire::RemittanceTextChunk) -> io::Result<wire::RemittanceTextChunk> {
+        let key = records::u128_from_wire(chunk.key);
+        if none_if_not_found(self.disk.open(&path(key, ERASED_EXTENSION)))?.is_some() {
+            return Ok(wire::RemittanceTextChunk::default());
+        }
+        for (offset, length) in self.erased_ranges(key)? {
+            let [start, end] = [offset, offset.saturating_add(length)].map(|position| {
+                let index = usize::try_from(position.saturating_sub(chunk.offset)).unwrap_or(usize::MAX);
+                index.min(chunk.content.len())
+            });
+            chunk.content[start..end].fill(0);
+        }
+        Ok(chunk)
     }
 
     fn write_chunk(&self, chunk: &wire::RemittanceTextChunk) -> io::Result<()> {
@@ -244,11 +307,15 @@ impl RemittanceTextStore {
             return self.erase_range(key, query.offset, query.length);
         }
         self.disk.create_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
-        for kind in [UPLOADING_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION, LOAN_TEXTS_FILE_EXTENSION] {
+        self.remove_texts(key)?;
+        self.write_tombstone(key, ERASED_EXTENSION)
+    }
+
+    fn remove_texts(&self, key: u128) -> io::Result<()> {
+        for kind in DATA_EXTENSIONS {
             none_if_not_found(self.disk.remove(&path(key, kind)))?;
         }
-        self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
-        self.write_tombstone(key, ERASED_EXTENSION)
+        self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
     }
 
     /// Writes a tombstone. The erasure must be durable first: catch-up repeats only the erasures whose tombstones
@@ -277,6 +344,17 @@ impl RemittanceTextStore {
         }
         self.write_tombstone(key, &tombstone_extension(offset, length))
     }
+}
+
+/// Returns whether the part of a range that lies within the file has only zeros.
+fn is_zeroed(file: &dyn File, offset: u64, length: u64) -> io::Result<bool> {
+    let length = length.min(file.size()?.saturating_sub(offset));
+    if length == 0 {
+        return Ok(true);
+    }
+    let mut content = vec![0; usize::try_from(length).map_err(io::Error::other)?];
+    file.read_at(&mut content, offset)?;
+    Ok(content.iter().all(|byte| *byte == 0))
 }
 
 fn overwrite_with_zeros(file: &dyn File, offset: u64, length: u64) -> io::Result<()> {
@@ -366,5 +444,50 @@ mod tests {
         store.erase(&wire::RemittanceTextQuery { length: 0, ..part }).unwrap();
         assert_eq!((read(0, 9).size, store.list_keys_after(0, false).unwrap()), (0, BTreeSet::new()));
         assert!(store.write_chunk(&sample_chunk(0, b"Anna", 6)).unwrap_err().to_string().contains("erased"));
+    }
+
+    #[test]
+    fn text_beside_a_tombstone_is_erased_before_the_first_request() {
+        let query = wire::RemittanceTextQuery {
+            key: records::u128_to_wire(7),
+            offset: 0,
+            length: 6,
+            of_loans: false,
+        };
+        for (kind, remaining) in [
+            ("erased", ""),
+            ("erased-0-4", "\0\0\0\0Li"),
+            ("erased-4-9", "Anna\0\0"),
+            ("erased-8-1", "AnnaLi"),
+        ] {
+            let store = RemittanceTextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
+            store.write_chunk(&sample_chunk(0, b"AnnaLi", 6)).unwrap();
+            store.write_tombstone(7, kind).unwrap();
+            let response = store.handle_request(RemittanceTextsRequest::Read(query)).unwrap();
+            assert_eq!(
+                wire::RemittanceTextChunk::decode(response).unwrap().content,
+                remaining.as_bytes(),
+                "{kind}"
+            );
+            assert_eq!(store.read(&query).unwrap().content, remaining.as_bytes(), "{kind}");
+        }
+    }
+
+    #[test]
+    fn tombstones_apply_to_chunks_from_peers() {
+        let store = RemittanceTextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads);
+        let erase = |offset, length| {
+            let key = records::u128_to_wire(7);
+            store.erase(&wire::RemittanceTextQuery { key, offset, length, of_loans: false }).unwrap();
+        };
+        let redacted = || store.redact(sample_chunk(10, b"AnnaLi", 30)).unwrap();
+        erase(0, 10);
+        erase(16, 4);
+        assert_eq!(redacted(), sample_chunk(10, b"AnnaLi", 30));
+        erase(8, 4);
+        erase(15, 9);
+        assert_eq!(redacted(), sample_chunk(10, b"\0\0naL\0", 30));
+        erase(0, 0);
+        assert_eq!(redacted(), wire::RemittanceTextChunk::default());
     }
 }

@@ -23,8 +23,8 @@ impl ShardRouter {
         }
     }
 
-    /// Sends a request to all nodes concurrently and returns each node's result. Queries skip frozen nodes, which
-    /// would delay every statement by a timeout. An upload waits for those only briefly, because they catch up later.
+    /// Sends a request to all nodes concurrently and returns each node's result. Queries fail at once for frozen nodes,
+    /// which would delay every statement by a timeout. An upload waits for those only briefly, because they catch up later.
     async fn broadcast_texts_request(
         &self,
         request: &RemittanceTextsRequest,
@@ -32,10 +32,11 @@ impl ShardRouter {
     ) -> Vec<(NodeId, Result<Bytes, ServeError>)> {
         let directory = self.directory();
         let is_query = matches!(request, RemittanceTextsRequest::Read(_) | RemittanceTextsRequest::List(_));
-        let mut nodes: Vec<_> = directory.nodes.iter().collect();
-        nodes.retain(|(id, _)| !(is_query && self.clocks().is_frozen(**id)));
-        let requests = nodes.into_iter().map(|(id, entry)| async move {
+        let requests = directory.nodes.iter().map(|(id, entry)| async move {
             let node = NodeId(*id);
+            if is_query && self.clocks().is_frozen(*id) {
+                return (node, Err(ServeError::timed_out()));
+            }
             let response = self.send_texts_request(node, &entry.peer_address, request);
             let mut timeout = deadline.saturating_duration_since(Instant::now());
             if matches!(request, RemittanceTextsRequest::Store(_)) {
@@ -80,49 +81,88 @@ impl ShardRouter {
         nodes
     }
 
-    /// Reads a chunk from this node, or else from any other node that has it.
+    /// Reads a chunk from this node, or else from any other node that has it. If none has, also returns the nodes that
+    /// did not respond.
     pub(crate) async fn read_texts_chunk(
         &self,
         query: wire::RemittanceTextQuery,
         deadline: Instant,
-    ) -> Result<wire::RemittanceTextChunk, ServeError> {
+    ) -> Result<(wire::RemittanceTextChunk, Vec<NodeId>), ServeError> {
         let read = |response: Bytes| -> Result<wire::RemittanceTextChunk, ServeError> {
             crate::peer_request::decode_message(response)
         };
         let local = read(self.serve_texts_request(RemittanceTextsRequest::Read(query)).await?)?;
         if local.size > 0 {
-            return Ok(local);
+            return Ok((local, Vec::new()));
         }
-        for (_node, response) in
+        let mut unreachable = Vec::new();
+        for (node, response) in
             self.broadcast_texts_request(&RemittanceTextsRequest::Read(query), deadline).await
         {
-            if let Ok(chunk) = response.and_then(read)
-                && chunk.size > 0
-            {
-                return Ok(chunk);
+            match response.and_then(read) {
+                Ok(chunk) if chunk.size > 0 => {
+                    let store = self.remittance_texts.get().ok_or_else(ServeError::still_starting)?;
+                    return Ok((store.run_blocking(move |store| store.redact(chunk)).await?, Vec::new()));
+                }
+                Ok(_) => {}
+                Err(_) => unreachable.push(node),
             }
         }
-        Ok(local)
+        Ok((local, unreachable))
     }
 
-    /// Lists the keys of the payment files for which any node has texts. Unreachable nodes are skipped: they have
-    /// no texts that the others lack, unless the others were down during the upload.
+    /// Lists the keys of the payment files for which any node has texts. Also returns the nodes that did not respond.
+    /// They have further texts only if the others were down during the upload.
     pub(crate) async fn list_cluster_text_keys(
         &self,
         query: wire::RemittanceTextQuery,
         deadline: Instant,
-    ) -> wire::Ids {
-        let mut keys = BTreeSet::new();
-        for (_node, response) in
+    ) -> (wire::Ids, Vec<NodeId>) {
+        let (mut keys, mut unreachable) = (BTreeSet::new(), Vec::new());
+        for (node, response) in
             self.broadcast_texts_request(&RemittanceTextsRequest::List(query), deadline).await
         {
-            let found = response
-                .ok()
-                .and_then(|response| crate::peer_request::decode_message::<wire::Ids>(response).ok());
-            keys.extend(
-                found.unwrap_or_default().ids.into_iter().map(|id| records::u128_from_wire(Some(id))),
-            );
+            match response.and_then(crate::peer_request::decode_message::<wire::Ids>) {
+                Ok(found) => keys.extend(found.ids.into_iter().map(|id| records::u128_from_wire(Some(id)))),
+                Err(_) => unreachable.push(node),
+            }
         }
-        keys_to_wire_ids(keys.into_iter().take(TEXT_KEYS_PER_RESPONSE_MAX))
+        (keys_to_wire_ids(keys.into_iter().take(TEXT_KEYS_PER_RESPONSE_MAX)), unreachable)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::SystemClock;
+    use crate::directory::{Directory, NodeEntry};
+    use crate::node::payer_texts::RemittanceTextStore;
+    use fen_net::{ClusterId, LinkPool, SecurityMode};
+    use fen_raft::Executor;
+    use fen_store::disk::MemoryDisk;
+    use std::sync::Arc;
+    use std::time::Duration;
+
+    #[tokio::test]
+    async fn queries_succeed_and_name_the_nodes_that_did_not_respond() {
+        let mut directory = Directory::default();
+        let entry = || NodeEntry { peer_address: String::new(), client_address: String::new() };
+        directory.nodes.extend([(1, entry()), (2, entry())]);
+        let (_sender, receiver) = tokio::sync::watch::channel(Arc::new(directory));
+        let links = LinkPool::new(ClusterId(1), NodeId(1), SecurityMode::Plaintext);
+        let router = ShardRouter::new(NodeId(1), links, receiver, Arc::new(SystemClock));
+        router
+            .remittance_texts
+            .get_or_init(|| RemittanceTextStore::new(Arc::new(MemoryDisk::new()), Executor::Threads));
+        router.clocks().record_probe(3, true);
+        while !router.clocks().is_unresponsive(2) {
+            router.clocks().record_probe(2, false);
+        }
+        let query = wire::RemittanceTextQuery { key: records::u128_to_wire(7), ..Default::default() };
+        let deadline = Instant::now() + Duration::from_mins(1);
+        let (chunk, unreachable) = router.read_texts_chunk(query, deadline).await.unwrap();
+        assert_eq!((chunk.size, unreachable), (0, vec![NodeId(2)]));
+        let (keys, unreachable) = router.list_cluster_text_keys(query, deadline).await;
+        assert_eq!((keys.ids.len(), unreachable), (0, vec![NodeId(2)]));
     }
 }

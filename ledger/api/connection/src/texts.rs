@@ -42,6 +42,24 @@ pub trait RemittanceNodes: Debug + Send + Sync {
     /// Returns an error if no node is reachable.
     fn list_file_keys(&self, loans_only: bool) -> Result<Vec<u128>, ConnectionError>;
 
+    /// Returns the total size of a file's texts. If it is zero, also returns the nodes that did not respond and may have
+    /// them, each with the reason. The default implementation returns no nodes.
+    ///
+    /// # Errors
+    /// Returns an error if no node is reachable.
+    fn size_for_erasure(&self, key: u128) -> Result<(u64, Vec<String>), ConnectionError> {
+        Ok((self.read(key, 0, 0)?.1, Vec::new()))
+    }
+
+    /// Lists all files that have stored texts. Also returns the nodes that did not respond and may have others, each
+    /// with the reason. The default implementation returns no nodes.
+    ///
+    /// # Errors
+    /// Returns an error if no node is reachable.
+    fn list_file_keys_for_erasure(&self) -> Result<(Vec<u128>, Vec<String>), ConnectionError> {
+        Ok((self.list_file_keys(false)?, Vec::new()))
+    }
+
     /// Erases a file's texts on all nodes, either completely or a byte range given as offset and length.
     /// Returns the nodes that failed.
     ///

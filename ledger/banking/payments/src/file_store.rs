@@ -221,7 +221,8 @@ impl FileStore {
                 .map_err(io_error_at(&directory))?;
         }
         let Some(nodes) = nodes else { return Ok((missing, existed)) };
-        let keys = nodes.list_file_keys(false).map_err(LedgerError::from)?;
+        let (keys, unconfirmed_nodes) = nodes.list_file_keys_for_erasure().map_err(LedgerError::from)?;
+        missing.extend(unconfirmed_nodes);
         for key in keys.into_iter().filter(|key| texts::is_instruction_key(*key)) {
             let names = FileIds::from_key(key);
             let (unreachable_nodes, existed_on_nodes) =
@@ -229,6 +230,8 @@ impl FileStore {
             missing.extend(unreachable_nodes);
             existed |= existed_on_nodes;
         }
+        missing.sort_unstable();
+        missing.dedup();
         Ok((missing, existed))
     }
 

@@ -10,6 +10,11 @@ use std::sync::Arc;
 const PAGE_BYTES: usize = 64 << 10;
 const CACHED_PAGES_MAX: usize = 32;
 
+/// Returns the error for texts that an earlier read found and a later one does not.
+pub(super) fn texts_unavailable_error() -> io::Error {
+    io::Error::other("the texts were erased meanwhile, or the nodes that have them stopped responding")
+}
+
 /// A byte range of a file's data on the nodes.
 #[derive(Debug)]
 pub(super) struct RemoteRemittanceRange {
@@ -49,6 +54,8 @@ impl RemoteRemittanceRange {
         if length == 0 {
             return Ok(Vec::new());
         }
-        self.nodes.read(self.file_key, from, length).map(|(page, _)| page).map_err(io::Error::other)
+        let (page, _) = self.nodes.read(self.file_key, from, length).map_err(io::Error::other)?;
+        // An empty page would read as the end of the texts, and an erasure would then find nothing to erase.
+        if page.is_empty() { Err(texts_unavailable_error()) } else { Ok(page) }
     }
 }

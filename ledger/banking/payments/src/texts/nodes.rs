@@ -3,7 +3,7 @@
 //! Nodes store opaque bytes under a file's key. The bytes are the two files of its store concatenated,
 //! followed by the length of the first. They are read in pages.
 
-use super::node_part::RemoteRemittanceRange;
+use super::node_part::{RemoteRemittanceRange, texts_unavailable_error};
 use super::store::{ByteSource, FileRemittanceStore};
 use super::{FILE_NAMES, HAS_LOANS_MARKER_FILE};
 use crate::encrypted;
@@ -65,18 +65,21 @@ pub(crate) fn replicate_texts(
     Ok(Ok(missing))
 }
 
-/// Erases the texts of a file, or of one of its payments, on all nodes. Returns the unreachable nodes and
-/// whether any texts existed.
+/// Erases the texts of a file, or of one of its payments, on all nodes. Returns the nodes on which the
+/// erasure is not confirmed, and whether any texts existed.
 pub(crate) fn erase_texts_on_nodes(
     nodes: &Arc<dyn RemittanceNodes>,
     file_ids: FileIds,
     payment: Option<u128>,
 ) -> Result<(Vec<String>, bool), LedgerError> {
-    let exists = nodes.read(file_ids.key(), 0, 0)?.1 > 0;
-    let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, exists)) };
-    let spans =
-        open_remote_text_store(nodes, file_ids)?.map(|store| store.text_byte_ranges(payment)).transpose();
-    let (spans, mut missing) = (spans.map_err(LedgerError::ReadTexts)?.unwrap_or_default(), Vec::new());
+    let (size, unconfirmed_nodes) = nodes.size_for_erasure(file_ids.key())?;
+    let Some(payment) = payment else { return Ok((nodes.erase(file_ids.key(), None)?, size > 0)) };
+    if size == 0 {
+        return Ok((unconfirmed_nodes, false));
+    }
+    let store = open_remote_text_store(nodes, file_ids)?;
+    let spans = store.ok_or_else(texts_unavailable_error).and_then(|store| store.text_byte_ranges(payment));
+    let (spans, mut missing) = (spans.map_err(LedgerError::ReadTexts)?, Vec::new());
     for span in &spans {
         missing.extend(nodes.erase(file_ids.key(), Some(*span))?);
     }
@@ -112,6 +115,7 @@ pub(super) fn open_remote_text_store(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::file_store::FileStore;
     use crate::item::{FileElement, PaymentFileFormat, PaymentItem};
     use crate::texts::{RecordWriter, build_text_index};
     use fen_book::payment_files::BatchAcceptanceMode;
@@ -125,6 +129,8 @@ mod tests {
         bytes: Mutex<Vec<u8>>,
         read_count: AtomicUsize,
         failing_read: usize,
+        /// Whether the failing read reports no texts, as a node does whose peers do not respond.
+        is_failure_silent: bool,
     }
 
     impl RemittanceNodes for FlakyNodes {
@@ -135,6 +141,9 @@ mod tests {
 
         fn read(&self, _key: u128, offset: u64, length: u64) -> Result<(Vec<u8>, u64), ConnectionError> {
             if self.read_count.fetch_add(1, Ordering::Relaxed) == self.failing_read {
+                if self.is_failure_silent {
+                    return Ok((Vec::new(), 0));
+                }
                 return Err(ConnectionError::Unreachable("the request timed out".to_owned()));
             }
             let bytes = self.bytes.lock().unwrap();
@@ -146,6 +155,15 @@ mod tests {
             Ok(Vec::new())
         }
 
+        fn size_for_erasure(&self, key: u128) -> Result<(u64, Vec<String>), ConnectionError> {
+            let (_, size) = self.read(key, 0, 0)?;
+            Ok((size, if size == 0 { vec!["node 2".to_owned()] } else { Vec::new() }))
+        }
+
+        fn list_file_keys_for_erasure(&self) -> Result<(Vec<u128>, Vec<String>), ConnectionError> {
+            Ok((Vec::new(), vec!["node 2".to_owned()]))
+        }
+
         fn erase(&self, _key: u128, _range: Option<(u64, u64)>) -> Result<Vec<String>, ConnectionError> {
             Ok(Vec::new())
         }
@@ -155,19 +173,32 @@ mod tests {
     fn erasure_of_a_payment_reports_every_failed_read() {
         let file_ids = FileIds::new("party", "M");
         let item = PaymentItem { end_to_end_id: "E".to_owned(), ..PaymentItem::default() };
-        for failing_read in 0..10 {
+        for (failing_read, is_failure_silent) in (0..10).flat_map(|read| [(read, false), (read, true)]) {
             let directory = tempfile::tempdir().unwrap();
             let mut writer =
                 RecordWriter::new(fs::File::create(directory.path().join(FILE_NAMES[0])).unwrap());
             writer.append(&FileElement::Item(item.clone()), PaymentFileFormat::CreditTransfer(9)).unwrap();
             writer.finish().unwrap();
             build_text_index(directory.path(), file_ids, BatchAcceptanceMode::Items).unwrap();
-            let flaky = Arc::new(FlakyNodes { failing_read, ..FlakyNodes::default() });
+            let flaky = Arc::new(FlakyNodes { failing_read, is_failure_silent, ..FlakyNodes::default() });
             let nodes: Arc<dyn RemittanceNodes> = flaky.clone();
             replicate_texts(directory.path(), file_ids.key(), &*nodes).unwrap().unwrap();
             let result = erase_texts_on_nodes(&nodes, file_ids, Some(file_ids.item_id(&item, 0)));
             let has_failed = flaky.read_count.load(Ordering::Relaxed) > failing_read;
-            assert_eq!(result.ok(), (!has_failed).then_some((Vec::new(), true)), "read {failing_read}");
+            let expected = if is_failure_silent && failing_read == 0 {
+                Some((vec!["node 2".to_owned()], false))
+            } else {
+                (!has_failed).then_some((Vec::new(), true))
+            };
+            assert_eq!(result.ok(), expected, "read {failing_read}, silent: {is_failure_silent}");
         }
+    }
+
+    #[test]
+    fn erasure_of_an_instruction_reports_nodes_that_did_not_list_their_texts() {
+        let directory = tempfile::tempdir().unwrap();
+        let nodes: Arc<dyn RemittanceNodes> = Arc::new(FlakyNodes::default());
+        let erased = FileStore::new(directory.path()).erase_instruction("RENT", Some(&nodes));
+        assert_eq!(erased.unwrap(), (vec!["node 2".to_owned()], false));
     }
 }
