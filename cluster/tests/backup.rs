@@ -323,6 +323,26 @@ async fn corruption_in_earlier_backup_is_reported_until_file_is_unreferenced() {
     assert_eq!(take(true).await.corrupt_files, Vec::<String>::new());
 }
 
+/// Overlapping backups can complete in either order, and a restore takes the last name.
+#[tokio::test(flavor = "multi_thread")]
+async fn backup_is_named_by_its_snapshot_and_not_by_its_completion() {
+    let test_cluster = TestCluster::bootstrap(1, None).await;
+    test_cluster.open_accounts(&[BANK, customer(1)]).await;
+    let directory = tempfile::tempdir().unwrap();
+    let now = || jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%S%.3fZ").to_string();
+    let last_progress_at = Mutex::new(String::new());
+    let on_progress = |_progress: BackupProgress| {
+        let time = now();
+        // The backup must complete in a later millisecond.
+        while now() == time {}
+        *last_progress_at.lock().unwrap() = time;
+    };
+    let (name, _) =
+        backup::take_backup(&test_cluster.client, directory.path(), false, &on_progress).await.unwrap();
+    let (named_at, _hash) = name.rsplit_once('-').unwrap();
+    assert!(named_at <= last_progress_at.lock().unwrap().as_str(), "{name}");
+}
+
 /// Returns the configurations of a new cluster with data directories in `target`.
 fn new_cluster_configs(test_cluster: &TestCluster, target: &Path) -> Vec<Config> {
     let new_config = |config: &Config| Config {

@@ -333,14 +333,19 @@ impl BackupDirectory {
         Ok(errors)
     }
 
-    /// Writes the manifest, which completes the backup.
-    fn write_manifest(&self, manifest: &Manifest) -> Result<String, BackupError> {
+    /// Writes the manifest, which completes the backup. It is named by the time of the snapshot, because overlapping
+    /// backups can complete in either order.
+    fn write_manifest(
+        &self,
+        manifest: &Manifest,
+        snapshot_time: jiff::Timestamp,
+    ) -> Result<String, BackupError> {
         let text = serde_json::to_vec_pretty(manifest)
             .map_err(|error| BackupError::InvalidRequest(error.to_string()))?;
         // Include milliseconds: a small cluster is backed up within a second, and the names alone determine
         // the order.
-        let now = jiff::Timestamp::now().strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
-        let name = format!("{now}-{}.json", &sha256_hex(&text)[..16]);
+        let time = snapshot_time.strftime("%Y-%m-%dT%H-%M-%S%.3fZ");
+        let name = format!("{time}-{}.json", &sha256_hex(&text)[..16]);
         self.storage.write(&self.path.join(&name), &text)?;
         Ok(name)
     }

@@ -86,9 +86,10 @@ pub async fn take_and_verify_backup(
     backup_directory.storage.prepare_for_writing(backup_directory.encryption_keys.is_some())?;
     backup_directory.reject_mixed_encryption()?;
     let mut snapshots = 0;
-    let (manifest, outcome) = loop {
+    let (manifest, snapshot_time, outcome) = loop {
         snapshots += 1;
         let started = client.begin_backup().await?;
+        let snapshot_time = jiff::Timestamp::now();
         let fetch = BackupFetcher {
             client,
             backup_directory: &backup_directory,
@@ -119,6 +120,7 @@ pub async fn take_and_verify_backup(
                 let corrupt = defects.corrupt_files.iter().map(|path| path.display().to_string()).collect();
                 break (
                     manifest,
+                    snapshot_time,
                     BackupOutcome {
                         manifest_name: String::new(),
                         progress,
@@ -135,7 +137,7 @@ pub async fn take_and_verify_backup(
             Err(error) => return Err(error),
         }
     };
-    Ok(BackupOutcome { manifest_name: backup_directory.write_manifest(&manifest)?, ..outcome })
+    Ok(BackupOutcome { manifest_name: backup_directory.write_manifest(&manifest, snapshot_time)?, ..outcome })
 }
 
 struct BackupFetcher<'a, S> {
