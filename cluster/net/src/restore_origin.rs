@@ -17,8 +17,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// The start of the reason with which a peer of another origin is rejected. It is part of the protocol.
 const MISMATCH_PREFIX: &str = "the nodes were restored differently";
 const REMEDY: &str = "Stop the node that differs, empty its data directory, and restore it with the same \
-    --backup, --until and configuration files as the others. For a standby, suspend backups and create all its \
-    nodes again";
+    --backup, --until and configuration files as the others";
 
 /// This node's origin, and how its peers compare. Cheap to clone.
 #[derive(Clone, Default, Debug)]

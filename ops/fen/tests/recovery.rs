@@ -444,6 +444,31 @@ async fn a_fence_that_could_not_be_written_is_retried() {
 }
 
 #[tokio::test]
+async fn standby_starts_from_the_named_backup_although_a_newer_one_exists() {
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.follow("archive");
+    sites.nodes.kill(STANDBY_NODE);
+    let data = sites.nodes.directory().join("node-9");
+    let read_origin = || fs::read_to_string(data.join("RESTORED_FROM")).unwrap();
+    let origin = read_origin();
+    let name = origin.split(' ').nth(1).unwrap();
+    sites.pay(2);
+    assert_ne!(sites.succeed(PRIMARY_NODE, &["cluster", "backup", "backup"])["backup"], name);
+    fs::remove_dir_all(&data).unwrap();
+    sites.nodes.run_ok(&[
+        "cluster",
+        "seed",
+        "--config",
+        "node-9.toml",
+        "follow",
+        "north.toml",
+        "--backup",
+        name,
+    ]);
+    assert_eq!(read_origin(), origin);
+}
+
+#[tokio::test]
 async fn a_second_standby_with_the_same_name_waits_until_the_first_fence_is_deleted() {
     let mut sites = PrimaryAndStandbySites::new().await;
     sites.follow("archive");

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 #[derive(Args, Debug)]
 #[command(after_help = "Examples, before each start of the node:
   fen cluster seed --config node-1.toml restore /backup/fen node-1.toml node-2.toml node-3.toml
-  fen cluster seed --config node-1.toml follow north.toml
+  fen cluster seed --config node-1.toml follow north.toml --backup NAME.json
 
 An interrupted restore is run again.")]
 pub(super) struct SeedArguments {

@@ -38,11 +38,14 @@ The file:
   archive = \"/mnt/archive/fen\"                              # its log archive, shared or copied; the same path on all nodes of this site
   nodes = [\"node-1.toml\", \"node-2.toml\", \"node-3.toml\"]     # this site's nodes: a new cluster id, empty data directories
 
-If the nodes are on different machines, run the same command on each with --node ID. ops/runbooks/SecondSite.md explains all steps.")]
+If the nodes are on different machines, run the same command on each with --node ID and the same --backup. ops/runbooks/SecondSite.md explains all steps.")]
 pub(super) struct FollowPrimaryArguments {
     /// The file that describes the standby site. Paths in it are relative to it.
     #[arg(value_name = "FILE")]
     file: PathBuf,
+    /// The backup's file name in the directory [default: the latest].
+    #[arg(long, value_name = "NAME.json")]
+    backup: Option<String>,
     /// Write only this node's data.
     #[arg(long, value_name = "ID")]
     node: Option<u64>,
@@ -90,10 +93,16 @@ pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool)
         bar.set_position(progress.bytes_done);
     };
     let dir = options.keys.backup_dir(&site.backup)?;
-    let restored =
-        backup::restore_standby(dir, (None, &site.site, &site.archive), &configs, options.node, &on_progress);
+    let source = (options.backup.as_deref(), site.site.as_str(), site.archive.as_path());
+    let restored = backup::restore_standby(dir, source, &configs, options.node, &on_progress);
     let restored = restored.map_err(backup_error)?;
     bar.finish_and_clear();
+    if !json && restored.restored_nodes.len() < configs.len() {
+        eprintln!(
+            "fen: all nodes must start from the same backup: create the others with --backup {}",
+            restored.backup_name
+        );
+    }
     print_stdout(&if json {
         let (site, backup, from) = (site.site, restored.backup_name, restored.source_cluster_id);
         format!(
