@@ -122,6 +122,8 @@ def expect(holds: bool, rule: str) -> None:
 def check_rules(texts: list[str]) -> None:
     """Checks the rules that the schemas do not cover. `texts` are rendered from VALUES."""
     plain, replaced, added, _, full, _, stored, _, restored, standby = texts
+    named = pod_template(rendered([*STANDBY, "--set", "restore.name=a.json"]))
+    expect('"--backup", "a.json"' in json.dumps(named), "all pods of a standby start from the named backup")
     expect(pod_template(plain) == pod_template(replaced) == pod_template(added), "a change of nodes restarts no pod")
     mounts = pod_template(full)["spec"]["containers"][0]["volumeMounts"]
     seen = {(one["name"], one.get("subPath") or one.get("subPathExpr")) for one in mounts}

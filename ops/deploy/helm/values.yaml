@@ -86,12 +86,12 @@ backup:
     auditor: service/backup   # a principal with the role auditor, used if grants are enforced
     size: ""                  # disk space for the data of all shards; defaults to storage.size
 
-# Starts the cluster from another cluster's backup instead of empty. Set exactly one of name, until and standby.
+# Starts the cluster from another cluster's backup instead of empty. Set either until, or at least one of name and standby.
 restore:
   claim: ""                   # the volume with the backups, which all pods must be able to mount
   url: ""                     # alternatively, s3://BUCKET/PREFIX
   secret: ""                  # a secret with the key `backup.key`, if the backups are encrypted
-  name: ""                    # the backup to restore: NAME.json
+  name: ""                    # the backup to restore, or to start a standby from: NAME.json
   until: ""                   # the point in time to restore: 2026-12-20T14:30:05+08:00
   standby: ""                 # this site's name, to keep following the other cluster
   archive:                    # the other cluster's log archive, for until and standby

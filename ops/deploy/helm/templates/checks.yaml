@@ -15,9 +15,9 @@
 {{- end }}
 
 {{- $isRestored := include "fen.sourceBackups" . }}
-{{- $targets := len (compact (list $restore.name $restore.until $restore.standby)) }}
+{{- $targets := len (compact (list $restore.until (or $restore.name $restore.standby))) }}
 {{- if and $isRestored (ne $targets 1) }}
-  {{- fail "restore: set exactly one of name, until and standby, so that all pods restore the same state" }}
+  {{- fail "restore: set either until, or at least one of name and standby, so that all pods restore the same state" }}
 {{- else if and (not $isRestored) (gt $targets 0) }}
   {{- fail "restore: name, until and standby need restore.claim or restore.url" }}
 {{- else if and (or $restore.until $restore.standby) (not (include "fen.sourceArchive" .)) }}

@@ -56,6 +56,8 @@ spec:
         {{- range $place, $_ := .Values.nodes }}{{ $arguments = append $arguments (printf "/etc/fen/nodes/%s-%d.toml" $name $place) }}{{ end }}
         {{- $target := ternary (list "--backup" $restore.name) (list "--until" $restore.until "--archive" (include "fen.sourceArchive" .)) (empty $restore.until) }}
         {{- $arguments = concat $arguments $target }}
+      {{- else if $restore.name }}
+        {{- $arguments = concat $arguments (list "--backup" $restore.name) }}
       {{- end }}
       {{- if $restore.secret }}{{ $arguments = concat $arguments (list "--key" "/etc/fen/source-key/backup.key") }}{{ end }}
       # Does nothing once the volume has data.
