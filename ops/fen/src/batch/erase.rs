@@ -61,7 +61,7 @@ pub(super) fn print_erasure_result(
     if !erased.unerased_nodes.is_empty() {
         let missing = erased.unerased_nodes.join("; ");
         return Err(Failure::unreachable(translate!("cli-batch-not-erased-on-every-node", missing))
-            .with_help(text!("cli-batch-node-that-was-down-erases-it-when")));
+            .with_help(text!("cli-batch-repeat-erasure-when-nodes-return")));
     }
     let text = match (json, erased.had_texts) {
         (true, _) => format!("{}\n", serde_json::json!({field: name, "erased": erased.had_texts})),
