@@ -5,8 +5,8 @@
 //! *origin*, a description of what was restored, in every hello, and rejects peers with another one.
 //!
 //! **Invariants.** A node without an origin accepts every peer: it was not restored, joined later or was restored
-//! by an earlier release. Such a node could relay the log between nodes of different origins, so a node whose origin
-//! is in the minority rejects it. It counts as agreeing, so that one wrong peer cannot separate the two.
+//! by an earlier release. Such a node could relay the log between nodes of different origins, so a node rejects it
+//! if more nodes have another origin than its own, itself included. One wrong peer therefore cannot separate the two.
 //!
 //! **Limit.** A node knows only the origins of the peers that it has been in contact with since it started.
 
@@ -36,10 +36,17 @@ impl RestoreOrigin {
         self.is_same_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Returns the number of peers that are known to have the same origin, and another one.
+    fn count_peers(&self) -> (usize, usize) {
+        let peers = self.lock_peers();
+        let same = peers.values().filter(|is_same| **is_same).count();
+        (same, peers.len() - same)
+    }
+
     /// Returns whether more peers are known to have another origin than the same one.
     pub(crate) fn is_in_minority(&self) -> bool {
-        let peers = self.lock_peers();
-        peers.values().filter(|is_same| **is_same).count() * 2 < peers.len()
+        let (same, different) = self.count_peers();
+        different > same
     }
 
     /// Encodes the origin as its length and its text, or as nothing if there is none. Later releases may append more.
@@ -57,8 +64,9 @@ impl RestoreOrigin {
             return Ok(());
         }
         let Some(peer_description) = decode(encoded) else {
-            self.lock_peers().insert(peer, true);
-            if !self.is_in_minority() {
+            self.lock_peers().remove(&peer);
+            let (same, different) = self.count_peers();
+            if different <= same + 1 {
                 return Ok(());
             }
             return Err(NetError::Rejected(format!(

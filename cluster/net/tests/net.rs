@@ -143,6 +143,7 @@ async fn nodes_that_were_restored_differently_reject_each_other() {
     // A node without an origin must not relay the log to a node that differs from most of its peers.
     assert!(!connects(3, &other, &serve(2, restored_from("a.json")).await).await);
     assert!(!connects(3, &other, &joined).await);
+    assert!(!connects(3, &other, &serve(5, restored_from("")).await).await);
     assert!(connects(2, &restored_from("a.json"), &restored).await);
     assert!(connects(3, &restored_from("a.json"), &restored).await, "node 3 was restored again");
 
