@@ -494,8 +494,13 @@ async fn a_standby_whose_fence_was_overwritten_does_not_take_over() {
     // The primary runs and cannot see the fence, so the promotion stays pending.
     sites.while_copying_archive(|| sites.rejected(STANDBY_NODE, &PROMOTE_COMMAND));
     let fence = sites.nodes.directory().join("copy").join(CLUSTER_ID).join("fence");
-    fs::write(fence, json!({"site": "east", "term": 1}).to_string()).unwrap();
+    fs::write(&fence, json!({"site": "east", "term": 1}).to_string()).unwrap();
     sites.await_foreign_fence().await;
+    fs::remove_file(&fence).unwrap();
+    wait_until("the standby writes its fence again", async || {
+        fs::read_to_string(&fence).is_ok_and(|text| text.contains("north"))
+    })
+    .await;
 }
 
 #[tokio::test]

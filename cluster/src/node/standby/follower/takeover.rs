@@ -100,12 +100,16 @@ impl StandbyReplicator {
         let disk = disk.clone();
         if self.fence_attempted_at.is_some() && self.fence_error.is_empty() {
             // An empty fence file is replaced unconditionally, so another standby may have overwritten this fence.
-            return match self.run_blocking(move || fence::read_site_fence(&*disk, cluster)).await {
+            let disk = disk.clone();
+            match self.run_blocking(move || fence::read_site_fence(&*disk, cluster)).await {
                 Ok(Some(existing)) if existing.is_from_another_standby(&new_fence) => {
-                    Err(StandbyError::AlreadyTakenOver { site: existing.fence.new_primary_site })
+                    self.fence_attempted_at = None;
+                    return Err(StandbyError::AlreadyTakenOver { site: existing.fence.new_primary_site });
                 }
-                Ok(_) | Err(_) => Ok(()),
-            };
+                Ok(Some(_)) | Err(_) => return Ok(()),
+                // A deleted fence is written again.
+                Ok(None) => {}
+            }
         }
         let (fence, writer) = (new_fence.clone(), self.router.node().0);
         match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence, writer)).await {
