@@ -409,6 +409,7 @@ fn build_node_context(
         node_id,
         shard_router: builder.router.clone(),
         cluster_id: format!("{:032x}", cluster.0),
+        advertised_peer_address: builder.config.node_entry().ok().map(|node| node.peer_address),
         health_probe: HealthProbeState::from_host_resources(host_resources),
         log_archiver: archiver,
         access_control,

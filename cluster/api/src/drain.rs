@@ -37,21 +37,37 @@ impl Client {
         )
     }
 
-    /// Transfers a Raft group's leadership to the voter with the least lag, and waits for the leader to change.
+    /// Starts to transfer a Raft group's leadership to the responsive voter with the least lag, and returns that voter.
+    async fn start_leadership_transfer(
+        &self,
+        group: &wire::RaftGroupStatus,
+        node: u64,
+    ) -> Result<u64, ClientError> {
+        let mut candidates = group.lags.clone();
+        candidates.retain(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);
+        candidates.sort_by_key(|lag| (lag.is_silent, lag.entries));
+        let name = group_display_name(group.group);
+        let mut result = Err(ClientError::Refused(format!(
+            "{name}: no other replica can become leader, so it will be unavailable once node {node} stops"
+        )));
+        // In an idle group, a replica that has just failed has no lag either. The cluster rejects it as a target.
+        for candidate in candidates {
+            result = self.transfer_leader(group.group, candidate.node).await.map(|()| candidate.node);
+            if !matches!(result, Err(ClientError::Refused(_))) {
+                break;
+            }
+        }
+        result
+    }
+
+    /// Transfers a Raft group's leadership to another voter, and waits for the leader to change.
     async fn transfer_leadership_and_wait(
         &self,
         group: &wire::RaftGroupStatus,
         node: u64,
     ) -> Result<(), ClientError> {
         let group_id = group.group;
-        let candidates = group.lags.iter().filter(|lag| group.voters.contains(&lag.node) && !lag.is_unheard);
-        let to = candidates.min_by_key(|lag| lag.entries).map(|lag| lag.node).ok_or_else(|| {
-            let name = group_display_name(group_id);
-            ClientError::Refused(format!(
-                "{name}: no other replica can become leader, so it will be unavailable once node {node} stops"
-            ))
-        })?;
-        self.transfer_leader(group_id, to).await?;
+        let to = self.start_leadership_transfer(group, node).await?;
         let deadline = Instant::now() + LEADER_CHANGE_TIMEOUT;
         loop {
             let groups = self.status().await?.groups;

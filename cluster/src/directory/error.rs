@@ -38,7 +38,10 @@ pub(crate) enum ChangeError {
     NewAddressTaken { node: u64, other: u64 },
     #[error("node {node}: there is no such node")]
     UnknownNode { node: u64 },
-    #[error("node {node} cannot be replaced: it does not exist or is already leaving")]
+    #[error(
+        "node {node} cannot be replaced: it does not exist or is already leaving. If its replacement is lost too, \
+         replace that node instead"
+    )]
     NodeNotReplaceable { node: u64 },
     #[error("cannot remove node {node}: no such node")]
     UnknownNodeToRemove { node: u64 },

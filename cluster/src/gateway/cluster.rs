@@ -42,6 +42,8 @@ async_service! {
             let call = CallContext::from_metadata(request.metadata());
             let message = request.into_inner();
             let (group, to) = (GroupId(message.group), NodeId(message.to));
+            // A transfer to an unresponsive node stops the group until the next election.
+            self.node_context.check_member_reachable(to.0, call.deadline).await.map_err(member_check_status)?;
             self.node_context.transfer_leader(group, to, call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action(&format!("{}: leadership transfer to node {}", group_display_name(group.0), to.0));
             Ok(Response::new(wire::TransferLeadershipReply {}))
@@ -301,7 +303,10 @@ impl Gateway {
                 context.check_node_count(*node, matches!(change, DirectoryChange::Replace { .. }))?;
                 context.check_reachable_and_compatible(&node_entry_to_wire(*node, entry), deadline).await
             }
-            DirectoryChange::Remove { .. } => context.check_supports_node_removal().map_err(Into::into),
+            DirectoryChange::Remove { node } => {
+                context.check_supports_node_removal()?;
+                context.check_quorum_after_removal(*node, deadline).await
+            }
             DirectoryChange::Readdress { node, entry } => {
                 context.check_supports_node_removal()?;
                 context.check_address_change(&node_entry_to_wire(*node, entry), deadline).await

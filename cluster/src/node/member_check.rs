@@ -4,13 +4,14 @@
 //! certificates are used, that id's name (the `fen_net` handshake). One response therefore proves that the
 //! node is running, is the right one and is reachable from here.
 
-use crate::directory::{LEAVING_SINCE, NODES_MAX};
+use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, NODES_MAX};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::{ErrorCause, wire};
 use fen_book::Behaviour;
 use fen_net::NodeId;
+use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -47,6 +48,19 @@ impl From<MemberCheckError> for ServeError {
 
 pub(super) fn too_many_nodes_error() -> ServeError {
     ServeError::limit_exceeded(NODES_MAX, format!("a cluster has at most {NODES_MAX} nodes"))
+}
+
+/// Returns the voters that each group of `node` is to have without it. The result is empty if the cluster directory
+/// rejects the removal, which it reports itself.
+fn voters_after_removal(before: &Directory, node: u64) -> Vec<Vec<u64>> {
+    let mut after = before.clone();
+    if after.apply_change(DirectoryChange::Remove { node }).is_err() {
+        return Vec::new();
+    }
+    let shards = before.shards.iter().zip(after.shards);
+    let shards = shards.map(|(old, new)| (&old.desired_voters, new.desired_voters));
+    let groups = shards.chain([(&before.directory_voters, after.directory_voters)]);
+    groups.filter(|(old, _)| old.contains(&node)).map(|(_, new)| new).collect()
 }
 
 impl NodeContext {
@@ -106,6 +120,47 @@ impl NodeContext {
             .await
     }
 
+    /// Rejects the removal of a running node if the voters that remain in one of its groups have no quorum. Such a
+    /// removal can neither finish nor be cancelled, and the operator probably meant the node that is down.
+    pub(crate) async fn check_quorum_after_removal(
+        &self,
+        node: u64,
+        deadline: Instant,
+    ) -> Result<(), MemberCheckError> {
+        let releases = self.fetch_node_releases().await;
+        let suspects: Vec<u64> =
+            releases.iter().filter(|release| !release.fault.is_empty()).map(|release| release.node).collect();
+        if suspects.contains(&node) {
+            return Ok(());
+        }
+        let groups = voters_after_removal(&self.shard_router.directory(), node);
+        for voters in groups {
+            let mut checks = Vec::new();
+            for voter in &voters {
+                if suspects.contains(voter) {
+                    checks.push(self.check_member_reachable(*voter, deadline));
+                }
+            }
+            // The second check waits for a node that is starting, so it runs only if its result matters.
+            if checks.len() * 2 < voters.len() {
+                continue;
+            }
+            let results = join_all(checks).await;
+            let mut errors: Vec<MemberCheckError> = results.into_iter().filter_map(Result::err).collect();
+            if errors.len() * 2 >= voters.len()
+                && let Some(MemberCheckError::Unresponsive(mut finding)) = errors.pop()
+            {
+                finding.message = format!(
+                    "cannot remove node {node}: it is running, and nodes {voters:?} would have no quorum without \
+                     it, because {}",
+                    finding.message
+                );
+                return Err(MemberCheckError::Unresponsive(finding));
+            }
+        }
+        Ok(())
+    }
+
     /// Checks that the active behaviour version supports the directory changes added after the first version.
     pub(crate) fn check_supports_node_removal(&self) -> Result<(), ServeError> {
         let active = self.shard_router.directory().behaviour_version;
@@ -138,13 +193,24 @@ impl NodeContext {
         ))
     }
 
-    /// Rejects a node's new addresses while a separate instance of it, such as a copy, still responds at the
-    /// old one.
+    /// Rejects a node's new addresses if it is not running there, or while a separate instance of it, such as a
+    /// copy, still responds at the old one.
     pub(crate) async fn check_address_change(
         &self,
         node: &wire::Node,
         deadline: Instant,
     ) -> Result<(), MemberCheckError> {
+        // A node responds to itself at any address, so it compares the address with its configuration instead.
+        if node.id == self.node_id.0
+            && let Some(running) = &self.advertised_peer_address
+            && *running != node.peer_address
+        {
+            return Err(MemberCheckError::Other(ServeError::conflict(format!(
+                "{} is running with the peer address {running}, not {}. Nothing was changed: restart the node \
+                 with the new configuration, then retry",
+                self.node_id, node.peer_address
+            ))));
+        }
         self.check_reachable_and_compatible(node, deadline).await?;
         let directory = self.shard_router.directory();
         let id = NodeId(node.id);

@@ -303,7 +303,10 @@ impl ReconcilerRound<'_> {
             MembershipStep::SetVoters(nodes) => Some(MembershipRequest::SetVoters(ids(nodes))),
             MembershipStep::RemoveLearners(nodes) => Some(MembershipRequest::RemoveLearners(ids(nodes))),
             MembershipStep::TransferLeadership(node) => {
-                let node = self.choose_leader_successor(group, node, desired).await;
+                let Some(node) = self.choose_leader_successor(group, node, desired).await else {
+                    self.pending_steps.push(format!("{description}: node {node} does not respond"));
+                    return false;
+                };
                 Some(MembershipRequest::TransferLeadership(ids(vec![node])))
             }
         };
@@ -321,19 +324,27 @@ impl ReconcilerRound<'_> {
 
     /// Returns the replica to which a departing leader hands over: the preferred one, unless only another has
     /// applied the log. A new replica can have every entry and still need seconds to apply them, during which it
-    /// would acknowledge nothing.
-    async fn choose_leader_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> u64 {
-        if group == GroupId::DIRECTORY {
-            return preferred;
-        }
+    /// would acknowledge nothing. Returns `None` if no candidate responds, because a transfer to an unresponsive node
+    /// stops the group until the next election.
+    async fn choose_leader_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> Option<u64> {
         let mut candidates = desired.to_vec();
         candidates.sort_by_key(|node| *node != preferred);
+        let mut first_responsive = None;
         for node in candidates {
-            if !self.balancer_timers.is_down(node) && self.router.is_caught_up(NodeId(node), group).await {
-                return node;
+            if self.balancer_timers.is_down(node) || !self.is_responsive(node).await {
+                continue;
             }
+            if group == GroupId::DIRECTORY || self.router.is_caught_up(NodeId(node), group).await {
+                return Some(node);
+            }
+            first_responsive = first_responsive.or(Some(node));
         }
-        preferred
+        first_responsive
+    }
+
+    async fn is_responsive(&self, node: u64) -> bool {
+        let address = self.cluster_directory.nodes.get(&node).map_or("", |entry| &entry.peer_address);
+        self.router.fetch_node_release(NodeId(node), address).await.is_ok()
     }
 
     /// Returns an unresponsive node for which a change of voters must wait: one that would be promoted, or one without
@@ -346,8 +357,7 @@ impl ReconcilerRound<'_> {
         let MembershipStep::SetVoters(voters) = step else { return None };
         let mut unresponsive = Vec::new();
         for node in voters {
-            let address = self.cluster_directory.nodes.get(node).map_or("", |entry| &entry.peer_address);
-            if self.router.fetch_node_release(NodeId(*node), address).await.is_err() {
+            if !self.is_responsive(*node).await {
                 unresponsive.push(*node);
             }
         }
