@@ -192,7 +192,7 @@ type Change struct {
 // a change. Options: follow (default true), ledger, code, product.
 func (client *Client) Feed(ctx context.Context, position string, options Fields, each func(Change) error) error {
 	query := queryOf(withDefaults(options, Fields{"follow": true}))
-	backoff, lastContact := 50*time.Millisecond, time.Now()
+	backoff, lastContact, failures := 50*time.Millisecond, client.transport.clock(), 0
 	picker := client.transport.newPicker()
 	for ctx.Err() == nil {
 		query.Set("from", position)
@@ -214,7 +214,7 @@ func (client *Client) Feed(ctx context.Context, position string, options Fields,
 			return callbackErr
 		}
 		if began {
-			backoff, lastContact = 50*time.Millisecond, time.Now()
+			backoff, lastContact = 50*time.Millisecond, client.transport.clock()
 		}
 		if err == nil && query.Get("follow") == "false" {
 			return nil
@@ -223,7 +223,9 @@ func (client *Client) Feed(ctx context.Context, position string, options Fields,
 			if permanent := permanentError(picker.address, err); permanent != nil {
 				return permanent
 			}
-			if time.Since(lastContact) > client.transport.retryTime(feedReconnectTime) {
+			failures++
+			isOverdue := client.transport.clock().Sub(lastContact) > client.transport.retryTime(feedReconnectTime)
+			if isOverdue && client.transport.hasTriedAllNodes(failures) {
 				return &Unreachable{"the feed cannot connect: " + picker.outageOr(err.Error())}
 			}
 			picker.failed(err, false)

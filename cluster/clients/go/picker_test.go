@@ -162,6 +162,33 @@ func TestFeedTriesOtherNodesLikeACall(t *testing.T) {
 	expectEqual(t, "nodes of healthy calls", cluster.healthyVisited, "aac")
 }
 
+// lastNodeOnly fails requests to all nodes but e, each after more than the first-contact timeout.
+type lastNodeOnly struct {
+	*mockCluster
+	now time.Time
+}
+
+func (nodes *lastNodeOnly) RoundTrip(request *http.Request) (*http.Response, error) {
+	if request.URL.Host[:1] != "e" {
+		nodes.now = nodes.now.Add(silenceTimeout)
+		return nil, context.DeadlineExceeded
+	}
+	return nodes.mockCluster.RoundTrip(request)
+}
+
+func TestNewClientTriesEveryListedNode(t *testing.T) {
+	newClient := func() *Client {
+		nodes := &lastNodeOnly{newMockCluster(t), time.Now()}
+		transport := nodes.client.transport
+		transport.addresses = append(transport.addresses, "d.invalid:1", "e.invalid:1")
+		transport.http.Transport, transport.clock = nodes, func() time.Time { return nodes.now }
+		transport.backOff = func(context.Context, time.Duration) {}
+		return nodes.client
+	}
+	expectEqual(t, "error of a call", payWithID(context.Background(), newClient(), healthyID), nil)
+	expectEqual(t, "error of the feed", newClient().Feed(context.Background(), "", Fields{"follow": false}, nil), nil)
+}
+
 // serveWithALostShard holds a request for the lost shard unless it has Fen-Fail-Fast, as a node does.
 func serveWithALostShard(response http.ResponseWriter, request *http.Request) {
 	switch records, _ := io.ReadAll(request.Body); {

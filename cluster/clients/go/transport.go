@@ -175,7 +175,7 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 	defer picker.end()
 	for attempts := 0; ctx.Err() == nil; attempts++ {
 		timeout := t.timeout
-		if attempts >= firstContactAttempts {
+		if attempts >= firstContactAttempts && t.hasTriedAllNodes(attempts) {
 			timeout = t.retryTime(timeout)
 		}
 		deadline := state.started.Add(timeout)
@@ -385,6 +385,11 @@ func (t *transport) retryTime(usual time.Duration) time.Duration {
 		return usual
 	}
 	return minimum(t.timeout, firstContactTimeout)
+}
+
+// hasTriedAllNodes reports whether this many failed attempts cover every address. One frozen node alone uses up firstContactTimeout.
+func (t *transport) hasTriedAllNodes(attempts int) bool {
+	return attempts >= len(t.addresses)
 }
 
 func (t *transport) preferredAddress() string {

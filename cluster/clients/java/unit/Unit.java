@@ -100,6 +100,7 @@ public final class Unit {
                 Unit::timeoutBeforeASecondNodeMovesThePreferredNode,
                 Unit::attemptCutShortByTheDeadlineKeepsThePreferredNode,
                 Unit::feedTriesOtherNodesLikeACall,
+                Unit::newClientTriesEveryListedNode,
                 Unit::waitingCallsOccupyNoWorker,
                 Unit::callThatIsCancelledWhileItWaitsIsNotRetried,
                 Unit::interruptEndsAWait,
@@ -231,6 +232,24 @@ public final class Unit {
         payHealthy();
         expectEqual(waitsMs, List.of(250L, 500L));
         expectVisits("abc", "aac");
+    }
+
+    private void newClientTriesEveryListedNode() throws IOException {
+        StringBuilder listed = new StringBuilder();
+        for (int count = 0; count < 4; count++) {
+            HttpServer node = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
+            node.createContext("/", HttpExchange::close);
+            node.start();
+            nodes.add(node);
+            listed.append("127.0.0.1:").append(node.getAddress().getPort()).append(',');
+        }
+        // The first-contact timeout has passed.
+        call.startedNs -= TimeUnit.MINUTES.toNanos(1);
+        new Transport(listed + addresses, null, null, TIMEOUT, nowNs::get, ms -> onWait.get()).makeContact(call);
+        // The feed's first-contact timeout is at most the client's, so it passes at once.
+        try (Client client = new Client(new Transport(listed + addresses, null, null, Duration.ZERO, nowNs::get, ms -> onWait.get()))) {
+            client.feed("", Map.of("follow", false), change -> true);
+        }
     }
 
     private void waitingCallsOccupyNoWorker() throws Exception {

@@ -161,6 +161,7 @@ export class Client extends Operations {
   async *feed({ position = "", follow = true, signal, ...filter }: FeedOptions = {}): AsyncGenerator<Change> {
     let backoff = 50;
     let failingSince: number | undefined;
+    let failures = 0;
     let picker = new NodePicker(this.transport);
     while (!signal?.aborted) {
       if (picker.outage === undefined) {
@@ -193,7 +194,8 @@ export class Client extends Operations {
           throw error;
         }
         failingSince ??= performance.now();
-        if (performance.now() - failingSince > this.transport.retryMs(FEED_RECONNECT_MS)) {
+        failures += 1;
+        if (performance.now() - failingSince > this.transport.retryMs(FEED_RECONNECT_MS) && this.transport.hasTriedAllNodes(failures)) {
           throw new Unreachable(`the feed cannot connect: ${picker.outage ?? (error as Error).message}`);
         }
       }

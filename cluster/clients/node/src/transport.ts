@@ -197,7 +197,8 @@ export class Transport {
     let backoff = BACKOFF_FIRST_MS;
     for (let attempts = 0; ; attempts += 1) {
       call.signal?.throwIfAborted();
-      const timeout = Math.min(call.timeoutMs, attempts < FIRST_CONTACT_ATTEMPTS ? this.timeoutMs : this.retryMs(this.timeoutMs));
+      const mayEndEarly = attempts >= FIRST_CONTACT_ATTEMPTS && this.hasTriedAllNodes(attempts);
+      const timeout = Math.min(call.timeoutMs, mayEndEarly ? this.retryMs(this.timeoutMs) : this.timeoutMs);
       const remaining = () => call.started + timeout - performance.now();
       if (remaining() < TIMER_SLACK_MS) {
         throw new Unreachable(`no response within ${timeout / 1000} s; ${picker.outage ?? this.lastError}`);
@@ -287,6 +288,11 @@ export class Transport {
   /** How long to retry: `usualMs`, or less if no node has ever responded. */
   retryMs(usualMs: number): number {
     return this.hasResponded ? usualMs : Math.min(this.timeoutMs, FIRST_CONTACT_MS);
+  }
+
+  /** Whether this many failed attempts cover every address. One frozen node alone uses up `FIRST_CONTACT_MS`. */
+  hasTriedAllNodes(attempts: number): boolean {
+    return attempts >= this.addresses.length;
   }
 
   /** The next node in the list of addresses. */

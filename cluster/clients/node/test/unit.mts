@@ -218,6 +218,32 @@ testWithCluster("the feed tries other nodes like a call", async (client, cluster
   assert.deepEqual([cluster.waitsMs, cluster.healthyVisited], [[250, 500], "aac"]);
 });
 
+void test("a new client tries every listed node", { timeout: 60_000 }, async (context) => {
+  const cluster = new MockCluster();
+  // All nodes but the last fail, each after more than the first-contact timeout.
+  const servers = [..."abcde"].map((node) =>
+    createServer((request, response) => {
+      if (node === "e") {
+        void cluster.serve(node, request, response);
+      } else {
+        nowMs += 6_000;
+        response.destroy();
+      }
+    }),
+  );
+  await Promise.all(servers.map((server) => once(server.listen(0, "127.0.0.1"), "listening")));
+  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const [payer, reader] = [new Client(addresses), new Client(addresses)];
+  context.after(() => {
+    for (const open of [payer, reader, ...servers]) {
+      open.close();
+    }
+  });
+  onWait = async () => undefined;
+  await pay(payer);
+  assert.equal((await reader.feed({ follow: false }).next()).done, true);
+});
+
 testWithCluster("cancellation ends a wait at once, and moves the preferred node like a timeout", async (client, cluster) => {
   const controller = new AbortController();
   cluster.errors = [SHARD];

@@ -254,6 +254,11 @@ class OutageTest(unittest.TestCase):
         self.assertEqual(self.waits(), [0.25, 0.5])
         self.assertEqual(self.cluster.healthy_visited, [0, 0, 2])
 
+    def test_feed_of_a_new_client_tries_every_listed_node(self) -> None:
+        self.cluster.errors = [LATE, LATE]
+        with Client(self.cluster.addresses) as client:
+            self.assertEqual(list(client.feed(follow=False)), [])
+
     def test_lookups_use_an_overridden_execute(self) -> None:
         with mock.patch.object(Client, "execute", return_value={"results": []}) as execute:
             self.client.lookup_accounts([1])

@@ -150,7 +150,7 @@ class Client(Operations):
             query["after"] = page["next"]
 
     def _feed(self, position: str, follow: bool, filter: dict[str, Any]) -> Iterator[Wait | dict[str, Any]]:
-        backoff, failing_since, picker = 0.05, None, NodePicker(self._transport)
+        backoff, failing_since, failures, picker = 0.05, None, 0, NodePicker(self._transport)
         while True:
             query = {"from": position, "follow": _text(follow), **{name: _text(value) for name, value in filter.items()}}
             if picker.outage is None:
@@ -171,7 +171,9 @@ class Client(Operations):
                 if isinstance(error, RequestError) and error.status not in RETRYABLE_STATUSES:
                     raise
                 failing_since = failing_since or time.monotonic()
-                if time.monotonic() - failing_since > self._transport.retry_seconds(_FEED_RECONNECT_SECONDS):
+                failures += 1
+                is_overdue = time.monotonic() - failing_since > self._transport.retry_seconds(_FEED_RECONNECT_SECONDS)
+                if is_overdue and self._transport.has_tried_all_nodes(failures):
                     raise Unreachable(f"the feed cannot connect: {picker.outage or error}") from error
             yield Wait(max(backoff, picker.delay_min))
             backoff = min(backoff * 2, 1.0)

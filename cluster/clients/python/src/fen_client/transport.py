@@ -284,6 +284,10 @@ class Transport:
         finally:
             connection.close()
 
+    def has_tried_all_nodes(self, attempts: int) -> bool:
+        """Whether this many failed attempts cover every address. One frozen node alone uses up `FIRST_CONTACT_SECONDS`."""
+        return attempts >= len(self._addresses)
+
     def retry_seconds(self, usual: float) -> float:
         """How long to retry: `usual`, or less if no node has ever responded."""
         return usual if self._has_responded else min(self._timeout, FIRST_CONTACT_SECONDS)

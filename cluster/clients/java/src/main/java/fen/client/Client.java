@@ -208,6 +208,7 @@ public final class Client extends Operations implements AutoCloseable {
         query.putAll(options);
         query.put("from", position);
         long lastContactNs = System.nanoTime();
+        long failures = 0;
         Transport.NodePicker picker = transport.newPicker();
         while (true) {
             if (picker.outage == null) {
@@ -232,7 +233,9 @@ public final class Client extends Operations implements AutoCloseable {
                 }
             } catch (IOException error) {
                 picker.failed(error, false);
-                if (!hasBegun && (System.nanoTime() - lastContactNs) / 1_000_000 > transport.retryMs(FEED_RECONNECT_MS)) {
+                failures++;
+                boolean isOverdue = (System.nanoTime() - lastContactNs) / 1_000_000 > transport.retryMs(FEED_RECONNECT_MS);
+                if (!hasBegun && isOverdue && transport.hasTriedAllNodes(failures)) {
                     throw new FenException.Unreachable("the feed cannot connect: " + (picker.outage == null ? error : picker.outage));
                 }
             }

@@ -180,7 +180,9 @@ final class Transport {
         void run() {
             try {
                 while (!call.isCancelled) {
-                    long timeout = Math.min(call.timeoutMs, count++ < FIRST_CONTACT_ATTEMPTS ? timeoutMs : retryMs(timeoutMs));
+                    boolean mayEndEarly = count >= FIRST_CONTACT_ATTEMPTS && hasTriedAllNodes(count);
+                    count++;
+                    long timeout = Math.min(call.timeoutMs, mayEndEarly ? retryMs(timeoutMs) : timeoutMs);
                     byte[] body = attempt(timeout);
                     if (body != null) {
                         result.complete(body);
@@ -353,6 +355,11 @@ final class Transport {
     /** How long to retry: {@code usualMs}, or less if no node has ever responded. */
     long retryMs(long usualMs) {
         return hasResponded ? usualMs : Math.min(timeoutMs, FIRST_CONTACT_MS);
+    }
+
+    /** Whether this many failed attempts cover every address. One frozen node alone uses up {@link #FIRST_CONTACT_MS}. */
+    boolean hasTriedAllNodes(long attempts) {
+        return attempts >= addresses.size();
     }
 
     /**
