@@ -2,7 +2,7 @@
 <Document xmlns="urn:iso:std:iso:20022:tech:xsd:pain.002.001.10">
  <CstmrPmtStsRpt>
   <GrpHdr>
-   <MsgId>20260302090000-05a9524aa01f5476</MsgId>
+   <MsgId>20260302090000-93862a7aa0de5a90</MsgId>
    <CreDtTm>2026-03-02T09:00:00Z</CreDtTm>
   </GrpHdr>
   <OrgnlGrpInfAndSts>
