@@ -55,6 +55,17 @@ async fn primary_site(archive: &Path) -> TestCluster {
     test_cluster
 }
 
+/// Bootstraps a primary site, opens and funds the customers' accounts, and takes a backup.
+async fn funded_primary_with_backup(backups: &Path, archive: &Path) -> TestCluster {
+    let primary = primary_site(archive).await;
+    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
+    primary.open_accounts(&[&[BANK][..], &customers].concat()).await;
+    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), FUNDS);
+    primary.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
+    backup::take_backup(&primary.client, backups, false, &ignore_progress).await.unwrap();
+    primary
+}
+
 /// Starts a standby site that follows the primary.
 async fn standby(backups: &Path, archive: &Path) -> TestCluster {
     TestCluster::start_uninitialised(Vec::new(), None, &NodeResourceLimits::default(), |configs| {
@@ -158,12 +169,7 @@ async fn transfers_lost_in_failover(primary: &Client, north: &Client, from: Stri
 #[tokio::test(flavor = "multi_thread")]
 async fn standby_takes_over_after_site_loss_under_load() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let mut primary = primary_site(archive.path()).await;
-    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    primary.open_accounts(&[&[BANK][..], &customers].concat()).await;
-    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), FUNDS);
-    primary.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
-    backup::take_backup(&primary.client, backups.path(), false, &ignore_progress).await.unwrap();
+    let mut primary = funded_primary_with_backup(backups.path(), archive.path()).await;
 
     let (next, sent) = (Arc::<AtomicU64>::default(), SentPayments::default());
     let addresses: Vec<String> =
@@ -235,6 +241,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
     .await;
     let rejected = primary.client.create_transfers(&payments[..1]).await.unwrap_err().to_string();
     assert!(rejected.contains("site north takes its place"), "{rejected}");
+    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
     assert!(
         primary.client.lookup_accounts(&customers).await.is_err(),
         "a fenced site must also reject reads"
@@ -256,12 +263,7 @@ async fn standby_takes_over_after_site_loss_under_load() {
 async fn round_that_is_missing_from_the_archive_is_abandoned_only_with_accepted_data_loss() {
     const HOUR_NS: u64 = 3_600_000_000_000;
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let mut primary = primary_site(archive.path()).await;
-    let customers: Vec<_> = (1..=CUSTOMERS).map(customer).collect();
-    primary.open_accounts(&[&[BANK][..], &customers].concat()).await;
-    let fund = |number: u64| pay(u128::from(number), BANK, customer(number), FUNDS);
-    primary.client.create_transfers(&(1..=CUSTOMERS).map(fund).collect::<Vec<_>>()).await.unwrap();
-    backup::take_backup(&primary.client, backups.path(), false, &ignore_progress).await.unwrap();
+    let mut primary = funded_primary_with_backup(backups.path(), archive.path()).await;
     let north = standby(backups.path(), archive.path()).await;
     let payment = |number: u64| pay(u128::from(1_000 + number), customer(number), customer(number + 1), 5);
     let payments: Vec<Transfer> = (1..CUSTOMERS).map(payment).collect();

@@ -16,7 +16,7 @@
 //! `shard/snapshot.rs` explains why a backup is consistent across all shards. Deliberately not implemented:
 //! pruning old backups (a file that no `.json` references can be deleted) and copying them off site; see
 //! `ops/runbooks/Backup.md`. With a key, everything except the `.json` is encrypted; see `keys.rs`. The tests
-//! are in `tests/backup.rs`.
+//! are in `tests/backup.rs` and `tests/backup/restore.rs`.
 
 mod fetch;
 mod point_in_time;

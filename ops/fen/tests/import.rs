@@ -118,6 +118,19 @@ impl Bank {
         serde_json::from_str(&stdout_text(&output)).unwrap()
     }
 
+    /// Imports rows into a local ledger and through node 1 of a cluster, and returns the summaries in that order.
+    /// Both imports must exit with this code.
+    fn import_locally_and_into_cluster(&self, nodes: &nodes::Nodes, rows: &str, exit: i32) -> (Value, Value) {
+        let (map, file, endpoints) = (self.path("map.toml"), self.path("bank.csv"), nodes.endpoints(&[1]));
+        self.write("bank.csv", &format!("{CSV_HEADER}{rows}"));
+        let local = self.import_with_exit_code("books", exit);
+        let output =
+            nodes.run(&["import", "--json", "--map", text(&map), "--endpoint", &endpoints[0], text(&file)]);
+        assert_eq!(code(&output), exit, "{}", stderr_text(&output));
+        let sharded: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
+        (local, sharded)
+    }
+
     /// Runs an import that must exit with this code, and returns its summary.
     fn import_with_exit_code(&self, books: &str, exit: i32) -> Value {
         let arguments = self.arguments(books);
@@ -200,7 +213,6 @@ fn row_with_a_corrected_account_is_rejected_on_any_number_of_shards() {
     let mut nodes = nodes::Nodes::new();
     nodes.add(1);
     nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
-    let (map, file, endpoints) = (bank.path("map.toml"), bank.path("bank.csv"), nodes.endpoints(&[1]));
     // The corrections have the same date, have a later date, and are in the same batch.
     for (rows, posted, exit) in [
         (rows(1, 2, "A"), 8, 0),
@@ -208,12 +220,7 @@ fn row_with_a_corrected_account_is_rejected_on_any_number_of_shards() {
         (rows(1, 3, "C"), 0, 1),
         (rows(11, 4, "D") + &rows(11, 5, "E"), 8, 1),
     ] {
-        bank.write("bank.csv", &format!("{CSV_HEADER}{rows}"));
-        let local = bank.import_with_exit_code("books", exit);
-        let output =
-            nodes.run(&["import", "--json", "--map", text(&map), "--endpoint", &endpoints[0], text(&file)]);
-        assert_eq!(code(&output), exit, "{}", stderr_text(&output));
-        let sharded: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
+        let (local, sharded) = bank.import_locally_and_into_cluster(&nodes, &rows, exit);
         assert_eq!(local["posted"], json!(posted), "{rows}");
         for field in ["posted", "refused", "not_posted"] {
             assert_eq!(sharded[field], local[field], "{field}: {rows}");
@@ -277,7 +284,6 @@ fn row_posted_under_a_retry_id_is_not_posted_again() {
     let mut nodes = nodes::Nodes::new();
     nodes.add(1);
     nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
-    let (map, file, endpoints) = (bank.path("map.toml"), bank.path("bank.csv"), nodes.endpoints(&[1]));
     // Two rejected debits consume two ids. The credits are posted, and then lose their leading zeros, get other
     // accounts, or get another amount.
     for (rows, posted, exit) in [
@@ -289,12 +295,7 @@ fn row_posted_under_a_retry_id_is_not_posted_again() {
         (rows("00", "B", ";1,00"), 0, 1),
         (rows("00", "A", ";3,00"), 0, 1),
     ] {
-        bank.write("bank.csv", &format!("{CSV_HEADER}{rows}"));
-        let local = bank.import_with_exit_code("books", exit);
-        let output =
-            nodes.run(&["import", "--json", "--map", text(&map), "--endpoint", &endpoints[0], text(&file)]);
-        assert_eq!(code(&output), exit, "{}", stderr_text(&output));
-        let sharded: Value = serde_json::from_str(&stdout_text(&output)).unwrap();
+        let (local, sharded) = bank.import_locally_and_into_cluster(&nodes, &rows, exit);
         assert_eq!(local["posted"], json!(posted), "{rows}");
         for field in ["posted", "present", "refused", "not_posted"] {
             assert_eq!(sharded[field], local[field], "{field}: {rows}");

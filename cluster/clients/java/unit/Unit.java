@@ -236,9 +236,13 @@ public final class Unit {
 
     private void newClientTriesEveryListedNode() throws IOException {
         StringBuilder listed = new StringBuilder();
+        Set<HttpServer> tried = ConcurrentHashMap.newKeySet();
         for (int count = 0; count < 4; count++) {
             HttpServer node = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
-            node.createContext("/", HttpExchange::close);
+            node.createContext("/", exchange -> {
+                tried.add(node);
+                exchange.close();
+            });
             node.start();
             nodes.add(node);
             listed.append("127.0.0.1:").append(node.getAddress().getPort()).append(',');
@@ -246,10 +250,14 @@ public final class Unit {
         // The first-contact timeout has passed.
         call.startedNs -= TimeUnit.MINUTES.toNanos(1);
         new Transport(listed + addresses, null, null, TIMEOUT, nowNs::get, ms -> onWait.get()).makeContact(call);
+        expectEqual(tried.size(), 4);
+        tried.clear();
         // The feed's first-contact timeout is at most the client's, so it passes at once.
         try (Client client = new Client(new Transport(listed + addresses, null, null, Duration.ZERO, nowNs::get, ms -> onWait.get()))) {
             client.feed("", Map.of("follow", false), change -> true);
         }
+        expectEqual(tried.size(), 4);
+        expectVisits("a", "");
     }
 
     private void waitingCallsOccupyNoWorker() throws Exception {
