@@ -309,7 +309,7 @@ pub(crate) fn bytes_after_disk_state(trailer: &[u8]) -> &[u8] {
 }
 
 /// The sender's disk state and its observations of the recipient's disk, which follow [`Incarnation`] in a hello.
-/// Later releases may append more.
+/// The restore origin (`restore_origin.rs`) follows the disk state, so new fields must go after the origin.
 #[derive(Default, PartialEq, Eq, Debug)]
 struct DiskStateHelloTrailer {
     node_start_counter: u64,

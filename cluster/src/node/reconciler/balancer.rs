@@ -280,7 +280,7 @@ impl ReconcilerRound<'_> {
     }
 
     /// Assigns the replica of a failed move to node `to`, and marks the target as unfit. That node is usually the
-    /// move's source, which is still a voter. If it is lost, the next repair chooses another target.
+    /// move's source, which is still a voter. If `to` is lost, the next repair chooses another target.
     async fn revert_move(&mut self, failed: PlannedMove, to: u64) {
         let PlannedMove { group, target_node, .. } = failed;
         tracing::warn!(

@@ -14,7 +14,8 @@
 //! **Order.** Items take effect in file order. On several shards, an item that depends on an earlier one is
 //! sent after that one has its result (`run/order.rs`).
 //!
-//! **Rejections are final.** Before a loan item is reported as rejected, its id is consumed (`run/finality.rs`).
+//! **Rejections are final.** Before a loan item is reported as rejected, its id is consumed. The exceptions are
+//! cancelled files, repayments under `[collect]` rules and items without a customer's account (`run/finality.rs`).
 //!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other

@@ -134,7 +134,8 @@ rules! {
     limits_sandboxes_across_shards since V6;
     /// Only the latest attempt of a command can release its daily allowance.
     releases_allowances_by_generation since V6;
-    /// A standby's cluster directory records the start of each replication round and the final cut.
+    /// A standby's cluster directory records the start of each replication round and the final cut. It also records
+    /// that a promotion is a planned switchover, and that the primary has missed the fence.
     records_replication_cut since V6;
 
     /// After a split, only the first shard posts the interest, charges and sweeps of the bank's own accounts.
