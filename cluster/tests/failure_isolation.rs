@@ -40,18 +40,20 @@ pub(crate) fn ids_homed_on_shard(
 /// Stops two of a shard's three replicas for good, and leaves their nodes running.
 pub(crate) async fn stop_shard(cluster: &TestCluster, shard: u32) {
     for (node, config) in cluster.nodes.iter().flatten().zip(&cluster.configs).take(2) {
-        let stop = async || {
-            if let Some(proposer) = node.context().shard_router.stop_serving_shard(GroupId(shard)) {
-                proposer.group().stop().await;
+        let (router, group) = (&node.context().shard_router, GroupId(shard));
+        // A replica that is still starting would be registered after the stop.
+        let started = async {
+            while router.proposer(group).is_none() {
+                tokio::time::sleep(Duration::from_millis(20)).await;
             }
         };
-        stop().await;
-        // A node restarts its replicas whenever the cluster directory changes. A file in place of the shard's
-        // data directory makes that fail.
+        tokio::time::timeout(EXPECTED_SUCCESS_TIMEOUT, started).await.expect("the replica starts");
+        // A node restarts its stopped replicas whenever the cluster directory changes. A file in place of the
+        // shard's data directory makes that fail.
         let path = config.data_dir.join(format!("shards/{shard}"));
         std::fs::rename(&path, config.data_dir.join(format!("lost-{shard}"))).unwrap();
         std::fs::write(&path, "").unwrap();
-        stop().await;
+        router.stop_serving_shard(group).expect("the replica runs").group().stop().await;
     }
 }
 
