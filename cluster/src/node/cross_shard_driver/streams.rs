@@ -6,7 +6,8 @@
 //! then has the same bound for any number of shards.
 //!
 //! Such rounds start on a multiple of their interval by the wall clock. The requests of all source shards thus
-//! reach a target together and share its log entries. Clock skew only makes this less effective.
+//! reach a target together. It waits briefly after the first, so that they share one log entry. Clock skew only makes
+//! this less effective.
 //!
 //! A lone stream and large requests cause no pause. A stream whose previous request is still in flight misses the round. With
 //! normal priority, it sends its request as soon as the response arrives.
@@ -49,6 +50,12 @@ const CONGESTION_PAUSE_MS_MAX: u64 = 512;
 /// The pause under congestion, as a multiple of the queueing delay. A higher one adds little capacity, and would leave
 /// the nodes idle between the rounds of clients that wait for their responses.
 const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
+/// The fraction of the pacing interval for which a round's first credit waits on its target for the others.
+const PACING_INTERVAL_PER_CREDIT_DELAY: u64 = 8;
+/// The longest such wait. Sources must not mistake it for congestion.
+const PACED_CREDIT_DELAY_MS_MAX: u64 = 4;
+/// The time for which a shard expects paced rounds from others after it has sent one itself.
+const PACED_TRAFFIC_LIFETIME: Duration = Duration::from_secs(1);
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -104,6 +111,8 @@ pub(super) struct CrossShardStreams {
     rounds_started: u64,
     /// The number of requests in the last round whose response time was recorded.
     last_round_request_count: u64,
+    /// The start and the number of requests of the last round that followed a pause.
+    last_paced_round: Option<(Instant, u64)>,
 }
 
 /// The requests that were sent together.
@@ -136,6 +145,7 @@ impl CrossShardStreams {
             late_streams,
             rounds_started: 0,
             last_round_request_count: 0,
+            last_paced_round: None,
         }
     }
 
@@ -157,10 +167,22 @@ impl CrossShardStreams {
     }
 
     /// Returns how long credits from other shards should wait for each other on this one. Other shards measure that wait as
-    /// queueing delay, so it is only half of the delay. Otherwise congestion would sustain itself.
+    /// queueing delay, so under congestion it is only half of the delay. Otherwise congestion would sustain itself.
     pub(super) fn credit_batching_delay_ms(&self, now: Instant) -> u64 {
         let delay_ms = self.congestion.queueing_delay_ms(now);
-        (delay_ms / 2).min(self.congestion_pause_ms(self.last_round_request_count, now) / 4)
+        let congested_ms =
+            (delay_ms / 2).min(self.congestion_pause_ms(self.last_round_request_count, now) / 4);
+        congested_ms.max(self.paced_credit_delay_ms(now))
+    }
+
+    /// Returns the time in which the credits of one paced round are expected to arrive. A shard cannot see the pacing of
+    /// others, so it assumes that their traffic is like its own.
+    fn paced_credit_delay_ms(&self, now: Instant) -> u64 {
+        let recent = self
+            .last_paced_round
+            .filter(|(started_at, _)| now.saturating_duration_since(*started_at) <= PACED_TRAFFIC_LIFETIME);
+        let interval_ms = recent.map_or(0, |(_, count)| count.saturating_sub(1) * self.pacing_ms);
+        (interval_ms / PACING_INTERVAL_PER_CREDIT_DELAY).min(PACED_CREDIT_DELAY_MS_MAX)
     }
 
     /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.
@@ -178,7 +200,11 @@ impl CrossShardStreams {
                 let busy =
                     self.waiting_transfers.keys().filter(|key| self.in_flight_requests.contains_key(*key));
                 self.late_streams = busy.copied().collect();
-                self.start_round(1, now)
+                let requests = self.start_round(1, now);
+                if has_paused {
+                    self.last_paced_round = Some((now, requests.len() as u64));
+                }
+                requests
             }
             (false, Priority::Bulk) => self.start_round(SMALL_BULK_REQUEST_TRANSFERS, now),
             (false, Priority::Normal) => self.send_late_requests(now),

@@ -8,8 +8,8 @@
 //! milliseconds apart. If an entry batch holds only such large commands, it waits for the expected ones for as long as
 //! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
 //!
-//! Congested shards send their rounds of credits late, at different instants. An entry batch that holds only
-//! credits therefore waits for further ones. Any other command ends that wait.
+//! The credits of a paced round arrive a few milliseconds apart, and much further apart from congested shards. An entry
+//! batch that holds only credits therefore waits for further ones. Any other command ends that wait.
 //!
 //! An entry batch with announced ids is proposed only in the term of their announcement. Otherwise all its commands
 //! return `NotLeader`, and the router retries them.

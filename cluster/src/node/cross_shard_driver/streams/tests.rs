@@ -185,3 +185,18 @@ fn unresponsive_stream_delays_only_its_first_round() {
     streams.finish(sample_stream_key(2), Instant::now());
     assert_eq!(streams.start_round(1, Instant::now()).len(), 1, "the waiting transfer was kept");
 }
+
+#[test]
+fn credits_wait_for_each_other_only_while_rounds_are_paced() {
+    // Returns the wait directly after a round, and after two seconds without one.
+    let delays_ms = |shards: u32| {
+        let (mut streams, start) = (default_streams(Priority::Normal), Instant::now());
+        (2..=shards).for_each(|target| push(&mut streams, target));
+        let mut requests = streams.take_due_requests(start, 0);
+        let sent_at = streams.paused_until().unwrap_or(start);
+        requests.extend(streams.take_due_requests(sent_at, 0));
+        assert_eq!(requests.len(), shards as usize - 1);
+        [0, 2].map(|seconds| streams.credit_batching_delay_ms(sent_at + Duration::from_secs(seconds)))
+    };
+    assert_eq!([2, 3, 8, 24, 200].map(delays_ms), [[0, 0], [0, 0], [1, 0], [4, 0], [4, 0]]);
+}
