@@ -35,6 +35,7 @@ mod execute;
 mod feed;
 mod gauges;
 mod history;
+mod id_states;
 mod initiators;
 mod ledger;
 pub(crate) mod listener;
@@ -107,6 +108,8 @@ pub(crate) struct CallContext {
     allows_replica_reads: bool,
     /// Whether an account lookup must show one point in time across shards.
     wants_consistent_snapshot: bool,
+    /// Whether a transfer lookup is to report the ids that rejections have consumed.
+    wants_id_states: bool,
     lookup_restriction: Option<LookupRestriction>,
     priority: Priority,
     /// The staleness of the oldest data that a replica returned for this call.
@@ -134,6 +137,7 @@ impl CallContext {
             deadline,
             allows_replica_reads,
             wants_consistent_snapshot: false,
+            wants_id_states: false,
             lookup_restriction: None,
             priority: Priority::Normal,
             replica_staleness_ms,
@@ -153,6 +157,7 @@ impl CallContext {
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
         Self {
             wants_consistent_snapshot: read == Some("snapshot"),
+            wants_id_states: read == Some("id-states"),
             lookup_restriction: match read {
                 Some("internal") => Some(LookupRestriction::InternalTransfers),
                 Some("complete") => Some(LookupRestriction::CompleteAccounts),
@@ -179,6 +184,7 @@ impl CallContext {
             deadline: self.deadline,
             allows_replica_reads: false,
             wants_consistent_snapshot: false,
+            wants_id_states: false,
             lookup_restriction: None,
             replica_staleness_ms: AtomicU64::new(0),
             last_write_leader_id: AtomicU64::new(0),

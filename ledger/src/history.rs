@@ -182,6 +182,18 @@ pub fn tail_lookup(book: &Book, ids: &[TransferId]) -> Vec<Option<Transfer>> {
 pub fn lookup_transfers(
     journal: &Journal,
     ids: &[TransferId],
+    found: Vec<Option<Transfer>>,
+) -> LedgerResult<Vec<Option<Transfer>>> {
+    lookup_records(journal, ids, found).map(without_rejected_ids)
+}
+
+/// Like [`lookup_transfers`], but includes the records that are not transfers, such as burned ids.
+///
+/// # Errors
+/// Returns [`LedgerError::Damaged`] if a segment cannot be read.
+pub fn lookup_records(
+    journal: &Journal,
+    ids: &[TransferId],
     mut found: Vec<Option<Transfer>>,
 ) -> LedgerResult<Vec<Option<Transfer>>> {
     for (index, sealed) in journal.find_transfers(ids).map_err(|error| corruption_error(&error))? {
@@ -189,7 +201,7 @@ pub fn lookup_transfers(
             entry.get_or_insert(sealed.record);
         }
     }
-    Ok(without_rejected_ids(found))
+    Ok(found)
 }
 
 /// Filters out burned ids.

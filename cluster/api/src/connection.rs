@@ -9,10 +9,10 @@ use crate::{Client, ClientError, CodedError, export, replies, with_error_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::payment_files::BatchOperation;
-use fen_book::{Behaviour, EVENTS_MAX, Reply};
+use fen_book::{Behaviour, EVENTS_MAX, Reply, TransferId};
 use fen_connection::{
     Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
-    RemittanceNodes, RemoteReplyHandle, StoredProduct,
+    RemittanceNodes, RemoteReplyHandle, StoredProduct, TransferIdState,
 };
 use fen_ledger::Body;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -326,6 +326,15 @@ impl Connection for ClusterConnection {
 
     fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
         with_error_code_scope_blocking(|| self.run_query(query))
+    }
+
+    fn transfer_id_states(&self, ids: &[TransferId]) -> Result<Vec<TransferIdState>, ConnectionError> {
+        with_error_code_scope_blocking(|| {
+            self.query_in_chunks(ids, EVENTS_MAX, |client, ids| {
+                let client = client.clone();
+                async move { client.lookup_transfer_id_states(&ids).await }
+            })
+        })
     }
 
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {

@@ -482,7 +482,7 @@ pub(super) fn describe_ids(kind: &str, ids: &[impl Display]) -> String {
     text
 }
 
-fn describe_transfers(ids: &wire::Ids, transfers: &wire::Transfers) -> String {
+pub(super) fn describe_transfers(ids: &wire::Ids, transfers: &wire::Transfers) -> String {
     let found = transfers.found.iter().filter_map(|found| found.transfer).take(AUDITED_IDS_MAX);
     let sides = found.flat_map(|transfer| [transfer.debit_account_id, transfer.credit_account_id]);
     let accounts: BTreeSet<u128> =

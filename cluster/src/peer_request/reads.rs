@@ -153,6 +153,8 @@ queries! {
     Quick Accounts(ids: wire::Ids) = 64;
     /// Returns [`wire::Transfers`].
     Quick Transfers(ids: wire::Ids) = 65;
+    /// The same with the records that are not transfers, such as burned ids. Since behaviour version 6.
+    Quick RecordsById(ids: wire::Ids);
     /// Returns [`wire::Transfers`].
     Quick AccountTransfers(filter: wire::AccountFilter) = 66;
     /// Returns [`wire::BalanceHistory`].

@@ -134,7 +134,8 @@ impl ShardReader<'_> {
     fn dispatch_query(&self, read: ShardQuery) -> BoxFuture<'_, Result<Bytes, ServeError>> {
         match read {
             ShardQuery::Accounts(ids) => self.read_accounts(ids).boxed(),
-            ShardQuery::Transfers(ids) => self.read_transfers(ids).boxed(),
+            ShardQuery::Transfers(ids) => self.read_records(ids, Transfer::is_money_transfer).boxed(),
+            ShardQuery::RecordsById(ids) => self.read_records(ids, |_record| true).boxed(),
             ShardQuery::AccountTransfers(filter) => self.read_account_transfers(filter).boxed(),
             ShardQuery::Balances(filter) => self.read_balance_history(filter).boxed(),
             ShardQuery::Positions(ids) => self.read_account_positions(ids).boxed(),
@@ -472,7 +473,11 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&wire::AccountsWithPendingTransfers { found }))
     }
 
-    async fn read_transfers(&self, ids: wire::Ids) -> Result<Bytes, ServeError> {
+    async fn read_records(
+        &self,
+        ids: wire::Ids,
+        is_wanted: fn(&Transfer) -> bool,
+    ) -> Result<Bytes, ServeError> {
         let ids: Vec<TransferId> = decode_ids(&ids)?.into_iter().map(TransferId::new).collect();
         let tail = |machine: &ShardMachine| {
             let found = history::tail_lookup(machine.shard().book(), &ids);
@@ -480,10 +485,9 @@ impl ShardReader<'_> {
         };
         let (found, journal, ids) = self.read_state(tail).await?;
         let found =
-            self.proposer.read_journal(move || history::lookup_transfers(&journal, &ids, found)).await?;
-        let found = history::without_rejected_ids(found);
+            self.proposer.read_journal(move || history::lookup_records(&journal, &ids, found)).await?;
         let message = |record: &Option<Transfer>| wire::FoundTransfer {
-            transfer: record.as_ref().map(records::encode_transfer),
+            transfer: record.filter(is_wanted).as_ref().map(records::encode_transfer),
         };
         Ok(encode_protobuf(&wire::Transfers { found: found.iter().map(message).collect() }))
     }

@@ -16,6 +16,7 @@ use fen_book::{
     Account, AccountFilter, AccountId, BalancesAfterEntry, CreateAccountStatus, CreateTransferStatus,
     OpenPending, TimestampedStatus, Transfer, TransferId,
 };
+use fen_connection::TransferIdState;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
@@ -159,6 +160,31 @@ impl Client {
         decode_found_transfers(
             &call!(self.call_with_retry, new_ledger_client.lookup_transfers(message)).await?,
         )
+    }
+
+    /// Returns the state of each transfer id. A node that ignores the header responds as to an ordinary lookup.
+    pub(crate) async fn lookup_transfer_id_states(
+        &self,
+        ids: &[TransferId],
+    ) -> Result<Vec<TransferIdState>, ClientError> {
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        let send = |connection| {
+            let mut request = Request::new(message.clone());
+            request
+                .metadata_mut()
+                .insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static("id-states"));
+            async move { new_ledger_client(connection).lookup_transfers(request).await }
+        };
+        let entries = decode_found_transfers(&self.call_with_retry(send).await?)?;
+        if entries.len() != ids.len() {
+            return Err(ClientError::Garbled("expected one result per id"));
+        }
+        let state = |entry: Option<Transfer>| match entry {
+            None => TransferIdState::NotFound,
+            Some(record) if record.id.is_zero() => TransferIdState::Unused,
+            Some(record) => TransferIdState::from_record(Some(record)),
+        };
+        Ok(entries.into_iter().map(state).collect())
     }
 
     /// Returns the transfers with these ids, each of which must be between two bank-owned accounts (accounts that have

@@ -3,15 +3,16 @@
 use crate::products::lookup_products;
 use crate::{
     Connection, ConnectionError, ExportResponse, LoanEventAmounts, PendingReply, Query, QueryResponse,
+    TransferIdState,
 };
-use fen_book::RecordNumber;
+use fen_book::{RecordNumber, TransferId};
 use fen_json::command::ExecCommand;
 use fen_ledger::export::{self, ExportPageRequest, ExportRequest, LINES_MAX};
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::search::{self, Bounds};
 use fen_ledger::{
     Account, AccountSearch, Body, Cursor, Direction, FoundTransfers, Ledger, LoanId, Period, Statement,
-    StatementQuery, Timestamp, TransferSearch,
+    StatementQuery, Timestamp, TransferSearch, history,
 };
 
 type ConnectionResult<T> = Result<T, ConnectionError>;
@@ -71,6 +72,15 @@ impl Connection for Ledger {
                 QueryResponse::Export(export_page(self, &request, after.as_deref())?)
             }
         })
+    }
+
+    fn transfer_id_states(&self, ids: &[TransferId]) -> ConnectionResult<Vec<TransferIdState>> {
+        let owned_ids = ids.to_vec();
+        let mut records = self.look(move |book| history::tail_lookup(book, &owned_ids))?;
+        if let Some(journal) = self.journal() {
+            records = history::lookup_records(journal, ids, records)?;
+        }
+        Ok(records.into_iter().map(TransferIdState::from_record).collect())
     }
 
     fn execute_line(&self, line: &str) -> ConnectionResult<String> {

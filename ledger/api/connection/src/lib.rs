@@ -12,6 +12,7 @@ mod commands;
 mod embedded;
 mod error_cause;
 mod error_code;
+mod id_state;
 mod lines;
 mod products;
 mod query;
@@ -20,12 +21,13 @@ mod texts;
 pub use error_cause::ErrorCause;
 pub use error_code::{ErrorCode, RejectedRequest};
 pub use fen_json::report::{Report, ReportDocument, report_query};
+pub use id_state::TransferIdState;
 pub use lines::execute_command;
 pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
 pub use texts::{RemittanceNodes, RemittanceUploadChunk};
 
-use fen_book::Reply;
+use fen_book::{Reply, TransferId};
 use fen_json::command::ExecCommand;
 use fen_ledger::{Body, LedgerError, Ticket};
 use std::sync::Arc;
@@ -55,6 +57,21 @@ pub trait Connection: Send + Sync {
     /// # Errors
     /// Fails like [`Connection::execute`], and also if the query is rejected.
     fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError>;
+
+    /// Looks up transfers like [`Query::Transfers`], and reports which of the other ids a rejection has consumed. A
+    /// cluster reports that from behaviour version 6, to callers who may read all transfers.
+    ///
+    /// # Errors
+    /// See [`Connection::read`].
+    fn transfer_id_states(&self, ids: &[TransferId]) -> Result<Vec<TransferIdState>, ConnectionError> {
+        let QueryResponse::Transfers(found) = self.read(Query::Transfers { ids: ids.to_vec() })? else {
+            return Err(response_mismatch());
+        };
+        Ok(found
+            .into_iter()
+            .map(|found| found.map_or(TransferIdState::NotFound, TransferIdState::Found))
+            .collect())
+    }
 
     /// Executes one line of `fen exec` input and returns the response line.
     ///

@@ -114,6 +114,8 @@ rules! {
     accepts_payment_ranges since V6;
     /// A node passes a request's bulk priority on to the shard's leader.
     forwards_bulk_priority since V6;
+    /// A transfer lookup can report the ids that rejections have consumed.
+    reports_consumed_ids since V6;
     /// Errors between nodes carry their cause, which earlier releases would show as part of the message.
     sends_error_causes since V6;
     /// Checkpoints store the pages of accounts and loans packed by column, which earlier releases cannot read.
