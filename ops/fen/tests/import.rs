@@ -284,17 +284,16 @@ fn row_posted_under_a_retry_id_is_not_posted_again() {
     let mut nodes = nodes::Nodes::new();
     nodes.add(1);
     nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
-    // Two rejected debits consume two ids. The credits are posted, and then lose their leading zeros, get other
-    // accounts, or get another amount.
-    for (rows, posted, exit) in [
-        (rows("00", "A", "1,00;"), 0, 1),
-        (rows("00", "A", "2,00;"), 0, 1),
+    // Five rejected debits consume five ids, which is more than a search without id states covers. The credits are
+    // posted, and then lose their leading zeros, get other accounts, or get another amount.
+    let debits = (1..=5).map(|amount| (rows("00", "A", &format!("{amount},00;")), 0, 1));
+    for (rows, posted, exit) in debits.chain([
         (rows("00", "A", ";1,00"), 8, 0),
         (rows("00", "A", ";1,00"), 0, 0),
         (rows("", "A", ";1,00"), 0, 0),
         (rows("00", "B", ";1,00"), 0, 1),
         (rows("00", "A", ";3,00"), 0, 1),
-    ] {
+    ]) {
         let (local, sharded) = bank.import_locally_and_into_cluster(&nodes, &rows, exit);
         assert_eq!(local["posted"], json!(posted), "{rows}");
         for field in ["posted", "present", "refused", "not_posted"] {

@@ -30,9 +30,6 @@ use std::collections::{HashMap, HashSet};
 /// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
 const LISTED_UNPOSTED_ROWS_MAX: usize = 1_000;
 
-/// Maximum number of retries of a rejected row, across all imports.
-const ATTEMPTS_MAX: u16 = 100;
-
 /// The outcome counts of the rows.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct PostingCounts {
@@ -73,8 +70,8 @@ struct QueuedRow {
     key: Box<str>,
     /// Other ids that the row may have in the ledger.
     alternative_ids: Option<Box<AlternativeIds>>,
-    /// The number of times that the ledger has rejected it before.
-    rejection_count: u16,
+    /// Whether this import has already sent the row under an id that was consumed.
+    is_retry: bool,
 }
 
 /// A transfer and the row that it comes from.
@@ -272,14 +269,13 @@ impl<'a> BatchPoster<'a> {
     /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
     /// id, since the cause may be gone.
     fn reject_or_retry(&mut self, (transfer, pending): QueuedTransfer, status: CreateTransferStatus) {
-        if status != CreateTransferStatus::IdAlreadyFailed || pending.rejection_count >= ATTEMPTS_MAX {
+        if status != CreateTransferStatus::IdAlreadyFailed {
             self.counts.count_outcome(RowOutcome::Rejected, pending, status.name());
             return;
         }
         self.may_have_retried_rows = true;
         let id = TransferId::new(RowId::retry_id(transfer.id.get()));
-        let pending =
-            QueuedRow { alternative_ids: None, rejection_count: pending.rejection_count + 1, ..pending };
+        let pending = QueuedRow { alternative_ids: None, is_retry: true, ..pending };
         self.retries.push((Transfer { id, ..transfer }, pending));
     }
 
@@ -467,7 +463,7 @@ impl QueuedRow {
             day: row.day,
             key: row.display_key(),
             alternative_ids: None,
-            rejection_count: 0,
+            is_retry: false,
         }
     }
 }

@@ -1,18 +1,23 @@
 //! Detects the rows that are already in the ledger, under their own id, a retry id or an alternative one, and the rows whose
 //! id belongs to a transfer with other accounts.
+//!
+//! A row gets its next retry id only after a shard has consumed the previous one. The search for a row therefore follows
+//! its ids while they are consumed, and ends at the first unused one. For a new row, that is one lookup.
 
 use super::{BatchPoster, QueuedTransfer, RowOutcome};
 use crate::error::ImportError;
 use crate::row_ids::RowId;
 use fen_book::home::slot_route;
 use fen_book::{CreateTransferStatus, EVENTS_MAX, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_connection::TransferIdState;
 use std::collections::HashMap;
 
 /// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
 const MATCHED_TRANSFER_IDS_MAX: usize = 1 << 20;
 
-/// Number of retry ids under which a row is looked up. Each costs one more lookup for every new row.
-const RETRY_IDS_LOOKED_UP_MAX: usize = 4;
+/// Number of retry ids under which a row is looked up if the ledger does not report consumed ids. Each costs one more
+/// lookup for every new row.
+const UNCONFIRMED_RETRY_IDS_MAX: usize = 4;
 
 impl BatchPoster<'_> {
     /// Counts the rows that are already in the ledger, or whose id is there with other accounts, and returns the others.
@@ -27,20 +32,21 @@ impl BatchPoster<'_> {
             self.claimed_transfer_ids.clear();
         }
         self.claimed_transfer_ids.extend(requested.iter().map(|(transfer, _)| transfer.id));
-        let own_match = requested
-            .iter()
-            .map(|(transfer, _)| transfer)
-            .filter(|transfer| self.may_have_several_shards || may_exist(transfer));
-        let own_match: Vec<TransferId> = own_match.map(|transfer| transfer.id).collect();
-        if own_match.is_empty() {
+        let (mut first_ids, mut single_ids) = (Vec::new(), Vec::new());
+        for (transfer, pending) in &requested {
+            // One book reports a consumed id, which leads to the retry id. A shard that did not reject the id posts it,
+            // so the retry ids are searched before the row's first attempt.
+            if self.may_have_several_shards && !pending.is_retry {
+                first_ids.push(transfer.id);
+            } else if self.may_have_several_shards || may_exist(transfer) {
+                single_ids.push(transfer.id);
+            }
+        }
+        if first_ids.is_empty() && single_ids.is_empty() {
             return Ok(requested);
         }
-        // One book reports a consumed id, which leads to the retry id. A shard that did not reject the id posts it.
-        let found = if self.may_have_several_shards {
-            self.lookup_with_retry_ids(&own_match)?
-        } else {
-            self.lookup_transfers(&own_match)?
-        };
+        let mut found = self.lookup_with_retry_ids(&first_ids)?;
+        found.extend(self.lookup_transfers(&single_ids)?);
         let alternatives = |(transfer, pending): &QueuedTransfer| -> Vec<TransferId> {
             let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
             let alternative_ids = pending.alternative_ids.iter().filter(|_| is_unmatched);
@@ -113,27 +119,38 @@ impl BatchPoster<'_> {
         new
     }
 
-    /// Looks up rows by id, and those that are missing by their first retry ids. The result's keys are the given ids.
+    /// Looks up rows by id, and those that were rejected by their retry ids. The result's keys are the given ids.
     pub(super) fn lookup_with_retry_ids(
         &self,
         ids: &[TransferId],
     ) -> Result<HashMap<TransferId, Transfer>, ImportError> {
-        let mut found = self.lookup_transfers(ids)?;
-        if !self.may_have_retried_rows {
-            return Ok(found);
-        }
-        let missing: Vec<TransferId> = ids.iter().copied().filter(|id| !found.contains_key(id)).collect();
-        let mut retry_ids = missing.clone();
-        for _ in 0..RETRY_IDS_LOOKED_UP_MAX {
-            for id in &mut retry_ids {
-                *id = TransferId::new(RowId::retry_id(id.get()));
-            }
-            let retried = self.lookup_transfers(&retry_ids)?;
-            for (id, retry_id) in missing.iter().zip(&retry_ids) {
-                if let Some(transfer) = retried.get(retry_id) {
-                    found.entry(*id).or_insert(*transfer);
+        let mut found = HashMap::new();
+        // Each entry is a given id, and the id of that row's next attempt.
+        let mut searches: Vec<(TransferId, TransferId)> = ids.iter().map(|id| (*id, *id)).collect();
+        let mut unconfirmed_ids_left = if self.may_have_retried_rows { UNCONFIRMED_RETRY_IDS_MAX } else { 0 };
+        while !searches.is_empty() {
+            let mut next_searches = Vec::new();
+            for chunk in searches.chunks(EVENTS_MAX) {
+                let attempt_ids: Vec<TransferId> = chunk.iter().map(|(_, attempt_id)| *attempt_id).collect();
+                for (&(id, attempt_id), state) in
+                    chunk.iter().zip(self.ledger.transfer_id_states(&attempt_ids)?)
+                {
+                    let may_be_retried = match state {
+                        TransferIdState::Found(transfer) => {
+                            found.insert(id, transfer);
+                            false
+                        }
+                        TransferIdState::Consumed => true,
+                        TransferIdState::Unused => false,
+                        TransferIdState::NotFound => unconfirmed_ids_left > 0,
+                    };
+                    if may_be_retried {
+                        next_searches.push((id, TransferId::new(RowId::retry_id(attempt_id.get()))));
+                    }
                 }
             }
+            searches = next_searches;
+            unconfirmed_ids_left = unconfirmed_ids_left.saturating_sub(1);
         }
         Ok(found)
     }
