@@ -373,14 +373,10 @@ impl Gateway {
         if !directory.is_initialised() {
             return Err(not_bootstrapped_error());
         }
-        let is_open =
-            |directory: &Directory| directory.last_closed_day.is_none_or(|closed| closed < through.get());
-        // A closed day stays closed, so only an open one needs confirming. So does a single shard: after a missed split,
-        // the chunk would run before the payments that the previous one has ordered.
-        if is_open(&directory) || directory.shards.len() < 2 {
+        if day_end_needs_latest_directory(&directory, through) {
             directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         }
-        let is_new = is_open(&directory);
+        let is_new = is_day_open(&directory, through);
         if is_new {
             self.node_context
                 .shard_router
@@ -535,9 +531,21 @@ fn reassigns_funder_account(earlier: &ProductEntry, product: &Product) -> bool {
     earlier.funders.iter().zip(&product.funders).any(|(before, after)| before.id != after.id)
 }
 
+fn is_day_open(directory: &Directory, day: BusinessDate) -> bool {
+    directory.last_closed_day.is_none_or(|closed| closed < day.get())
+}
+
+/// Returns whether a day-end chunk must first confirm this node's copy of the directory. A closed day stays closed, so only
+/// an open one needs confirming. So does a single shard: after a missed split, the chunk would run before the payments that
+/// the previous one has ordered.
+fn day_end_needs_latest_directory(directory: &Directory, through: BusinessDate) -> bool {
+    is_day_open(directory, through) || directory.shards.len() < 2
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::directory::NodeEntry;
     use fen_book::LedgerCode;
     use fen_book::loan::product::{Funder, SpecifiedTerms};
     use fen_terms::Percent;
@@ -547,6 +555,26 @@ mod tests {
         let terms = SpecifiedTerms { periods: Some(periods), ..SpecifiedTerms::default() };
         let funders = funders.iter().map(funder).collect();
         Product { id: 7, ledger: LedgerCode::new(ledger), terms, funders, ..Product::default() }
+    }
+
+    #[test]
+    fn day_end_skips_the_directory_read_only_for_a_closed_day_on_several_shards() {
+        for (shards, last_closed_day, expected) in [
+            (2, None, true),
+            (2, Some(99), true),
+            (2, Some(100), false),
+            (2, Some(101), false),
+            (1, Some(100), true),
+        ] {
+            let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
+            let mut directory = Directory::default();
+            directory
+                .apply_change(DirectoryChange::Found { nodes: [(1, entry)].into(), shards, replicas: 0 })
+                .unwrap();
+            directory.last_closed_day = last_closed_day;
+            let is_needed = day_end_needs_latest_directory(&directory, BusinessDate::new(100));
+            assert_eq!(is_needed, expected, "{shards} shards, closed through {last_closed_day:?}");
+        }
     }
 
     #[test]

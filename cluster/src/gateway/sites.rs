@@ -3,7 +3,7 @@
 
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
-use crate::directory::{DirectoryChange, SiteChange, SiteFence};
+use crate::directory::{Directory, DirectoryChange, SiteChange, SiteFence};
 use crate::error::ServeError;
 use crate::node::{NodeContext, readiness};
 use crate::shard::caller::Caller;
@@ -32,6 +32,19 @@ fn is_served_when_fenced(call: &str) -> bool {
 fn is_served_after_departure(call: &str) -> bool {
     is_served_when_fenced(call)
         && !["Cluster/Verify", "Cluster/VerifyLoans", "Cluster/BeginBackup"].contains(&call)
+}
+
+/// Returns whether the directory can record that a promotion is a switchover. If it cannot, a switchover that needs approval
+/// is rejected, because only that kind starts the promotion before the standby has everything.
+fn can_record_switchover(directory: &Directory) -> Result<bool, ServeError> {
+    let is_supported = directory.records_replication_cut();
+    if !is_supported && directory.access_control.are_grants_enforced() {
+        return Err(ServeError::conflict(
+            "a switchover with approval needs `fen cluster upgrade` on the primary first; \
+             or run `fen cluster fence`, then `fen cluster promote`",
+        ));
+    }
+    Ok(is_supported)
 }
 
 /// Rejects a call that this site or this node does not serve.
@@ -117,15 +130,7 @@ impl Gateway {
                 format!("this is site {}, not {}: nothing was changed", standby.site_name, request.site);
             return Err(to_grpc_status(ServeError::invalid(ErrorCause::for_field_path("site"), reason)));
         }
-        // Only a switchover that needs approval starts the promotion before the standby has everything.
-        let is_supported = directory.records_replication_cut();
-        if is_switchover && !is_supported && directory.access_control.are_grants_enforced() {
-            return Err(to_grpc_status(ServeError::conflict(
-                "a switchover with approval needs `fen cluster upgrade` on the primary first; \
-                 or run `fen cluster fence`, then `fen cluster promote`",
-            )));
-        }
-        let is_switchover = is_switchover && is_supported;
+        let is_switchover = is_switchover && can_record_switchover(&directory).map_err(to_grpc_status)?;
         let by = Caller::current().and_then(|caller| caller.principal.clone());
         let change = SiteChange::Promote { by, at: self.now_ms(), accept_data_loss, is_switchover };
         self.change_site(change, call).await.map_err(to_grpc_status)?;
@@ -235,4 +240,35 @@ fn payment_id_of_record(record: &Transfer) -> Option<TransferId> {
     let settles =
         is_clearing(record.credit_account_id) && record.id == step_id(record.pending_id, Step::Settle);
     Some(if settles { record.pending_id } else { record.id })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_access::access::AccessCommand;
+    use fen_access::{AccessChange, Role, Scope};
+
+    #[test]
+    fn switchover_with_approval_is_rejected_before_behaviour_version_6() {
+        let mut directory = Directory::default();
+        directory.behaviour_version = 5;
+        assert_eq!(can_record_switchover(&directory), Ok(false));
+
+        for name in ["chen", "zhou"] {
+            let command = AccessCommand::Grant {
+                principal: name.parse().unwrap(),
+                role: Role::SecurityOfficer,
+                scope: Scope::default(),
+                person: None,
+            };
+            let grant = AccessChange::GrantOrRevokeRole { command, by: None, at: 1, proposal: None };
+            directory.access_control.apply_change(grant).unwrap();
+        }
+        let enforce = AccessChange::EnforceGrants { by: "chen".parse().unwrap(), at: 2 };
+        directory.access_control.apply_change(enforce).unwrap();
+        can_record_switchover(&directory).unwrap_err();
+
+        directory.behaviour_version = 6;
+        assert_eq!(can_record_switchover(&directory), Ok(true));
+    }
 }

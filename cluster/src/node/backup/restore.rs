@@ -457,3 +457,23 @@ pub(super) fn unpack_backup(
     draft.finish(&header).map_err(|error| io_error(io::Error::other(error)))?;
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_store::disk::MemoryDisk;
+
+    #[test]
+    fn start_and_end_of_a_restore_survive_a_power_loss() {
+        let data = tempfile::tempdir().unwrap();
+        for seed in 0..16 {
+            let disk = MemoryDisk::new();
+            begin_restore(&disk, data.path(), "backup 1").unwrap();
+            disk.simulate_power_loss(seed);
+            assert!(is_partially_restored(&disk), "seed {seed}");
+            finish_restore(&disk).unwrap();
+            disk.simulate_power_loss(seed);
+            assert!(!is_partially_restored(&disk), "seed {seed}");
+        }
+    }
+}

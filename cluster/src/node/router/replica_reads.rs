@@ -11,6 +11,7 @@ use bytes::{Buf, Bytes};
 use fen_api::ErrorCause;
 use fen_net::NodeId;
 use fen_raft::{GroupId, ReplicationGroup, StateMachine};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -32,6 +33,18 @@ async fn wait_for_read_index<M: StateMachine>(
     };
     group.wait_for_status(timeout, is_caught_up).await?;
     Ok(())
+}
+
+/// Returns the responsive follower with the least lag. Lag alone is not enough: a frozen follower of an idle shard has none.
+fn least_lagging_follower(
+    lag_entries_by_replica: &BTreeMap<NodeId, u64>,
+    replicas_without_ack: &BTreeSet<NodeId>,
+    has_missed_probe: impl Fn(NodeId) -> bool,
+) -> Option<NodeId> {
+    let responsive = lag_entries_by_replica
+        .iter()
+        .filter(|(replica, _)| !replicas_without_ack.contains(*replica) && !has_missed_probe(**replica));
+    responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
 }
 
 impl ShardRouter {
@@ -126,11 +139,9 @@ impl ShardRouter {
         if !status.is_leader {
             return status.leader.map(|_leader| self.node);
         }
-        // A frozen follower of an idle shard has no lag.
-        let responsive = status.lag_entries_by_replica.iter().filter(|(replica, _)| {
-            !status.replicas_without_ack.contains(replica) && !self.clocks().has_missed_probe(replica.0)
-        });
-        responsive.min_by_key(|(_, entries)| **entries).map(|(replica, _)| *replica)
+        least_lagging_follower(&status.lag_entries_by_replica, &status.replicas_without_ack, |replica| {
+            self.clocks().has_missed_probe(replica.0)
+        })
     }
 
     /// Queries one specific replica's local state, waiting until the deadline.
@@ -199,5 +210,20 @@ impl ShardRouter {
         let response =
             self.request_from_leader(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
         wait_for_read_index(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn follower_without_lag_is_skipped_if_it_does_not_respond() {
+        let lag = BTreeMap::from([(NodeId(2), 9), (NodeId(3), 0), (NodeId(4), 5)]);
+        let (none, third) = (BTreeSet::new(), BTreeSet::from([NodeId(3)]));
+        assert_eq!(least_lagging_follower(&lag, &none, |_| false), Some(NodeId(3)));
+        assert_eq!(least_lagging_follower(&lag, &none, |node| node == NodeId(3)), Some(NodeId(4)));
+        assert_eq!(least_lagging_follower(&lag, &third, |node| node == NodeId(4)), Some(NodeId(2)));
+        assert_eq!(least_lagging_follower(&lag, &none, |_| true), None, "the leader serves the read");
     }
 }
