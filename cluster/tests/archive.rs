@@ -18,8 +18,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
-use test_cluster::{BANK, TestCluster, customer, pay};
+use std::time::{SystemTime, UNIX_EPOCH};
+use test_cluster::{BANK, TestCluster, customer, pay, wait_until};
 use zerocopy::{FromBytes as _, IntoBytes as _};
 
 const CUSTOMERS: u64 = 40;
@@ -29,7 +29,6 @@ const PAYMENTS_PER_CALL: u64 = 5;
 const PAYMENTS_BETWEEN_RESTORE_POINTS: u64 = 100;
 /// The last log index of the first block of archive files, which are merged when it is archived.
 const FIRST_BLOCK_LAST_INDEX: u64 = 4_095;
-const TIMEOUT: Duration = Duration::from_mins(2);
 
 fn now() -> u64 {
     u64::try_from(SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_nanos()).unwrap()
@@ -64,16 +63,6 @@ async fn send_payments(client: Client, load: Arc<PaymentLoadState>) {
         }
         load.calls.lock().unwrap().push((first, sent_at, now()));
     }
-}
-
-/// Waits until a condition holds.
-async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !condition().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, waiting).await.unwrap_or_else(|_elapsed| panic!("{description}"));
 }
 
 /// Waits for some more payments and returns the current time.

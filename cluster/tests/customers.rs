@@ -3,7 +3,7 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use crate::test_cluster::{CLIENT_OPTIONS, TestCluster};
+use crate::test_cluster::{CLIENT_OPTIONS, TestCluster, wait_until};
 
 use bytes::Bytes;
 use data_encoding::BASE64;
@@ -22,17 +22,6 @@ use futures_util::future::join_all;
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
-
-async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !condition().await {
-            tokio::time::sleep(Duration::from_millis(100)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_mins(1), waiting)
-        .await
-        .unwrap_or_else(|_| panic!("timed out: {message}"));
-}
 
 /// Uses the customer file through one node.
 async fn with_customer_file<T: Send + 'static>(

@@ -16,7 +16,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
-use test_cluster::{BANK, TestCluster, customer, pay, post};
+use test_cluster::{BANK, TestCluster, customer, pay, post, wait_until};
 use tokio::time::Instant;
 
 const CUSTOMERS: u64 = 24;
@@ -26,15 +26,6 @@ const TIMEOUT: Duration = Duration::from_mins(3);
 const RECOVERY_POINT_OBJECTIVE: Duration = Duration::from_secs(5);
 
 fn ignore_progress(_progress: BackupProgress) {}
-
-async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !condition().await {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(TIMEOUT, waiting).await.unwrap_or_else(|_elapsed| panic!("{message}"));
-}
 
 /// Bootstraps a primary site that archives its logs every second.
 async fn primary_site(archive: &Path) -> TestCluster {

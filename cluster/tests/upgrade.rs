@@ -12,8 +12,7 @@ use fen_connection::Connection as _;
 use fen_net::ReleaseVersions;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
-use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post};
+use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post, wait_until};
 
 const CUSTOMERS: u64 = 8;
 
@@ -26,15 +25,6 @@ async fn send_payments(client: Client, stop: Arc<AtomicBool>, paid: Arc<AtomicU6
         assert!(matches!(status, Status::Created | Status::Exists), "{status}");
         paid.fetch_add(1, Ordering::Relaxed);
     }
-}
-
-async fn wait_until(message: &str, mut condition: impl AsyncFnMut() -> bool) {
-    let waiting = async {
-        while !condition().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_mins(1), waiting).await.unwrap_or_else(|_| panic!("{message}"));
 }
 
 /// Bootstraps two shards on three nodes, of which the last supports only `versions`.

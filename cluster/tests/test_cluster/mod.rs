@@ -44,6 +44,16 @@ pub fn addresses() -> Vec<SocketAddr> {
     (7_001..7_007).map(|port| SocketAddr::from((host, port))).collect()
 }
 
+/// Polls a condition until it holds. Panics with the description if it does not hold within three minutes.
+pub async fn wait_until(description: &str, mut condition: impl AsyncFnMut() -> bool) {
+    let waiting = async {
+        while !condition().await {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_mins(3), waiting).await.expect(description);
+}
+
 pub struct TestCluster {
     pub configs: Vec<Config>,
     pub nodes: Vec<Option<Node>>,
