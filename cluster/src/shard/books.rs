@@ -207,7 +207,7 @@ impl ShardLedger {
         }
         let (clock, next) = (book.clock().get(), book.next_expiry()?.get());
         Some(if self.behaviour() >= time::CLOCK_SLEW_BEHAVIOUR_MIN {
-            self.clock_slew.wall_time_at(clock, next)
+            self.clock_slew.wall_time_at(clock, next, time::proposal_gap_ns_max(book.behaviour()))
         } else {
             next
         })
@@ -432,7 +432,8 @@ impl ShardLedger {
         let clock = self.storage.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
         let time = if self.behaviour() >= time::CLOCK_SLEW_BEHAVIOUR_MIN {
-            self.clock_slew.next(clock, proposed_time_ns)
+            let gap_ns_max = time::proposal_gap_ns_max(self.storage.book().behaviour());
+            self.clock_slew.next(clock, proposed_time_ns, gap_ns_max)
         } else {
             proposed_time_ns
         };

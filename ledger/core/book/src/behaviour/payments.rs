@@ -71,3 +71,11 @@ rules! {
     /// An all-or-nothing file that has started to reserve never returns to waiting.
     keeps_reserving_files_running since V6;
 }
+
+rules! {
+    pub,
+
+    /// While a shard's time is ahead of its leader's clock, one command advances it by at most a second. A clock
+    /// that was behind and is corrected therefore does not expire reservations early.
+    limits_clock_slew_steps since V6;
+}
