@@ -67,7 +67,7 @@ pub enum PeerRequest {
     /// A membership request, for the group's leader.
     Membership(MembershipRequest),
     /// Submits a batch that contains cross-shard transfers; see `crate::shard::cross_shard_transfer::steps`. The
-    /// response is sent once all of them are decided.
+    /// response is sent once all of them are decided. The batch may have a slot check; see `shard/slot_check.rs`.
     SubmitCrossShardBatch(Bytes, Priority),
     /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the
     /// directory group returns a [`wire::BackupChunk`].

@@ -12,6 +12,7 @@
 //! | `id_records`, `id_entries` | forwarding records for those ids whose home is this shard, and their encoding |
 //! | `lending_quotas` | this shard's share of the limits of loan products |
 //! | `reads` | serves queries on the leader or on any replica |
+//! | [`slot_check`] | commands that are applied only if the shard has not been split since their sender checked it |
 //! | `slot_ownership` | which customers the shard serves after a split |
 //! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
 
@@ -38,6 +39,7 @@ pub mod proposer_hints;
 pub(crate) mod reads;
 pub mod shard_dir;
 pub mod skipped;
+pub mod slot_check;
 pub mod slot_ownership;
 pub(crate) mod snapshot;
 pub(crate) mod tally;

@@ -15,9 +15,11 @@ use fen_book::{
     Account, AccountId, Code, CreateTransferStatus, LimitChange, QueryFilter, Transfer, TransferFlags,
     TransferId,
 };
+use fen_cluster::ServeError;
 use fen_cluster::entry_batch::PackedCommand;
-use fen_cluster::peer_request::PeerRequest;
+use fen_cluster::peer_request::{PeerRequest, Priority};
 use fen_cluster::shard::books::split_command::{SplitCommand, kind};
+use fen_cluster::shard::slot_check::wrap_batch;
 use fen_net::CertificateAuthority;
 use fen_raft::GroupId;
 use futures_util::StreamExt;
@@ -57,21 +59,19 @@ async fn requests_fail_instead_of_omitting_a_shard_that_the_gateway_has_missed()
     let (staying, supplier) = (remaining[0], remaining[1]);
     assert_eq!(post(&cluster.client, pay(1, BANK, staying, 100)).await, CreateTransferStatus::Created);
     for index in 0..3 {
-        await_directory(router(&cluster, index), |directory| directory.behaviour_version >= 6).await;
+        await_directory(router(&cluster, index), |directory| {
+            directory.shards.first().is_some_and(|shard| shard.behaviour_version >= 6)
+        })
+        .await;
     }
     assert_eq!(
         execute_status(&cluster.client, r#"{"op":"day_end","through":"2026-04-30"}"#).await,
         "created"
     );
     assert_eq!(execute_status(&cluster.client, &confirm_receivable(10, staying, supplier)).await, "created");
-    for kind in [kind::SPLIT_RELEASE_SLOTS_KIND, kind::SPLIT_STOP_SERVING_KIND, kind::SPLIT_RESUME_KIND] {
-        let body = Bytes::copy_from_slice(SplitCommand::new(2, kept, moved).as_bytes());
-        let command = PeerRequest::SubmitCommand(PackedCommand { kind, body });
-        router(&cluster, 0)
-            .request_from_leader(GroupId(1), &command, Instant::now() + TIMEOUT)
-            .await
-            .unwrap();
-    }
+    let split = SplitCommand::new(2, kept, moved);
+    Box::pin(split_between_check_and_command(&cluster, split, staying, supplier)).await;
+    Box::pin(cross_shard_batch_needs_the_current_slot_count(&cluster, supplier)).await;
 
     Box::pin(bank_wide_requests_fail(&cluster, staying)).await;
     Box::pin(receivables_and_closures_fail(&cluster, staying, supplier)).await;
@@ -83,6 +83,55 @@ async fn requests_fail_instead_of_omitting_a_shard_that_the_gateway_has_missed()
 
     Box::pin(only_payments_under_a_daily_limit_fail(&cluster, &ca, staying, supplier)).await;
     Box::pin(feed_delivers_its_changes_but_not_an_unconfirmed_end(&cluster)).await;
+}
+
+async fn request_from_parent(cluster: &TestCluster, request: PeerRequest) -> Result<(), ServeError> {
+    router(cluster, 0).request_from_leader(GroupId(1), &request, Instant::now() + TIMEOUT).await.map(drop)
+}
+
+/// Calls in one caller's scope are one request to the gateway. The first confirms the shard's slots. The others do not, so
+/// only the shard can detect the split.
+async fn split_between_check_and_command(
+    cluster: &TestCluster,
+    split: SplitCommand,
+    payer: AccountId,
+    payee: AccountId,
+) {
+    let transfer = format!(
+        r#"{{"op":"create_transfers","events":[{{"id":"30","debit_account_id":"{BANK}","credit_account_id":"{payee}","amount":"10","ledger":156,"code":1}}]}}"#
+    );
+    let limit = format!(r#"{{"op":"set_limits","events":[{{"account_id":"{payer}","limit":"0"}}]}}"#);
+    let request = async {
+        assert_eq!(error_code(cluster, confirm_receivable(10, payer, payee)).await, None);
+        let busy = Some(tonic::Code::ResourceExhausted);
+        for (kind, expected) in [
+            (kind::SPLIT_RELEASE_SLOTS_KIND, None),
+            (kind::SPLIT_STOP_SERVING_KIND, busy),
+            (kind::SPLIT_RESUME_KIND, busy),
+        ] {
+            let step = PackedCommand { kind, body: Bytes::copy_from_slice(split.as_bytes()) };
+            request_from_parent(cluster, PeerRequest::SubmitCommand(step)).await.unwrap();
+            assert_eq!(error_code(cluster, limit.clone()).await, expected, "after command {kind}");
+        }
+        assert_eq!(error_code(cluster, transfer).await, busy);
+    };
+    let principal: fen_access::Principal = "chief".parse().unwrap();
+    cluster.nodes[0].as_ref().unwrap().gateway().run_as_principal(&principal, Box::pin(request)).await;
+    assert_eq!(cluster.balance(payee).await, 0);
+}
+
+/// During a split, a gateway sends posts and voids as cross-shard batches, even if it knows only one shard.
+async fn cross_shard_batch_needs_the_current_slot_count(cluster: &TestCluster, payee: AccountId) {
+    let reservation = Transfer { flags: TransferFlags::PENDING, ..pay(31, BANK, payee, 10) };
+    let flags = TransferFlags::POST_PENDING_TRANSFER;
+    let posting = Transfer { pending_id: reservation.id, flags, ..pay(32, BANK, payee, 10) };
+    let records = Bytes::copy_from_slice([reservation, posting].as_bytes());
+    for (slot_count, expected, balance) in [(SLOTS, Err(ServeError::Busy), 0), (SLOTS / 2, Ok(()), 10)] {
+        let batch = wrap_batch(records.clone(), Some(u32::from(slot_count)));
+        let request = PeerRequest::SubmitCrossShardBatch(batch, Priority::Normal);
+        assert_eq!(request_from_parent(cluster, request).await, expected);
+        assert_eq!(cluster.balance(payee).await, balance);
+    }
 }
 
 async fn bank_wide_requests_fail(cluster: &TestCluster, staying: AccountId) {

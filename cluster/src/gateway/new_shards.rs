@@ -19,11 +19,11 @@
 //! **Skipped checks.** A gateway skips its cross-shard checks for accounts that share a shard in its copy of the directory.
 //! If a command's result depends on that, the gateway first confirms the shard's slot count, at the cost of one read. It
 //! does the same before it reports that the only shard lacks a reservation or a loan. Plain transfers need neither,
-//! unless the user has a daily limit.
+//! unless the user has a daily limit. The request's remaining commands carry the confirmed count, and the shard compares it
+//! again in log order (`shard/slot_check.rs`). That detects a split between the read and a command.
 //!
 //! **Limits.** Shards check slot counts from behaviour version 6. Before that, a request misses a split that this node's copy
-//! of the directory does not show when the request ends. A confirmation before a command is a separate read, so it misses a
-//! split that completes between the two.
+//! of the directory does not show when the request ends.
 
 use super::{CallContext, Gateway};
 use crate::directory::{Directory, ShardSplit};
@@ -32,6 +32,7 @@ use crate::join::join_all;
 use crate::node::router::gather::{ShardResponses, require_all_shard_results};
 use crate::peer_request::{ShardQuery, SlotCheckedQuery};
 use crate::shard::caller::Caller;
+use crate::shard::slot_check::checks_slot_counts_of_commands;
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_book::home::Home;
@@ -70,7 +71,8 @@ impl Gateway {
         })
     }
 
-    /// Returns a retryable error if a shard has given away slots that `routed_with` assigns to it.
+    /// Returns a retryable error if a shard has given away slots that `routed_with` assigns to it. The current
+    /// request's later commands fail in the same way if the shard does so before it applies them.
     pub(super) fn confirm_slots_of_shard<'a>(
         &'a self,
         routed_with: &'a Directory,
@@ -80,6 +82,12 @@ impl Gateway {
         Box::pin(async move {
             if !checks_slot_counts(routed_with) {
                 return Ok(());
+            }
+            if let Some(shard) = routed_with.shard_entry(group)
+                && checks_slot_counts_of_commands(Behaviour::new(shard.behaviour_version))
+                && let Some(caller) = Caller::current()
+            {
+                caller.assume_slot_count(group, routed_with.slot_count(group));
             }
             let call = call.with_leader_only_reads();
             let result = self.read_part(routed_with, group, ShardQuery::BusinessDate, &call).await;
@@ -287,6 +295,24 @@ mod tests {
                 );
             };
             caller.run_in_scope(checks).await;
+        }
+    }
+
+    #[tokio::test]
+    async fn commands_carry_the_oldest_assumed_slot_count() {
+        for (assumed, expected) in [
+            (&[][..], [None, None]),
+            (&[1_024, 2_048, 512][..], [Some(2_048), None]),
+            (&[4_096, 2_048][..], [Some(4_096), Some(4_096)]),
+        ] {
+            let approver = Arc::new(Caller::new(None, "", None));
+            for slot_count in assumed {
+                approver.assume_slot_count(GroupId(1), *slot_count);
+            }
+            let maker = Arc::new(Caller::new(None, "", None));
+            approver.run_in_scope(async { maker.inherit_assumed_slot_counts() }).await;
+            let counts = async { [GroupId(1), GroupId(2)].map(Caller::current_assumed_slot_count) };
+            assert_eq!(maker.run_in_scope(counts).await, expected, "{assumed:?}");
         }
     }
 

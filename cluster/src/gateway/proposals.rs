@@ -355,6 +355,7 @@ impl Gateway {
         let maker = Arc::new(Caller::from_approved_proposal(&proposal.requester, &approver, grants_version));
         maker.set_allowance(allowed);
         maker.set_relies_on_single_shard(Caller::take_current_reliance_on_single_shard());
+        maker.inherit_assumed_slot_counts();
         // The directory keeps the first approval, which may be a concurrent one.
         let own_approval = ProposalState::Approved { by: approver.clone(), at };
         let is_repeat = proposal.state != ProposalState::Pending

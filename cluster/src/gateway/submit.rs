@@ -24,6 +24,7 @@ use crate::node::access::record_rejection;
 use crate::peer_request;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
+use crate::shard::slot_check::wrap_command;
 use bytes::Bytes;
 use fen_api::records::{self, RECORD_BYTES};
 use fen_api::wire;
@@ -148,7 +149,8 @@ impl Gateway {
         body: Bytes,
         call: &CallContext,
     ) -> Result<(Bytes, NodeId), ServeError> {
-        let command = PackedCommand { kind: kind_number, body };
+        let slot_count = Caller::current_assumed_slot_count(group);
+        let command = wrap_command(PackedCommand { kind: kind_number, body }, slot_count);
         let response =
             self.transfer_merger.submit(&self.node_context.shard_router, group, command, call.deadline).await;
         record_possible_execution(&response);
@@ -178,7 +180,8 @@ impl Gateway {
                     )
                     .await;
                 }
-                let command = PackedCommand { kind: kind_number, body: records };
+                let slot_count = Caller::current_assumed_slot_count(group);
+                let command = wrap_command(PackedCommand { kind: kind_number, body: records }, slot_count);
                 Ok(merger.submit(&router, group, command, deadline).await?.bytes)
             };
             let task = task::spawn(async move {

@@ -9,7 +9,10 @@ use fen_access::day_sums::{DailyTotal, DailyTotalKind};
 use fen_access::principal::PrincipalKind;
 use fen_access::shard_grants::RequesterAndApprover;
 use fen_access::{Operation, Principal};
+use fen_book::home::SLOTS;
 use fen_net::CertificateId;
+use fen_raft::GroupId;
+use std::collections::BTreeMap;
 use std::future::Future;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -73,6 +76,8 @@ pub(crate) struct Caller {
     daily_allowance: Mutex<Option<CommandDailyLimitShare>>,
     /// Whether the command's daily limit has no allowance because the cluster had one shard when it was authorised.
     relies_on_single_shard: AtomicBool,
+    /// The slot counts that the request's checks have relied on. See `gateway/new_shards.rs`.
+    assumed_slot_counts: Mutex<BTreeMap<GroupId, u32>>,
     /// The caller's identity in the ledger's log, or `None` if the log does not record callers yet.
     logged_identity: Mutex<Option<LoggedIdentity>>,
     audit_details: Mutex<AuditDetails>,
@@ -145,6 +150,7 @@ impl Caller {
             has_executed: AtomicBool::new(false),
             daily_allowance,
             relies_on_single_shard: AtomicBool::new(false),
+            assumed_slot_counts: Mutex::default(),
             logged_identity,
             audit_details,
         }
@@ -216,6 +222,39 @@ impl Caller {
     /// Returns and clears the value that [`Self::set_relies_on_single_shard`] recorded for the current task's caller.
     pub(crate) fn take_current_reliance_on_single_shard() -> bool {
         Self::current().is_some_and(|caller| caller.relies_on_single_shard.swap(false, Ordering::Relaxed))
+    }
+
+    fn lock_assumed_slot_counts(&self) -> MutexGuard<'_, BTreeMap<GroupId, u32>> {
+        self.assumed_slot_counts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Records that the request's remaining commands for a shard are valid only while it has this number of slots.
+    pub(crate) fn assume_slot_count(&self, group: GroupId, slot_count: u32) {
+        // The larger count is the older one, so its check implies the other.
+        self.lock_assumed_slot_counts()
+            .entry(group)
+            .and_modify(|assumed| *assumed = slot_count.max(*assumed))
+            .or_insert(slot_count);
+    }
+
+    /// Copies the slot counts that the current task's caller has assumed.
+    pub(crate) fn inherit_assumed_slot_counts(&self) {
+        let assumed = Self::current().map(|current| current.lock_assumed_slot_counts().clone());
+        *self.lock_assumed_slot_counts() = assumed.unwrap_or_default();
+    }
+
+    /// Returns the slot count with which the current request must send a command to a shard, if any. A request that has
+    /// assumed a single shard expects all slots everywhere, so a new shard rejects its commands too.
+    pub(crate) fn current_assumed_slot_count(group: GroupId) -> Option<u32> {
+        let lookup = CALLER.try_with(|caller| {
+            let assumed = caller.lock_assumed_slot_counts();
+            assumed
+                .values()
+                .find(|count| **count == u32::from(SLOTS))
+                .or_else(|| assumed.get(&group))
+                .copied()
+        });
+        lookup.ok().flatten()
     }
 
     /// Records that a shard has executed a part of the caller's command, or may have.

@@ -282,7 +282,7 @@ impl ShardMachine {
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
         let body = self.aligned_command_buffer.align(&command.body);
-        let response = self.shard_ledger.apply(timestamp, command.kind, body)?;
+        let response = self.shard_ledger.apply_with_slot_check(timestamp, command.kind, body)?;
         if [split_command::kind::SPLIT_TAKE_OVER_KIND, split_command::kind::SPLIT_RESUME_KIND]
             .contains(&command.kind)
         {

@@ -17,6 +17,7 @@ use crate::entry_batch::PackedCommand;
 use crate::shard::books::products::{CONDITIONAL_PRODUCT_KIND, ConditionalProduct, loan_or_agreement_kind};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
+use crate::shard::slot_check::unwrap_command;
 use data_encoding::HEXLOWER;
 use fen_book::{Book, Command, DayEndTask};
 use fen_ledger::skipped::op;
@@ -116,15 +117,16 @@ impl FailedCommand {
 
 /// Returns the human-readable operation name of a command.
 fn op_name(packed: &PackedCommand) -> &'static str {
-    match packed.kind {
+    let (number, body) = unwrap_command(packed);
+    match number {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => "create_accounts",
         kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | steps::kind::RESERVE_ON_SOURCE => {
             "create_transfers"
         }
         kind::SET_LIMITS => "set_limits",
         kind::END_CHAINS => "post_pending_chains",
-        kind::LOANS => op(&Command::Loans(&packed.body)),
-        kind::AGREEMENTS => op(&Command::Agreements(&packed.body)),
+        kind::LOANS => op(&Command::Loans(body)),
+        kind::AGREEMENTS => op(&Command::Agreements(body)),
         CONDITIONAL_PRODUCT_KIND => ConditionalProduct::decode(&packed.body).map_or("cluster", |product| {
             let body = packed.body.slice_ref(product.command);
             op_name(&PackedCommand { kind: loan_or_agreement_kind(&body), body })
@@ -135,10 +137,10 @@ fn op_name(packed: &PackedCommand) -> &'static str {
     }
 }
 
-/// Returns the SHA-256 of a command's kind and bytes.
+/// Returns the SHA-256 of a command's kind and bytes, without its slot check.
 pub(crate) fn packed_command_digest(packed: &PackedCommand) -> String {
-    HEXLOWER
-        .encode(&Sha256::new().chain_update(packed.kind.to_le_bytes()).chain_update(&packed.body).finalize())
+    let (number, body) = unwrap_command(packed);
+    HEXLOWER.encode(&Sha256::new().chain_update(number.to_le_bytes()).chain_update(body).finalize())
 }
 
 /// A node's view of one shard's failed commands. Clones share state.

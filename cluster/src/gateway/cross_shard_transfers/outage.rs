@@ -18,6 +18,7 @@ use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps;
+use crate::shard::slot_check::wrap_batch;
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, step_id, target_of_clearing_account};
@@ -74,7 +75,8 @@ async fn submit_and_name_unavailable_shard(
     priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let request = PeerRequest::SubmitCrossShardBatch(batch.clone(), priority);
+    let checked_batch = wrap_batch(batch.clone(), Caller::current_assumed_slot_count(source));
+    let request = PeerRequest::SubmitCrossShardBatch(checked_batch, priority);
     let mut response = router.request_from_leader(source, &request, deadline);
     let lead_time = (deadline.saturating_duration_since(Instant::now()) / 2).min(PROBE_LEAD_TIME_MAX);
     let probes = async {

@@ -12,6 +12,7 @@ use crate::shard::books::ShardLedger;
 use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps::{self, PAYEE_CLOSED_MARKER};
 use crate::shard::proposer::Proposer;
+use crate::shard::slot_check::{unwrap_batch, wrap_batch};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::clearing::{Step, step_id};
@@ -52,18 +53,15 @@ impl ShardRouter {
         proposer: &Proposer,
         batch: Bytes,
     ) -> Result<Bytes, ServeError> {
-        if !steps::iter_unaligned_records::<Transfer>(&batch)
+        let (packed_events, slot_count) = unwrap_batch(&batch);
+        if !steps::iter_unaligned_records::<Transfer>(&packed_events)
             .is_some_and(|mut events| events.any(|event| is_post(&event)))
         {
             return Ok(batch);
         }
-        Box::pin(
-            self.mark_posts_to_closed_payees(
-                proposer,
-                steps::copy_unaligned_records(&batch).unwrap_or_default(),
-            ),
-        )
-        .await
+        let events = steps::copy_unaligned_records(&packed_events).unwrap_or_default();
+        let marked = Box::pin(self.mark_posts_to_closed_payees(proposer, events)).await?;
+        Ok(wrap_batch(marked, slot_count))
     }
 
     async fn mark_posts_to_closed_payees(

@@ -10,6 +10,9 @@
 //! An id whose home is the creating shard itself needs no claim; see `shard/books/id_homes.rs`. If an id is
 //! taken, the command returns `Busy`. On the retry, the gateway finds the object, and its shard returns a status.
 //!
+//! **Splits.** A split can move the home of an id that needed no claim, so such a command has a slot check
+//! (`shard/slot_check.rs`). An id in its owner's slot needs none, because a shard rejects commands for moved customers.
+//!
 //! **Orphaned records.** A crash can leave a record without an object. Before a record is replaced or removed,
 //! its owner's leader must confirm that it has neither announced nor created the object. The change then names
 //! the record's generation. A later attempt by that owner claims the id again, which raises the generation, so
@@ -32,6 +35,7 @@ use crate::shard::id_entries::{
 };
 use crate::shard::new_ids::{self, IdWithOwner};
 use crate::shard::proposer::Proposer;
+use crate::shard::slot_check::{checks_slot_counts_of_commands, unwrap_command, wrap_command};
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
@@ -54,6 +58,8 @@ struct IdClaimPlan {
     /// Whether all other shards must be queried, because existing objects may have no records yet.
     queries_all_shards: bool,
     routing_slot_count: u32,
+    /// Whether the shard must still have that number of slots when it applies the command.
+    needs_slot_check: bool,
 }
 
 impl IdClaimPlan {
@@ -72,12 +78,18 @@ impl IdClaimPlan {
             && directory.shards.len() > 1
             && Behaviour::new(directory.behaviour_version).keeps_ids_unique_across_shards()
             && books.id_records().stage() != BackfillStage::AllShardsComplete;
+        let may_be_separated_from_home = |object: &IdWithOwner| {
+            object.owner.slot() != Some(new_ids::home_slot_of_id(object.id)) && is_local(object)
+        };
+        let needs_slot_check = checks_slot_counts_of_commands(book.behaviour())
+            && new_ids.iter().any(may_be_separated_from_home);
         Self {
             new_ids,
             ids_needing_forwarding,
             writes_forwarding_records,
             queries_all_shards,
             routing_slot_count: books.routing_slot_count(),
+            needs_slot_check,
         }
     }
 }
@@ -89,7 +101,8 @@ impl ShardRouter {
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        let created = new_ids::ids_created_by_command(command.kind, &command.body);
+        let (kind, body) = unwrap_command(&command);
+        let created = new_ids::ids_created_by_command(kind, body);
         if created.is_empty() {
             return proposer.submit(command).await;
         }
@@ -133,6 +146,7 @@ impl ShardRouter {
         if !status.is_leader || status.term != initial.term {
             return Err(ServeError::NotLeader(status.leader));
         }
+        let command = wrap_command(command, plan.needs_slot_check.then_some(plan.routing_slot_count));
         let response = proposer.submit_with_announced_ids(command, Some(announcement)).await;
         if !claims.is_empty()
             && !response.as_ref().is_err_and(ServeError::is_outcome_unknown)

@@ -19,6 +19,7 @@ use crate::shard::lending_quotas::{
     self, NEEDS_QUOTA_RESPONSE_TAG, QuotaCommand, QuotaDemand, QuotaResponse,
 };
 use crate::shard::proposer::Proposer;
+use crate::shard::slot_check::unwrap_command;
 use bytes::Bytes;
 use fen_raft::GroupId;
 use std::collections::HashMap;
@@ -56,7 +57,7 @@ impl ShardRouter {
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        if !matches!(command.kind, kind::LOANS | kind::AGREEMENTS | CONDITIONAL_PRODUCT_KIND) {
+        if !matches!(unwrap_command(&command).0, kind::LOANS | kind::AGREEMENTS | CONDITIONAL_PRODUCT_KIND) {
             return self.submit_claiming_ids(proposer, command).await;
         }
         let response = self.submit_claiming_ids(proposer, command.clone()).await?;

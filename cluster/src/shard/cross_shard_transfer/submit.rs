@@ -9,6 +9,7 @@ use crate::shard::cross_shard_transfer::tracker::{
     CrossShardTracker, TransferMilestone, TransferOutcomeWaiter,
 };
 use crate::shard::proposer::Proposer;
+use crate::shard::slot_check::{unwrap_batch, wrap_command};
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
 use fen_book::clearing::{Step, step_id};
@@ -88,16 +89,17 @@ impl AwaitedOutcomes {
 /// or [`EventDisposition::NeedsPayeeAccountCode`].
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
-    body: Bytes,
+    batch: Bytes,
     priority: Priority,
 ) -> Result<Bytes, ServeError> {
+    let (body, slot_count) = unwrap_batch(&batch);
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
         ServeError::invalid_input(format!("{} bytes are not a whole number of records", body.len()))
     })?;
     if !proposer.outcomes().can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
-    let results = submit_and_await_final_results(proposer, &body, &events, priority).await?;
+    let results = submit_and_await_final_results(proposer, &body, &events, slot_count, priority).await?;
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
@@ -140,6 +142,7 @@ async fn submit_and_await_final_results(
     proposer: &Proposer,
     batch: &Bytes,
     events: &[Transfer],
+    slot_count: Option<u32>,
     priority: Priority,
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
     let aborted = wait_until_aborted(proposer, priority);
@@ -156,7 +159,7 @@ async fn submit_and_await_final_results(
         } else {
             encode_selected_events(events, &remaining)
         };
-        let command = PackedCommand { kind: kind::RESERVE_ON_SOURCE, body };
+        let command = wrap_command(PackedCommand { kind: kind::RESERVE_ON_SOURCE, body }, slot_count);
         let response = match proposer.submit(command).await {
             // An earlier round may have posted transfers. The router repeats the batch and records that it did.
             Err(error) if !is_first_round && error != ServeError::Busy && !error.is_outcome_unknown() => {

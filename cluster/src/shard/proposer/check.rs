@@ -12,6 +12,7 @@ use crate::shard::error::CommandRecordsError;
 use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
 use crate::shard::lending_quotas::{self, QuotaCommand};
+use crate::shard::slot_check::{SLOT_CHECKED_KIND, unwrap_command};
 use fen_access::allowed_sums::DailyLimitCommand;
 use fen_access::shard_grants::GrantsUpdate;
 use fen_book::agreement::command::AgreementCommand;
@@ -22,6 +23,9 @@ use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Rejects any command that the state machine could not decode.
 pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
+    if command.kind == SLOT_CHECKED_KIND {
+        return check_slot_checked_command_decodes(command);
+    }
     if steps::kind::is_cross_shard_step_kind(command.kind) {
         return check_cross_shard_step_decodes(command).map_err(ServeError::invalid_input);
     }
@@ -71,12 +75,7 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
     let Some(record_bytes) = kind::body_layout(command.kind) else {
         return reject(&format!("command {} is not known to this release", command.kind));
     };
-    if command.body.len() > BODY_BYTES_MAX {
-        return Err(ServeError::limit_exceeded(
-            BODY_BYTES_MAX,
-            format!("{} bytes exceed the maximum of {BODY_BYTES_MAX} per command", command.body.len()),
-        ));
-    }
+    check_body_size(command)?;
     match record_bytes {
         BodyLayout::Opaque if command.kind == kind::AGREEMENTS => {
             AgreementCommand::decode(&command.body).map(drop).map_err(ServeError::invalid_input)
@@ -96,6 +95,26 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
             Ok(())
         }
     }
+}
+
+fn check_body_size(command: &PackedCommand) -> Result<(), ServeError> {
+    if command.body.len() > BODY_BYTES_MAX {
+        return Err(ServeError::limit_exceeded(
+            BODY_BYTES_MAX,
+            format!("{} bytes exceed the maximum of {BODY_BYTES_MAX} per command", command.body.len()),
+        ));
+    }
+    Ok(())
+}
+
+/// Like [`check_command_decodes`], for a command with a slot check.
+fn check_slot_checked_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
+    let (number, body) = unwrap_command(command);
+    if number == SLOT_CHECKED_KIND {
+        return Err(ServeError::invalid_input("malformed slot check"));
+    }
+    check_command_decodes(&PackedCommand { kind: number, body: command.body.slice_ref(body) })?;
+    check_body_size(command)
 }
 
 /// Like [`check_command_decodes`], for cross-shard steps.

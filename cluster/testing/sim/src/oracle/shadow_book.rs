@@ -16,6 +16,7 @@ use fen_cluster::log_time::LogPrefixScanner;
 use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE, parse_rejection, split_command};
 use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
 use fen_cluster::shard::shard_dir::ShardDir;
+use fen_cluster::shard::slot_check::unwrap_command;
 use fen_ledger::shard::Shard;
 use fen_net::{INITIAL_BEHAVIOUR, ReleaseVersions};
 use fen_raft::EntryBatch;
@@ -155,11 +156,12 @@ fn apply(
         let mut aligned = vec![0_u128; bytes.div_ceil(size_of::<u128>())];
         let body = &mut aligned.as_mut_bytes()[..bytes];
         body.copy_from_slice(&command.body);
-        let response = book.apply(entry_batch.timestamp, command.kind, body)?;
-        grants.read(command.kind, &command.body, &response);
+        let response = book.apply_with_slot_check(entry_batch.timestamp, command.kind, body)?;
+        let (kind, body) = unwrap_command(&command);
+        grants.read(kind, body, &response);
         // Skip commands that reached the wrong shard and were redirected, and those rejected as unauthorised.
         if response != WRONG_SHARD_RESPONSE && parse_rejection(&response).is_none() {
-            commands.push(AppliedCommand { kind: command.kind, body: command.body, response });
+            commands.push(AppliedCommand { kind, body: command.body.slice_ref(body), response });
         }
     }
     Ok(())

@@ -1,0 +1,137 @@
+//! Commands that are applied only if the shard has not been split since their sender checked it.
+//!
+//! A gateway skips cross-shard checks for customers that share a shard, and a leader skips the claim of an id whose home is
+//! its own shard. Either sends the number of slots that it saw with the command. A split lowers that number in the parent's
+//! log before any client can reach the new shard. A command whose number matches is therefore ordered before every client's
+//! command on the new shard. Any other command has no effect, and its sender gets `Busy`.
+//!
+//! ```text
+//! body: the wrapped command's body, its kind u16, the expected slot count u32
+//! ```
+//! The check follows the records, so that they stay aligned and compressible.
+
+use crate::entry_batch::PackedCommand;
+use crate::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE};
+use crate::shard::cross_shard_transfer::steps::kind::RESERVE_ON_SOURCE;
+use crate::shard::kind::body_layout;
+use bytes::Bytes;
+use fen_api::records::RECORD_BYTES;
+use fen_book::Behaviour;
+use std::io;
+
+/// The kind number of a command with a slot check.
+pub(crate) const SLOT_CHECKED_KIND: u16 = 325;
+
+/// The size of the kind and the slot count.
+const TRAILER_BYTES: usize = 6;
+
+/// The decoded body of a command with a slot check.
+struct SlotCheckedBody<'a> {
+    slot_count: u32,
+    kind: u16,
+    body: &'a [u8],
+}
+
+impl<'a> SlotCheckedBody<'a> {
+    /// Returns `None` if the trailer is truncated or does not name a client's command, which also excludes nesting.
+    fn decode(encoded: &'a [u8]) -> Option<Self> {
+        let (rest, slot_count) = encoded.split_last_chunk::<4>()?;
+        let (body, kind) = rest.split_last_chunk::<2>()?;
+        let (slot_count, kind) = (u32::from_le_bytes(*slot_count), u16::from_le_bytes(*kind));
+        (kind == RESERVE_ON_SOURCE || body_layout(kind).is_some()).then_some(Self { slot_count, kind, body })
+    }
+}
+
+/// Returns whether a shard at this behaviour version applies slot checks. Queries carry them from the same version.
+pub(crate) fn checks_slot_counts_of_commands(behaviour: Behaviour) -> bool {
+    behaviour.reads_consistent_cuts()
+}
+
+/// Adds a slot check to a command, if there is a count. A command that already has a check keeps it, because the earlier
+/// check is the stricter one.
+pub fn wrap_command(command: PackedCommand, slot_count: Option<u32>) -> PackedCommand {
+    let Some(slot_count) = slot_count.filter(|_| command.kind != SLOT_CHECKED_KIND) else { return command };
+    let (kind, slot_count) = (command.kind.to_le_bytes(), slot_count.to_le_bytes());
+    let body = [&command.body[..], &kind[..], &slot_count[..]].concat();
+    PackedCommand { kind: SLOT_CHECKED_KIND, body: Bytes::from(body) }
+}
+
+/// Returns a command's kind and body without its slot check. A malformed check is not removed.
+pub fn unwrap_command(command: &PackedCommand) -> (u16, &[u8]) {
+    if command.kind == SLOT_CHECKED_KIND
+        && let Some(checked) = SlotCheckedBody::decode(&command.body)
+    {
+        return (checked.kind, checked.body);
+    }
+    (command.kind, &command.body[..])
+}
+
+/// Like [`wrap_command`], for a batch of cross-shard transfers on its way to the source's leader.
+pub fn wrap_batch(records: Bytes, slot_count: Option<u32>) -> Bytes {
+    wrap_command(PackedCommand { kind: RESERVE_ON_SOURCE, body: records }, slot_count).body
+}
+
+/// Returns the records and the slot count that [`wrap_batch`] received. A batch has no kind number, so its length shows
+/// whether it has a check.
+pub(crate) fn unwrap_batch(batch: &Bytes) -> (Bytes, Option<u32>) {
+    if batch.len() % RECORD_BYTES == TRAILER_BYTES
+        && let Some(checked) = SlotCheckedBody::decode(batch)
+    {
+        return (batch.slice(..checked.body.len()), Some(checked.slot_count));
+    }
+    (batch.clone(), None)
+}
+
+impl ShardLedger {
+    /// Like [`ShardLedger::apply`], for a command that may have a slot check.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`ShardLedger::apply`].
+    pub fn apply_with_slot_check(
+        &mut self,
+        proposed_time_ns: u64,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Bytes> {
+        if number != SLOT_CHECKED_KIND {
+            return self.apply(proposed_time_ns, number, body);
+        }
+        let malformed =
+            || io::Error::new(io::ErrorKind::InvalidData, "invalid log entry: malformed slot check");
+        let checked = SlotCheckedBody::decode(body).ok_or_else(malformed)?;
+        // A shard that was never split has no count.
+        if ![0, checked.slot_count].contains(&self.routing_slot_count()) {
+            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+        }
+        self.apply(proposed_time_ns, checked.kind, checked.body)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shard::kind;
+
+    #[test]
+    fn commands_and_batches_round_trip() {
+        for record_count in [0, 1, 3] {
+            let records = Bytes::from(vec![1; record_count * RECORD_BYTES]);
+            for slot_count in [None, Some(0), Some(4_096)] {
+                let command = PackedCommand { kind: kind::CREATE_TRANSFERS, body: records.clone() };
+                let wrapped = wrap_command(command, slot_count);
+                assert_eq!(unwrap_command(&wrapped), (kind::CREATE_TRANSFERS, &records[..]));
+                let batch = wrap_batch(records.clone(), slot_count);
+                assert_eq!(unwrap_batch(&batch), (records.clone(), slot_count));
+            }
+        }
+    }
+
+    #[test]
+    fn checks_are_never_nested() {
+        let wrapped = wrap_command(PackedCommand { kind: kind::LOANS, body: Bytes::new() }, Some(4_096));
+        assert_eq!(wrap_command(wrapped.clone(), Some(2_048)), wrapped);
+        let nested = [&wrapped.body[..], &SLOT_CHECKED_KIND.to_le_bytes()[..], &[0; 4][..]].concat();
+        assert!(SlotCheckedBody::decode(&nested).is_none());
+        assert!(SlotCheckedBody::decode(&wrapped.body[1..]).is_none());
+    }
+}
