@@ -326,6 +326,7 @@ impl ShardStarter {
             directory.stop().await;
             return Err(stale);
         }
+        clock_monitor::compare_clocks_at_startup(&self.router).await;
         directory.set_election_enabled(true);
         self.raft_groups.add(directory.clone());
         self.router.set_directory_group(directory);

@@ -48,7 +48,12 @@ fn voters_to_probe_in_round(voters: BTreeSet<NodeId>, round: usize) -> BTreeSet<
     voters.into_iter().skip(round % VOTER_ROTATION_ROUNDS).step_by(VOTER_ROTATION_ROUNDS).collect()
 }
 
-/// Compares this node's clock with those of this round's peers.
+/// Compares this node's clock with its peers' before it serves any request, because it may have started with a wrong one.
+pub(crate) async fn compare_clocks_at_startup(router: &ShardRouter) {
+    compare_peer_clocks(router.clocks(), router, 0).await;
+}
+
+/// Compares this node's clock with those of this round's peers, and updates its reference time.
 async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, round: usize) {
     let (directory, local) = (router.directory(), router.node());
     let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
@@ -64,6 +69,7 @@ async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, ro
     let selected = peers_to_probe_in_round(&peers, round, is_directory_voter, |peer| {
         watched.contains(&NodeId(peer)) || clocks.has_missed_probe(peer)
     });
+    let has_peers = !peers.is_empty();
     let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
     let request = peers.map(|(id, entry)| async {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());
@@ -73,16 +79,21 @@ async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, ro
         clocks.record_probe(*id, response.is_some());
         let response = response?;
         // The peer read its clock at some point during the round trip. Assume the midpoint.
-        let midpoint = local_time.saturating_add(to_nanoseconds(sent_at.elapsed()) / 2);
+        let one_way_ns = to_nanoseconds(sent_at.elapsed()) / 2;
+        let midpoint = local_time.saturating_add(one_way_ns);
         let peer_clock_offset_ns =
             i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
-        (response.clock != 0).then_some((
-            *id,
-            ClockSample { peer_clock_offset_ns, data_dir_id: response.folder, sampled_at: Instant::now() },
-        ))
+        let sample = ClockSample {
+            peer_clock_offset_ns,
+            peer_time_ns: response.clock.saturating_add(one_way_ns),
+            data_dir_id: response.folder,
+            sampled_at: Instant::now(),
+        };
+        (response.clock != 0).then_some((*id, sample))
     });
     let samples = join_all(request).await;
     clocks.record_samples(|node| directory.nodes.contains_key(&node), samples.into_iter().flatten());
+    clocks.update_reference_time(has_peers);
 }
 
 /// Compares clocks until the node stops, and prevents it from leading while its clock is skewed.
@@ -100,9 +111,6 @@ pub(crate) async fn monitor_clock_skew(router: ShardRouter) {
         }
         for proposer in router.proposers() {
             is_skewed |= step_down_if_skewed(&clocks, router.node(), proposer.group()).await;
-        }
-        if !is_skewed {
-            clocks.accept_system_time();
         }
         if is_skewed != was_skewed {
             let ahead_ms = clocks.offset_from_median_ms();

@@ -9,9 +9,20 @@
 //! decide, no node is prevented from leading. Two nodes alone cannot decide; the status output shows their
 //! offset.
 //!
-//! **A jump** of the system clock takes effect only after it has been compared with the peers
-//! (`clock_monitor.rs`, every second). Until then, time advances from its previous value. If no peer
-//! contradicts the jump, it is accepted.
+//! **The node's time** is its system clock, as long as that stays within the threshold of a reference time, which
+//! advances with the monotonic clock. Otherwise it is the reference time. A jump in either direction therefore has
+//! no effect until the reference follows it. Each comparison with the peers (`clock_monitor.rs`, at startup and every
+//! second) sets the reference by the first rule that applies:
+//!
+//! | recently sampled clocks, including this node's | reference time |
+//! |---|---|
+//! | there are several, and more than half agree with the system clock | the system clock |
+//! | two thirds agree with their median | the median |
+//! | the system clock has jumped from a time that peers had confirmed | unchanged |
+//! | otherwise | the system clock |
+//!
+//! A node that leads nothing needs the right time too. As a gateway it chooses the log time of consistent cuts, which
+//! spreads to every shard, and it dates approvals and the first loan.
 
 use crate::clock::ProposalClock;
 use crate::log_time::LogTime;
@@ -39,9 +50,50 @@ pub(super) const CLOCK_SKEW_MAX_NS: i64 = 1_000_000_000;
 pub(super) struct ClockSample {
     /// The offset of the peer's clock from this node's, in nanoseconds. Positive if the peer is ahead.
     pub(super) peer_clock_offset_ns: i64,
+    /// The peer's clock at `sampled_at`. Unlike the offset, it stays valid if this node's clock jumps.
+    pub(super) peer_time_ns: u64,
     /// The id of the peer's data directory.
     pub(super) data_dir_id: u64,
     pub(super) sampled_at: Instant,
+}
+
+/// The time that the last comparison established. It advances with the monotonic clock.
+#[derive(Clone, Copy)]
+struct ReferenceTime {
+    set_at: Instant,
+    time_ns: u64,
+    /// Whether peers have agreed with this time, or with an earlier one that it continues without a jump.
+    is_confirmed: bool,
+}
+
+impl ReferenceTime {
+    fn new(time_ns: u64, is_confirmed: bool) -> Self {
+        Self { set_at: Instant::now(), time_ns, is_confirmed }
+    }
+
+    fn now(self) -> u64 {
+        self.time_ns.saturating_add(to_nanoseconds(self.set_at.elapsed()))
+    }
+}
+
+fn times_agree(left_ns: u64, right_ns: u64) -> bool {
+    left_ns.abs_diff(right_ns) <= CLOCK_SKEW_MAX_NS.unsigned_abs()
+}
+
+/// Returns the time on which enough clocks agree, if there is one. Overruling the system clock takes more than a
+/// simple majority, because a node samples only a part of a large cluster.
+fn agreed_time(system_time_ns: u64, mut times_ns: Vec<u64>) -> Option<u64> {
+    if times_ns.is_empty() {
+        return None;
+    }
+    times_ns.push(system_time_ns);
+    times_ns.sort_unstable();
+    let agreeing = |time_ns: u64| times_ns.iter().filter(|other| times_agree(**other, time_ns)).count();
+    if agreeing(system_time_ns) * 2 > times_ns.len() {
+        return Some(system_time_ns);
+    }
+    let median_ns = times_ns[times_ns.len() / 2];
+    (agreeing(median_ns) * 3 >= times_ns.len() * 2).then_some(median_ns)
 }
 
 /// This node's view of its peers' clocks, and its source of timestamps. Cheap to clone.
@@ -53,8 +105,7 @@ pub(crate) struct PeerClockMonitor {
     missed_responses_by_peer: Arc<Mutex<BTreeMap<u64, u32>>>,
     /// When any peer last responded to a clock request.
     last_response_at: Arc<Mutex<Option<Instant>>>,
-    /// The time of the last comparison and the system clock's value then.
-    last_comparison: Arc<Mutex<(Instant, u64)>>,
+    reference_time: Arc<Mutex<ReferenceTime>>,
     log_time: LogTime,
 }
 
@@ -83,14 +134,14 @@ impl ProposalClock for PeerClockMonitor {
 
 impl PeerClockMonitor {
     pub(crate) fn new(system_clock: Arc<dyn ProposalClock>) -> Self {
-        let compared = (Instant::now(), system_clock.now());
+        let reference_time = ReferenceTime::new(system_clock.now(), false);
         let (samples, missed_responses_by_peer, log_time) = Default::default();
         Self {
             system_clock,
             samples,
             missed_responses_by_peer,
             last_response_at: Arc::default(),
-            last_comparison: Arc::new(Mutex::new(compared)),
+            reference_time: Arc::new(Mutex::new(reference_time)),
             log_time,
         }
     }
@@ -189,21 +240,34 @@ impl PeerClockMonitor {
         if self.is_frozen(node) { usual.min(FROZEN_PEER_TIMEOUT) } else { usual }
     }
 
-    /// Returns whether the system clock has jumped forward since its value was last accepted.
+    /// Returns whether the system clock differs from the reference time.
     pub(super) fn has_unaccepted_jump(&self) -> bool {
         self.time_without_jump(self.system_clock.now()).is_some()
     }
 
-    /// If the system clock's value `now` is the result of a forward jump, returns the value that it would have without it.
+    /// Returns the reference time if the system clock's value `now` differs from it.
     fn time_without_jump(&self, now: u64) -> Option<u64> {
-        let (at, last_value) = *lock_ignoring_poison(&self.last_comparison);
-        let expected = last_value.saturating_add(to_nanoseconds(at.elapsed()));
-        (now > expected.saturating_add(CLOCK_SKEW_MAX_NS.unsigned_abs())).then_some(expected)
+        let expected = lock_ignoring_poison(&self.reference_time).now();
+        (!times_agree(now, expected)).then_some(expected)
     }
 
-    /// Accepts the system clock's current value.
-    pub(super) fn accept_system_time(&self) {
-        *lock_ignoring_poison(&self.last_comparison) = (Instant::now(), self.system_clock.now());
+    /// Sets the reference time from the recent samples; see the module documentation. `has_peers` is whether the
+    /// cluster has other nodes, which could confirm a jump later.
+    pub(super) fn update_reference_time(&self, has_peers: bool) {
+        let peer_times_ns: Vec<u64> = lock_ignoring_poison(&self.samples)
+            .values()
+            .map(|sample| (sample.peer_time_ns, sample.sampled_at.elapsed()))
+            .filter(|(_, age)| *age < CLOCK_SAMPLE_AGE_MAX)
+            .map(|(time_ns, age)| time_ns.saturating_add(to_nanoseconds(age)))
+            .collect();
+        let mut reference = lock_ignoring_poison(&self.reference_time);
+        let system_time_ns = self.system_clock.now();
+        let is_confirmed = reference.is_confirmed && has_peers;
+        if let Some(time_ns) = agreed_time(system_time_ns, peer_times_ns) {
+            *reference = ReferenceTime::new(time_ns, true);
+        } else if !is_confirmed || times_agree(system_time_ns, reference.now()) {
+            *reference = ReferenceTime::new(system_time_ns, is_confirmed);
+        }
     }
 }
 
@@ -244,6 +308,7 @@ mod tests {
         for (node, ahead_ms) in offsets_ms {
             let seen = ClockSample {
                 peer_clock_offset_ns: ahead_ms * 1_000_000,
+                peer_time_ns: SECOND_NS.saturating_add_signed(ahead_ms * 1_000_000),
                 data_dir_id: 0,
                 sampled_at: Instant::now(),
             };
@@ -274,16 +339,70 @@ mod tests {
         assert_eq!(clocks_with_offsets(&[(2, 3), (3, -HOUR_MS)]).offset_from_median_ms(), 0);
     }
 
+    /// Sets the system clock, samples the peers' clocks, and returns the node's time after that comparison. All times are in
+    /// seconds. Earlier samples are dropped.
+    fn compare(
+        (system_clock, clocks): &(Arc<ManualClock>, PeerClockMonitor),
+        own: u64,
+        peers: &[u64],
+    ) -> u64 {
+        system_clock.0.store(own * SECOND_NS, Ordering::SeqCst);
+        let sample = |seconds: &u64| ClockSample {
+            peer_clock_offset_ns: 0,
+            peer_time_ns: seconds * SECOND_NS,
+            data_dir_id: 0,
+            sampled_at: Instant::now(),
+        };
+        clocks.record_samples(|_| false, (2_u64..).zip(peers.iter().map(sample)));
+        clocks.update_reference_time(true);
+        clocks.now() / SECOND_NS
+    }
+
+    fn node_started_at(seconds: u64) -> (Arc<ManualClock>, PeerClockMonitor) {
+        let system_clock = Arc::new(ManualClock(AtomicU64::new(seconds * SECOND_NS)));
+        (system_clock.clone(), PeerClockMonitor::new(system_clock))
+    }
+
     #[tokio::test(start_paused = true)]
     async fn clock_jump_applies_once_accepted() {
-        let manual_clock = Arc::new(ManualClock(AtomicU64::new(SECOND_NS)));
-        let clocks = PeerClockMonitor::new(manual_clock.clone());
-        tokio::time::advance(Duration::from_secs(2)).await;
-        manual_clock.0.store(3_600 * SECOND_NS, Ordering::SeqCst);
-        assert_eq!(clocks.now(), 3 * SECOND_NS, "time advances from its previous value");
-        clocks.accept_system_time();
-        assert_eq!(clocks.now(), 3_600 * SECOND_NS);
-        manual_clock.0.store(SECOND_NS, Ordering::SeqCst);
-        assert_eq!(clocks.now(), SECOND_NS, "the ledger itself keeps time monotonic");
+        for jumped_ns in [SECOND_NS, 9_000 * SECOND_NS] {
+            let (system_clock, clocks) = node_started_at(5_000);
+            tokio::time::advance(Duration::from_secs(2)).await;
+            system_clock.0.store(jumped_ns, Ordering::SeqCst);
+            assert_eq!(clocks.now(), 5_002 * SECOND_NS, "time advances from its previous value");
+            clocks.update_reference_time(false);
+            assert_eq!(clocks.now(), jumped_ns, "a node without peers accepts any jump");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn clock_jump_needs_a_majority() {
+        for jumped in [1_000, 9_000] {
+            let node = node_started_at(5_000);
+            assert_eq!(compare(&node, 5_000, &[5_000, 5_000]), 5_000);
+            assert_eq!(compare(&node, jumped, &[5_000, 5_000]), 5_000);
+            assert_eq!(compare(&node, jumped, &[5_000]), 5_000, "one peer is down");
+            assert_eq!(compare(&node, jumped, &[]), 5_000, "no peer responds");
+            assert_eq!(compare(&node, jumped, &[jumped, 5_000]), jumped);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn node_that_starts_with_a_wrong_clock_uses_the_time_of_its_peers() {
+        for wrong in [1_000, 9_000] {
+            let node = node_started_at(wrong);
+            assert_eq!(compare(&node, wrong, &[5_000]), wrong, "two nodes alone cannot decide");
+            assert_eq!(compare(&node, wrong, &[5_000, 5_000]), 5_000);
+            assert_eq!(node.1.next_log_time(), 5_000 * SECOND_NS);
+            assert_eq!(compare(&node, wrong, &[5_000]), 5_000, "one peer is down");
+            let alone = node_started_at(wrong);
+            assert_eq!(compare(&alone, 5_000, &[]), 5_000, "an unconfirmed time is not kept");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn narrow_majority_does_not_overrule_a_steady_clock() {
+        let node = node_started_at(5_000);
+        assert_eq!(compare(&node, 5_000, &[5_000, 9_000, 9_000, 9_000]), 5_000);
     }
 }
