@@ -15,9 +15,16 @@ const SWITCHOVER_METADATA_KEY: &str = "fen-switchover";
 /// Builds the request that promotes the standby `site`, so that it takes over from the site that it follows.
 #[doc(hidden)]
 pub fn promote_request(site: &str, accept_data_loss: bool) -> Request<wire::PromoteStandbyRequest> {
+    promote_request_with_flag(site, accept_data_loss.then_some(ACCEPT_DATA_LOSS_METADATA_KEY))
+}
+
+fn promote_request_with_flag(
+    site: &str,
+    metadata_key: Option<&'static str>,
+) -> Request<wire::PromoteStandbyRequest> {
     let mut request = Request::new(wire::PromoteStandbyRequest { site: site.to_owned() });
-    if accept_data_loss {
-        request.metadata_mut().insert(ACCEPT_DATA_LOSS_METADATA_KEY, MetadataValue::from_static("1"));
+    if let Some(key) = metadata_key {
+        request.metadata_mut().insert(key, MetadataValue::from_static("1"));
     }
     request
 }
@@ -58,10 +65,7 @@ impl Client {
         let site = site.to_owned();
         Box::pin(async move {
             let request = |channel| {
-                let mut message = promote_request(&site, false);
-                if let Some(key) = metadata_key {
-                    message.metadata_mut().insert(key, MetadataValue::from_static("1"));
-                }
+                let message = promote_request_with_flag(&site, metadata_key);
                 async move { new_cluster_client(channel).promote(message).await }
             };
             self.call_with_retry(request).await.map(drop)
