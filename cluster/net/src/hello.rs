@@ -6,11 +6,16 @@ use crate::frame::{self, CoalescingFrameWriter, Frame, FrameBody, FrameKind, Str
 use crate::ids::{ClusterId, NodeId};
 use crate::known_peers::Incarnation;
 use crate::release::{HandshakeContext, ReleaseVersions};
+use crate::restore_origin::OriginError;
 use crate::{NetError, SecurityMode, node_name};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 /// Size of the fixed part of a hello. Later releases may append more fields.
 const HELLO_BYTES: usize = 40;
+
+/// The code of a rejection because the nodes were restored differently. A rejection carries its code in the frame's
+/// request id, where 0 means no code. Releases up to 0.3.0 send 0 and ignore the field.
+const RESTORE_MISMATCH_CODE: u64 = 1;
 
 /// The handshake message. See the module documentation.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -85,8 +90,12 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
         .ok_or(NetError::MalformedFrame("no response to the hello message"))?;
     let body = response.body.into_bytes();
     if response.kind == FrameKind::REJECTED {
-        let reason = String::from_utf8_lossy(&body);
-        return Err(peer_versions.parse_rejection((hello.from, hello.to), &decode_rejection(&reason)));
+        let reason = decode_rejection(&String::from_utf8_lossy(&body));
+        return Err(if response.request_id == RESTORE_MISMATCH_CODE {
+            peer_versions.record_restore_mismatch(hello.to, reason)
+        } else {
+            peer_versions.parse_rejection((hello.from, hello.to), &reason)
+        });
     }
     let reply = Hello::decode(&body)?;
     let protocol = peer_versions.negotiate_protocol(reply.supported_versions)?;
@@ -101,7 +110,7 @@ pub(crate) async fn client_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let admission = peer_versions.admit(reply.from, Incarnation { start_id: 0, ..incarnation });
     admission.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
     let origin_check = peer_versions.check_restore_origin((hello.from, reply.from), &body[HELLO_BYTES..]);
-    origin_check.map_err(|error| NetError::SecurityCheckFailed(error.reason()))?;
+    origin_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
     let disk_check =
         peer_versions.check_for_stale_disks((hello.from, reply.from), &body[HELLO_BYTES..], true);
     disk_check.map_err(|error| NetError::SecurityCheckFailed(error.to_string()))?;
@@ -120,13 +129,21 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
     let frame = frame::read(stream, StreamKind::Control)
         .await?
         .ok_or(NetError::MalformedFrame("connection closed before the hello message"))?;
+    let mut rejection_code = 0;
     let result = if frame.kind == FrameKind::HELLO {
         let bytes = frame.body.into_bytes();
         Hello::decode(&bytes).and_then(|hello| {
             peer_versions.negotiate_protocol(hello.supported_versions)?;
             let hello = validate_hello(hello, local, certificate)?;
             peer_versions.admit(hello.from, Incarnation::decode(&bytes[HELLO_BYTES..]))?;
-            peer_versions.check_restore_origin((local.1, hello.from), &bytes[HELLO_BYTES..])?;
+            if let Err(error) =
+                peer_versions.check_restore_origin((local.1, hello.from), &bytes[HELLO_BYTES..])
+            {
+                if matches!(error, OriginError::Mismatch(_)) {
+                    rejection_code = RESTORE_MISMATCH_CODE;
+                }
+                return Err(NetError::Rejected(error.to_string()));
+            }
             peer_versions.check_for_stale_disks((local.1, hello.from), &bytes[HELLO_BYTES..], false)?;
             Ok(hello)
         })
@@ -147,7 +164,7 @@ pub(crate) async fn server_handshake<S: AsyncRead + AsyncWrite + Unpin>(
         Err(error) => Frame {
             kind: FrameKind::REJECTED,
             raft_group_id: 0,
-            request_id: 0,
+            request_id: rejection_code,
             body: FrameBody::from(encode_rejection(error).into_bytes()),
         },
     };

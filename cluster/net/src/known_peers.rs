@@ -69,6 +69,8 @@ pub enum PeerRejection {
     DuplicateInstance,
     /// The peer runs on an outdated copy of its disk.
     StaleDisk,
+    /// The peer was restored differently from most other nodes.
+    DifferentRestoreOrigin,
 }
 
 #[derive(Clone, Copy, Debug, Error)]

@@ -29,7 +29,7 @@
 //! that the active version does not support.
 
 use crate::known_peers::{Incarnation, KnownPeers, PeerRecords, PeerRejection};
-use crate::restore_origin::RestoreOrigin;
+use crate::restore_origin::{OriginError, RestoreOrigin};
 use crate::stale_disk::{DiskHistory, LocalDisk, StaleDiskError, StaleDiskSide, bytes_after_disk_state};
 use crate::{NetError, NodeId};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -143,8 +143,19 @@ impl HandshakeContext {
         &self,
         nodes: (NodeId, NodeId),
         trailer: &[u8],
-    ) -> Result<(), NetError> {
+    ) -> Result<(), OriginError> {
         self.restore_origin.check_peer(nodes, bytes_after_disk_state(trailer))
+    }
+
+    /// Records that a peer rejected this node because they were restored differently, and returns the error.
+    pub(crate) fn record_restore_mismatch(&self, peer: NodeId, reason: String) -> NetError {
+        self.restore_origin.record_mismatch(peer, reason.clone());
+        // A node that reports a rejection is not ready, so one wrongly restored peer would take the others out of service.
+        if self.restore_origin.is_in_minority() {
+            NetError::Rejected(reason)
+        } else {
+            NetError::SecurityCheckFailed(reason)
+        }
     }
 
     /// Uses the trailer of a peer's hello to check that neither node runs on a stale disk. A peer that has
@@ -174,10 +185,6 @@ impl HandshakeContext {
 
     /// Converts a peer's rejection of this node's hello into an error, and records any stale disk that it reports.
     pub(crate) fn parse_rejection(&self, nodes: (NodeId, NodeId), reason: &str) -> NetError {
-        // A node that reports a rejection is not ready, so one wrongly restored peer would take the others out of service.
-        if self.restore_origin.record_rejection(nodes.1, reason) && !self.restore_origin.is_in_minority() {
-            return NetError::SecurityCheckFailed(reason.to_owned());
-        }
         match self.local_disk_state.parse_rejection(nodes, reason) {
             // The rejection is not specific to this node: the peer would reject any node.
             Some(StaleDiskSide::Peer(error)) => {
@@ -241,9 +248,17 @@ impl HandshakeContext {
         self.lock_peers().last_error(peer)
     }
 
-    /// Returns the callers that recently failed the node identity check, each with the cause and its message.
+    /// Returns the callers that recently failed the node identity check, and the members of the cluster that were
+    /// restored differently, each with the cause and its message.
     pub fn rejected_callers(&self) -> Vec<(u64, PeerRejection, String)> {
-        self.lock_peers().recently_rejected_peers()
+        let mut rejected = self.lock_peers().recently_rejected_peers();
+        for (peer, reason) in self.restore_origin.mismatched_peers() {
+            // A mismatch is remembered until the peer returns, which a node that has left the cluster never does.
+            if self.address_of(peer).is_some() {
+                rejected.push((peer.0, PeerRejection::DifferentRestoreOrigin, reason));
+            }
+        }
+        rejected
     }
 
     /// Returns the peers that reject this node, with the reasons.

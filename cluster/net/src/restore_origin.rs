@@ -10,36 +10,47 @@
 //!
 //! **Limit.** A node knows only the origins of the peers that it has been in contact with since it started.
 
-use crate::{NetError, NodeId};
+use crate::NodeId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use thiserror::Error;
 
-/// The start of the reason with which a peer of another origin is rejected. It is part of the protocol.
-const MISMATCH_PREFIX: &str = "the nodes were restored differently";
 const REMEDY: &str = "Stop the node that differs, empty its data directory, and restore it with the same \
     --backup, --until and configuration files as the others";
+
+/// The reason why a peer fails the origin check.
+#[derive(Debug, Error)]
+pub(crate) enum OriginError {
+    /// The peer has another origin.
+    #[error("{0}")]
+    Mismatch(String),
+    /// The peer has no origin, and could relay the log between this node and the majority, which has another one.
+    #[error("{local} was restored from {description}, unlike most of its peers. {}", REMEDY)]
+    LocalMinority { local: NodeId, description: String },
+}
 
 /// This node's origin, and how its peers compare. Cheap to clone.
 #[derive(Clone, Default, Debug)]
 pub(crate) struct RestoreOrigin {
     /// Empty if this node has no origin.
     description: String,
-    is_same_by_peer: Arc<Mutex<BTreeMap<NodeId, bool>>>,
+    /// How each peer's origin differs, or `None` if it is the same.
+    mismatch_by_peer: Arc<Mutex<BTreeMap<NodeId, Option<String>>>>,
 }
 
 impl RestoreOrigin {
     pub(crate) fn new(description: String) -> Self {
-        Self { description, is_same_by_peer: Arc::default() }
+        Self { description, mismatch_by_peer: Arc::default() }
     }
 
-    fn lock_peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, bool>> {
-        self.is_same_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Option<String>>> {
+        self.mismatch_by_peer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the number of peers that are known to have the same origin, and another one.
     fn count_peers(&self) -> (usize, usize) {
         let peers = self.lock_peers();
-        let same = peers.values().filter(|is_same| **is_same).count();
+        let same = peers.values().filter(|mismatch| mismatch.is_none()).count();
         (same, peers.len() - same)
     }
 
@@ -47,6 +58,15 @@ impl RestoreOrigin {
     pub(crate) fn is_in_minority(&self) -> bool {
         let (same, different) = self.count_peers();
         different > same
+    }
+
+    /// Returns the peers that have another origin, each with the reason. A node in the minority returns none, because it
+    /// is probably the one that was restored wrongly.
+    pub(crate) fn mismatched_peers(&self) -> Vec<(NodeId, String)> {
+        if self.is_in_minority() {
+            return Vec::new();
+        }
+        self.lock_peers().iter().filter_map(|(peer, mismatch)| Some((*peer, mismatch.clone()?))).collect()
     }
 
     /// Encodes the origin as its length and its text, or as nothing if there is none. Later releases may append more.
@@ -58,7 +78,11 @@ impl RestoreOrigin {
     }
 
     /// Compares the encoded origin of a peer with this node's.
-    pub(crate) fn check_peer(&self, (local, peer): (NodeId, NodeId), encoded: &[u8]) -> Result<(), NetError> {
+    pub(crate) fn check_peer(
+        &self,
+        (local, peer): (NodeId, NodeId),
+        encoded: &[u8],
+    ) -> Result<(), OriginError> {
         let description = &self.description;
         if description.is_empty() {
             return Ok(());
@@ -69,28 +93,24 @@ impl RestoreOrigin {
             if different <= same + 1 {
                 return Ok(());
             }
-            return Err(NetError::Rejected(format!(
-                "{local} was restored from {description}, unlike most of its peers. {REMEDY}"
-            )));
+            return Err(OriginError::LocalMinority { local, description: description.clone() });
         };
-        let is_same = peer_description == description.as_bytes();
-        self.lock_peers().insert(peer, is_same);
-        if is_same {
+        if peer_description == description.as_bytes() {
+            self.lock_peers().insert(peer, None);
             return Ok(());
         }
-        Err(NetError::Rejected(format!(
-            "{MISMATCH_PREFIX}, so their ledgers can differ: {local} from {description}; {peer} from {}. {REMEDY}",
+        let reason = format!(
+            "the nodes were restored differently, so their ledgers can differ: {local} from {description}; \
+             {peer} from {}. {REMEDY}",
             String::from_utf8_lossy(peer_description)
-        )))
+        );
+        self.record_mismatch(peer, reason.clone());
+        Err(OriginError::Mismatch(reason))
     }
 
-    /// Returns whether a peer rejected this node because it has another origin, and records it if so.
-    pub(crate) fn record_rejection(&self, peer: NodeId, reason: &str) -> bool {
-        let is_mismatch = reason.starts_with(MISMATCH_PREFIX);
-        if is_mismatch {
-            self.lock_peers().insert(peer, false);
-        }
-        is_mismatch
+    /// Records that a peer has another origin.
+    pub(crate) fn record_mismatch(&self, peer: NodeId, reason: String) {
+        self.lock_peers().insert(peer, Some(reason));
     }
 }
 

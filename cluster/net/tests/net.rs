@@ -5,8 +5,8 @@
 use bytes::Bytes;
 use fen_net::{
     CertificateAuthority, ClusterId, Frame, FrameBody, FrameKind, HandshakeContext, Hello, LinkPool,
-    ListenerHandle, NetError, NodeId, PeerListener, ReleaseVersions, ResponseQueue, SecurityMode, Session,
-    SessionFactory, StreamKind, node_name,
+    ListenerHandle, NetError, NodeId, PeerListener, PeerRecords, PeerRejection, ReleaseVersions,
+    ResponseQueue, SecurityMode, Session, SessionFactory, StreamKind, node_name,
 };
 use std::future::Future;
 use std::pin::Pin;
@@ -152,6 +152,16 @@ async fn nodes_that_were_restored_differently_reject_each_other() {
     assert!(connects(2, &restored_from("a.json"), &serve(1, majority.clone()).await).await);
     assert!(!connects(1, &majority, &serve(3, restored_from("b.json")).await).await);
     assert!(majority.rejections_by_peers().is_empty());
+
+    // Only the majority reports the other side as rejected, and only while that node is a member.
+    let rejected_members = |context: &HandshakeContext, members: &[u64]| -> Vec<(u64, PeerRejection)> {
+        let addresses = members.iter().map(|node| (*node, String::new())).collect();
+        context.set_peers(PeerRecords { addresses, ..PeerRecords::default() });
+        context.rejected_callers().into_iter().map(|(node, cause, _)| (node, cause)).collect()
+    };
+    assert_eq!(rejected_members(&majority, &[1, 2, 3]), [(3, PeerRejection::DifferentRestoreOrigin)]);
+    assert!(rejected_members(&majority, &[1, 2, 4]).is_empty());
+    assert!(rejected_members(&other, &[1, 2, 3]).is_empty());
 }
 
 #[tokio::test]

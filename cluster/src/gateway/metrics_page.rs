@@ -265,7 +265,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     gauges.write_gauge(
         "fen_peer_refused",
         "1 for a peer that this node rejects because its disk is stale or different, or because it \
-         was replaced",
+         was replaced or restored differently",
         rejected.into_iter().map(|peer| (format_extra_label("peer", peer), 1)),
     );
     gauges.write_gauge(
