@@ -25,6 +25,8 @@ pub mod feed;
 pub mod findings;
 mod liveness;
 mod mapping;
+#[doc(hidden)]
+pub mod membership_status;
 pub mod node_reports;
 mod nodes;
 pub mod payment_files;

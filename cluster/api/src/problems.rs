@@ -13,6 +13,7 @@ use crate::cluster_status::group_display_name;
 
 use crate::cluster_status::ClusterStatus;
 use crate::compat_0_2_0_3::parse_rejected_node_id;
+use crate::membership_status::{MembershipStatus, UnderReplicatedShard};
 use crate::wire;
 use fen_terms::shown::{count, plural};
 use std::collections::{BTreeMap, BTreeSet};
@@ -63,7 +64,13 @@ impl Diagnosis {
 impl ClusterStatus {
     /// Returns the cluster's problems with their codes, most severe first.
     pub fn diagnoses(&self) -> Vec<Diagnosis> {
-        collect_problems(self)
+        collect_problems(self, &[])
+    }
+
+    /// Like [`Self::diagnoses`], and also reports under-replicated shards.
+    #[doc(hidden)]
+    pub fn diagnoses_with_membership(&self, membership: &MembershipStatus) -> Vec<Diagnosis> {
+        collect_problems(self, &membership.under_replicated_shards)
     }
 
     /// Like [`Self::diagnoses`], without the codes.
@@ -77,7 +84,7 @@ impl ClusterStatus {
     }
 }
 
-fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
+fn collect_problems(status: &ClusterStatus, under_replicated: &[UnderReplicatedShard]) -> Vec<Diagnosis> {
     let serving = status.groups.iter().filter(|group| !status.is_being_created(group));
     let mut problems: Vec<Diagnosis> =
         serving.filter_map(|group| cannot_commit_problem(status, group)).collect();
@@ -116,6 +123,7 @@ fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     for group in &status.groups {
         problems.extend(replica_problems(status, group));
     }
+    problems.extend(under_replicated.iter().map(under_replication_problem));
     for health in &status.healths {
         append_host_problems(health, &mut problems);
     }
@@ -363,6 +371,19 @@ fn replica_problems(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Ve
         ));
     }
     problems
+}
+
+fn under_replication_problem(shard: &UnderReplicatedShard) -> Diagnosis {
+    Diagnosis::new(
+        "under_replicated",
+        format!(
+            "{} has only {} of {} replicas",
+            group_display_name(shard.shard),
+            shard.replicas,
+            shard.expected_replicas
+        ),
+        "add a node, which receives a replica automatically: fen cluster add-node",
+    )
 }
 
 /// Reports conditions that may soon stop a node (low disk space, clock skew, an expiring certificate), and the

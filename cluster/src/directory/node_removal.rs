@@ -5,6 +5,7 @@
 
 use super::error::ChangeError;
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};
+use fen_api::membership_status::{MembershipStatus, UnderReplicatedShard};
 
 /// The first behaviour version in which the directory accepts these changes.
 pub(crate) const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
@@ -72,6 +73,31 @@ impl Directory {
             (self.replicas_in_zone_of(*node, &staying), replica_count)
         };
         candidates.iter().copied().filter(|other| !shard.desired_voters.contains(other)).min_by_key(rank)
+    }
+
+    /// Returns the nodes that are being removed, and the shards that removals have left with too few replicas.
+    pub(crate) fn membership_status(&self) -> MembershipStatus {
+        let shards = self.shards.iter().map(|shard| UnderReplicatedShard {
+            shard: shard.group,
+            replicas: shard.desired_voters.len(),
+            expected_replicas: self.expected_replica_count(shard),
+        });
+        MembershipStatus {
+            departing_nodes: self.departing_nodes.iter().copied().collect(),
+            under_replicated_shards: shards
+                .filter(|shard| shard.replicas < shard.expected_replicas)
+                .collect(),
+        }
+    }
+
+    /// Returns the number of replicas that a shard should have. That is the replication factor, unless the shard is
+    /// deliberately smaller: the cluster has never had that many nodes, or `add-shard` named fewer.
+    fn expected_replica_count(&self, shard: &ShardEntry) -> usize {
+        let factor = self.desired_replica_count();
+        if shard.is_copied_from_parent || self.nodes.len() + self.removed_nodes.len() < factor {
+            return factor.min(shard.bootstrap_nodes.len());
+        }
+        factor
     }
 
     /// Changes a node's addresses.
@@ -177,5 +203,23 @@ mod tests {
         }
         directory.apply_change(DirectoryChange::NodeRemovalCompleted { node: 2 }).unwrap();
         assert!(directory.data_dir_ids_by_node.is_empty());
+    }
+
+    #[test]
+    fn only_a_reduced_cluster_is_under_replicated() {
+        let remove = |directory: &mut Directory, node| {
+            directory.apply_change(DirectoryChange::Remove { node }).unwrap();
+            let status = directory.membership_status();
+            assert!(status.departing_nodes.contains(&node));
+            status.under_replicated_shards.first().map(|shard| (shard.replicas, shard.expected_replicas))
+        };
+        let mut directory = bootstrapped_directory(4);
+        assert_eq!([4, 3, 2].map(|node| remove(&mut directory, node)), [None, Some((2, 3)), Some((1, 3))]);
+
+        // A single node that moves to another machine.
+        let mut directory = bootstrapped_directory(1);
+        assert_eq!(directory.membership_status(), MembershipStatus::default());
+        directory.apply_change(DirectoryChange::Join { node: 2, entry: sample_node_entry(20) }).unwrap();
+        assert_eq!(remove(&mut directory, 1), None);
     }
 }

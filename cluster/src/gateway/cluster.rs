@@ -21,7 +21,8 @@ type RpcReply<T> = Result<Response<T>, Status>;
 async_service! {
     impl Cluster for Gateway {
         async fn status(&self, _request: Request<wire::StatusRequest>) -> RpcReply<wire::StatusReply> {
-            Ok(Response::new(self.node_context.status()))
+            let membership = self.node_context.shard_router.directory().membership_status();
+            Ok(membership.response_with(self.node_context.status()))
         }
 
         async fn health(&self, _request: Request<wire::HealthRequest>) -> RpcReply<wire::HealthReply> {

@@ -5,6 +5,7 @@ use super::retry::SLOW_CALL_ATTEMPT_TIMEOUT;
 use super::{Client, ClientFuture, call};
 use crate::error::ClientError;
 use crate::findings::{self, Finding};
+use crate::membership_status::MembershipStatus;
 use crate::services::new_cluster_client;
 use crate::token::AuthChannel;
 use crate::{MESSAGE_BYTES_MAX, wire};
@@ -21,6 +22,18 @@ impl Client {
     /// Returns the cluster status as seen by the first node that responds.
     pub async fn status(&self) -> Result<wire::StatusReply, ClientError> {
         call!(self.call_with_retry, new_cluster_client.status(wire::StatusRequest {})).await
+    }
+
+    /// Returns the departing nodes and under-replicated shards, as seen by the first node that responds.
+    #[doc(hidden)]
+    pub async fn membership_status(&self) -> Result<MembershipStatus, ClientError> {
+        let call = |channel| async move {
+            new_cluster_client(channel).status(wire::StatusRequest {}).await.map(|response| {
+                let membership = MembershipStatus::from_response(&response);
+                response.map(|_| membership)
+            })
+        };
+        self.call_with_retry(call).await
     }
 
     /// Returns whether each Raft group can currently commit, as seen by the first node that responds.

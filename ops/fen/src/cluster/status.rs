@@ -10,6 +10,7 @@ use crate::print::{count, plural};
 use fen_api::cluster_status::group_display_name;
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::findings::Finding;
+use fen_api::membership_status::MembershipStatus;
 use fen_api::{ClientError, wire};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -20,18 +21,24 @@ use std::time::Duration;
 /// Slightly longer than a node caches its health check.
 const HEALTH_RECHECK_DELAY: Duration = Duration::from_millis(1_200);
 
-/// The findings of each node's health check, by node id.
-pub(super) type NodeHealthFindings = BTreeMap<u64, Vec<Finding>>;
+/// The parts of the status for which [`ClusterStatus`] has no field.
+#[derive(Default)]
+pub(super) struct StatusDetails {
+    /// The findings of each node's health check, by node id.
+    pub(super) findings: BTreeMap<u64, Vec<Finding>>,
+    pub(super) membership: MembershipStatus,
+}
 
 /// Runs `fen cluster status`.
 pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
-    let (overview, findings) = block_on(fetch_status_and_health_findings(connection))?;
+    let (overview, details) = block_on(fetch_status_and_details(connection))?;
     print_stdout(&if json {
-        format!("{}\n", cluster_status_json(&overview, &findings))
+        format!("{}\n", cluster_status_json(&overview, &details))
     } else {
-        format_cluster_status(&overview)
+        format_cluster_status(&overview, &details.membership)
     })?;
-    Ok(if overview.is_healthy() { Exit::Success } else { Exit::Rejected })
+    let is_healthy = overview.is_healthy() && details.membership.under_replicated_shards.is_empty();
+    Ok(if is_healthy { Exit::Success } else { Exit::Rejected })
 }
 
 /// Rechecks, after a short delay, the nodes that reported a group that cannot commit, because the group may
@@ -69,13 +76,13 @@ fn interpret_health_reply(
 
 /// Queries one node, and then all other nodes that it lists.
 pub(super) async fn fetch_cluster_status(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
-    Ok(fetch_status_and_health_findings(connection).await?.0)
+    Ok(fetch_status_and_details(connection).await?.0)
 }
 
-/// Like [`fetch_cluster_status`], and also returns the codes of what the health checks found.
-pub(super) async fn fetch_status_and_health_findings(
+/// Like [`fetch_cluster_status`], and also returns the details.
+pub(super) async fn fetch_status_and_details(
     connection: &ClusterArgs,
-) -> Result<(ClusterStatus, NodeHealthFindings), Failure> {
+) -> Result<(ClusterStatus, StatusDetails), Failure> {
     let mut client = connection.create_client()?;
     let mut reply = client.status().await.map_err(client_failure)?;
     if reply.nodes.is_empty() {
@@ -91,7 +98,7 @@ pub(super) async fn fetch_status_and_health_findings(
             let healths = interpret_health_reply(reply.node, client.health().await).into_iter().collect();
             return Ok((
                 ClusterStatus { reply, healths, ..ClusterStatus::default() },
-                NodeHealthFindings::new(),
+                StatusDetails::default(),
             ));
         };
         (client, reply) = (other, response);
@@ -111,7 +118,7 @@ pub(super) async fn fetch_status_and_health_findings(
             response.await.map_err(|error: ClientError| error.to_string());
         ((node.id, response), (node.id, findings))
     });
-    let (response, findings): (Vec<_>, NodeHealthFindings) = join_all(requests).await.into_iter().unzip();
+    let (response, findings): (Vec<_>, BTreeMap<_, _>) = join_all(requests).await.into_iter().unzip();
     let mut overview = ClusterStatus::from_node_responses(reply, response);
     recheck_health(connection, &overview.reply.nodes, &mut overview.healths).await;
     // No plan is available while the cluster directory cannot commit, so do not make the user wait for one.
@@ -120,7 +127,8 @@ pub(super) async fn fetch_status_and_health_findings(
         overview.plan = client.pending_cluster_changes().await.unwrap_or_default();
     }
     overview.releases = client.node_versions().await.unwrap_or_default();
-    Ok((overview, findings))
+    let membership = client.membership_status().await.unwrap_or_default();
+    Ok((overview, StatusDetails { findings, membership }))
 }
 
 /// Summarises whether payments work, which is what an on-call engineer needs first.
@@ -151,9 +159,9 @@ fn payment_availability_summary(overview: &ClusterStatus) -> String {
 }
 
 /// Formats the status as human-readable text.
-pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
+pub(super) fn format_cluster_status(overview: &ClusterStatus, membership: &MembershipStatus) -> String {
     let mut text = format!("cluster {}, seen from node {}", overview.reply.cluster_id, overview.reply.node);
-    let problems = overview.problems();
+    let problems = overview.diagnoses_with_membership(membership);
     if overview.reply.nodes.is_empty() && problems.is_empty() {
         text.push_str(
             ": this node knows of no cluster\n  if it was a member, its data directory is lost or \
@@ -173,7 +181,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
             plural(problem_count as u64, "thing", "things")
         )),
     }
-    for problem in &problems {
+    for problem in problems.iter().map(|diagnosis| &diagnosis.problem) {
         line(format_args!("  ! {}", problem.what));
         line(format_args!("    help: {}", problem.help));
     }
@@ -212,7 +220,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
     format!(
         "{text}\n{}\n{}",
         status_tables::format_group_table(overview),
-        status_tables::format_node_table(overview)
+        status_tables::format_node_table(overview, &membership.departing_nodes)
     )
 }
 
@@ -228,7 +236,9 @@ pub(super) fn group_json(group: &wire::RaftGroupStatus) -> Value {
 }
 
 /// Returns the status as JSON.
-pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeHealthFindings) -> Value {
+pub(super) fn cluster_status_json(overview: &ClusterStatus, details: &StatusDetails) -> Value {
+    let StatusDetails { findings, membership } = details;
+    let diagnoses = overview.diagnoses_with_membership(membership);
     let nodes = overview.reply.nodes.iter().map(|node| {
         let info = overview.releases.iter().find(|info| info.node == node.id);
         let error = overview.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id).map(|(_, error)| error);
@@ -239,6 +249,7 @@ pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeHealt
             "disk_free_bytes": health.map(|health| health.disk_free_bytes),
             "clock_ahead_ms": health.map(|health| health.clock_ahead_ms),
             "certificate_days": health.and_then(|health| health.certificate_days),
+            "leaving": membership.departing_nodes.contains(&node.id),
             "findings": findings.get(&node.id).into_iter().flatten().map(Finding::to_json).collect::<Vec<_>>(),
         })
     });
@@ -251,9 +262,9 @@ pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeHealt
     let mut status = json!({
         "cluster": overview.reply.cluster_id, "node": overview.reply.node, "behaviour": overview.reply.behaviour,
         "access": overview.reply.access,
-        "troubles": overview.problems().iter().map(|problem| &problem.what).collect::<Vec<_>>(),
-        "problem_codes": overview.diagnoses().iter().map(|diagnosis| diagnosis.code).collect::<Vec<_>>(),
-        "help": overview.problems().iter().map(|problem| problem.help).collect::<Vec<_>>(),
+        "troubles": diagnoses.iter().map(|diagnosis| &diagnosis.problem.what).collect::<Vec<_>>(),
+        "problem_codes": diagnoses.iter().map(|diagnosis| diagnosis.code).collect::<Vec<_>>(),
+        "help": diagnoses.iter().map(|diagnosis| diagnosis.problem.help).collect::<Vec<_>>(),
         "nodes": nodes.collect::<Vec<_>>(), "groups": groups.collect::<Vec<_>>(),
         "under_way": overview.plan,
     });
@@ -281,11 +292,8 @@ mod tests {
             let split = Some(wire::ShardSplitStatus { shard: 2, parent: 1, blocks_customers });
             let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
             let groups = vec![wire::RaftGroupStatus { group: 1, leader: 1, ..Default::default() }];
-            format_cluster_status(&ClusterStatus { reply, groups, ..ClusterStatus::default() })
-                .lines()
-                .next()
-                .unwrap()
-                .to_owned()
+            let status = ClusterStatus { reply, groups, ..ClusterStatus::default() };
+            format_cluster_status(&status, &MembershipStatus::default()).lines().next().unwrap().to_owned()
         };
         assert!(verdict(false).ends_with("all is well"));
         assert!(verdict(true).contains("some customers of shard 1 cannot pay"));

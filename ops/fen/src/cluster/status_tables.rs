@@ -90,7 +90,7 @@ pub(super) fn format_group_table(status: &ClusterStatus) -> String {
 }
 
 /// Formats the table of nodes.
-pub(super) fn format_node_table(status: &ClusterStatus) -> String {
+pub(super) fn format_node_table(status: &ClusterStatus, departing_nodes: &[u64]) -> String {
     let columns = [
         Column::Text("NODE"),
         Column::Text("STATE"),
@@ -117,7 +117,7 @@ pub(super) fn format_node_table(status: &ClusterStatus) -> String {
         let disk = health.filter(|health| health.disk_bytes > 0);
         vec![
             format!("node {}", node.id),
-            state.to_owned(),
+            if departing_nodes.contains(&node.id) { format!("{state}, leaving") } else { state.to_owned() },
             release.map_or(EMPTY_CELL, |info| info.release.as_str()).to_owned(),
             status.groups.iter().filter(has_replica).count().to_string(),
             status.groups.iter().filter(|group| group.leader == node.id).count().to_string(),
@@ -176,8 +176,12 @@ mod tests {
         ];
         assert_eq!(normalized_table_rows(&format_group_table(&status)), expected);
         assert_eq!(
-            normalized_table_rows(&super::format_node_table(&status)),
+            normalized_table_rows(&super::format_node_table(&status, &[])),
             ["node 1 up - 4 2 -", "node 3 DOWN - 2 0 -"]
+        );
+        assert_eq!(
+            normalized_table_rows(&super::format_node_table(&status, &[3])),
+            ["node 1 up - 4 2 -", "node 3 DOWN, leaving - 2 0 -"]
         );
     }
 }
