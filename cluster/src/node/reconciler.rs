@@ -281,7 +281,13 @@ impl ReconcilerRound<'_> {
         };
         self.leaders_by_group.insert(group.0, status.leader);
         self.voters_by_group.insert(group.0, status.voters.clone());
-        let step = next_membership_step(&status, desired, learners);
+        let step = if self.must_postpone_growth(group, &status, desired).await {
+            let postponed = desired.iter().filter(|node| !status.voters.contains(node));
+            let learners: Vec<u64> = learners.iter().chain(postponed).copied().collect();
+            next_membership_step(&status, &status.voters, &learners)
+        } else {
+            next_membership_step(&status, desired, learners)
+        };
         if let MembershipStep::WaitForCatchUp { node, .. } = step {
             self.lagging_learners_by_group.insert(group.0, node);
         }
@@ -320,6 +326,29 @@ impl ReconcilerRound<'_> {
         }
         self.pending_steps.push(description);
         false
+    }
+
+    /// Returns whether a group's new replicas stay learners until a voter that is down returns or is replaced. That
+    /// can take indefinitely, so it is not a pending step, for which commands and the balancer would wait.
+    async fn must_postpone_growth(
+        &self,
+        group: GroupId,
+        status: &wire::RaftGroupStatus,
+        desired: &[u64],
+    ) -> bool {
+        // A split counts its new shard as fully replicated once no step is left.
+        let is_new_shard =
+            self.cluster_directory.active_split().is_some_and(|split| split.new_shard.group == group.0);
+        if is_new_shard || !membership::growth_raises_quorum(&status.voters, desired) {
+            return false;
+        }
+        let mut down_voter_count = 0;
+        for voter in &status.voters {
+            if self.balancer_timers.is_down(*voter) || !self.is_responsive(*voter).await {
+                down_voter_count += 1;
+            }
+        }
+        membership::growth_endangers_quorum(&status.voters, desired, down_voter_count)
     }
 
     /// Returns the replica to which a departing leader hands over: the preferred one, unless only another has

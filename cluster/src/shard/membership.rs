@@ -4,6 +4,9 @@
 //! A new replica first joins as a learner. Once it has responded and nearly caught up, it becomes a voter.
 //! Only then do the old replicas leave, and a departing leader transfers leadership first. A group therefore
 //! never has fewer up-to-date replicas than before.
+//!
+//! A group that is growing keeps its new replicas as learners while their promotion would raise the quorum to all the
+//! voters that are running. See [`growth_endangers_quorum`].
 
 use crate::error::ServeError;
 use crate::peer_request::MembershipRequest;
@@ -152,6 +155,24 @@ pub(crate) fn next_membership_step(
     if surplus.is_empty() { MembershipStep::Done } else { MembershipStep::RemoveLearners(surplus) }
 }
 
+/// Returns whether the desired voters include all current ones and have a larger quorum.
+pub(crate) fn growth_raises_quorum(voters: &[u64], desired: &[u64]) -> bool {
+    quorum_size(desired) > quorum_size(voters) && voters.iter().all(|voter| desired.contains(voter))
+}
+
+/// Returns whether growing to the desired voters raises the quorum and, because some current voters are down, leaves
+/// no spare voter. With one of three voters down, a fourth tolerates no further failure and is one more node that must
+/// not fail. A fourth and a fifth together tolerate one.
+pub(crate) fn growth_endangers_quorum(voters: &[u64], desired: &[u64], down_voter_count: usize) -> bool {
+    growth_raises_quorum(voters, desired)
+        && down_voter_count > 0
+        && desired.len() <= quorum_size(desired) + down_voter_count
+}
+
+fn quorum_size(voters: &[u64]) -> usize {
+    voters.len() / 2 + 1
+}
+
 impl MembershipStep {
     /// Describes the step for status output. Returns `None` if there is nothing to do.
     pub(crate) fn describe(&self, group: GroupId) -> Option<String> {
@@ -256,5 +277,17 @@ mod tests {
             vec![wire::ReplicationLag { node: 4, entries: 5, is_unheard: false, is_silent: false }];
         assert_eq!(apply_steps_until_stable(interrupted, &[2, 3, 4]), [vec![1, 2, 3, 4], vec![2, 3, 4]]);
         assert_eq!(apply_steps_until_stable(group(4, &[1, 2, 3, 4]), &[2, 3, 4]), [vec![2, 3, 4]]);
+    }
+
+    #[test]
+    fn growth_endangers_the_quorum_only_if_it_raises_it_and_leaves_no_spare_voter() {
+        let three = [1, 2, 3];
+        assert!(growth_endangers_quorum(&three, &[1, 2, 3, 4], 1));
+        assert!(!growth_endangers_quorum(&three, &[1, 2, 3, 4], 0));
+        assert!(!growth_endangers_quorum(&three, &[1, 2, 3, 4, 5], 1), "one voter is spare");
+        assert!(!growth_endangers_quorum(&three, &[1, 2, 4], 1), "a replacement");
+        assert!(!growth_endangers_quorum(&three, &[1, 2, 4, 5], 1), "a replacement during growth");
+        assert!(!growth_endangers_quorum(&[1, 2, 3, 4], &[1, 2, 3, 4, 5], 1), "the quorum stays");
+        assert!(!growth_endangers_quorum(&[1], &[1, 2], 0), "the only way to grow from one node");
     }
 }

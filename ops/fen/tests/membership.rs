@@ -247,6 +247,17 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
             endpoint_arguments[1],
         ]);
     }
+
+    // While one of the three voters is down, a fourth node stays a learner.
+    nodes.kill(5);
+    nodes.add(6);
+    nodes.run_ok(&["cluster", "add-node", "node-6.toml", endpoint_arguments[0], endpoint_arguments[1]]);
+    wait_for_status(&nodes, &first[0], 1, &["voters [1, 4, 5], learners [6]"]).await;
+    nodes.start(5);
+    wait_for_voters(&client, 0, &[1, 4, 5, 6]).await;
+    nodes.kill(6);
+    nodes.run_ok(&["cluster", "remove-node", "--node", "6", endpoint_arguments[0], endpoint_arguments[1]]);
+
     let others = nodes.endpoints(&[4, 5]).join(",");
     let endpoint_arguments = ["--endpoint", &others];
     nodes.run_ok(&["cluster", "drain", "--node", "1", endpoint_arguments[0], endpoint_arguments[1]]);
@@ -254,6 +265,7 @@ async fn only_responsive_nodes_join_and_removed_nodes_stay_out() {
     nodes.run_ok(&["cluster", "remove-node", "--node", "1", endpoint_arguments[0], endpoint_arguments[1]]);
     let observer = self::client(&nodes.endpoints(&[4]));
     wait_for_voters(&observer, 1, &[4, 5]).await;
+    wait_for_status(&nodes, &others, 1, &["! shard 1 has only 2 of 3 replicas"]).await;
     nodes.kill(1);
     nodes.start(1);
     wait_until("the node should learn that it was removed", async || {
