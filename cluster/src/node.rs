@@ -88,8 +88,8 @@ pub struct NodeContext {
     /// The router to every shard's leader.
     pub shard_router: ShardRouter,
     pub(crate) cluster_id: String,
-    /// The peer address with which this node was started. `None` for a wildcard address without an advertised one.
-    pub(crate) advertised_peer_address: Option<String>,
+    /// The addresses with which this node was started. `None` for a wildcard address without an advertised one.
+    pub(crate) advertised_addresses: Option<wire::Node>,
     pub(crate) health_probe: HealthProbeState,
     /// The log archiver, if archiving is configured.
     pub(crate) log_archiver: Option<LogArchiver>,

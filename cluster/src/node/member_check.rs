@@ -50,6 +50,13 @@ pub(super) fn too_many_nodes_error() -> ServeError {
     ServeError::limit_exceeded(NODES_MAX, format!("a cluster has at most {NODES_MAX} nodes"))
 }
 
+fn address_mismatch_error(node: NodeId, listener: &str, running: &str, requested: &str) -> MemberCheckError {
+    MemberCheckError::Other(ServeError::conflict(format!(
+        "{node} is running with the {listener} address {running}, not {requested}. Nothing was changed: restart \
+         the node with the new configuration, then retry"
+    )))
+}
+
 /// Returns the voters that each group of `node` is to have without it. The result is empty if the cluster directory
 /// rejects the removal, which it reports itself.
 fn voters_after_removal(before: &Directory, node: u64) -> Vec<Vec<u64>> {
@@ -200,20 +207,20 @@ impl NodeContext {
         node: &wire::Node,
         deadline: Instant,
     ) -> Result<(), MemberCheckError> {
+        let id = NodeId(node.id);
         // A node responds to itself at any address, so it compares the address with its configuration instead.
-        if node.id == self.node_id.0
-            && let Some(running) = &self.advertised_peer_address
-            && *running != node.peer_address
+        if id == self.node_id
+            && let Some(running) = &self.advertised_addresses
+            && running.peer_address != node.peer_address
         {
-            return Err(MemberCheckError::Other(ServeError::conflict(format!(
-                "{} is running with the peer address {running}, not {}. Nothing was changed: restart the node \
-                 with the new configuration, then retry",
-                self.node_id, node.peer_address
-            ))));
+            return Err(address_mismatch_error(id, "peer", &running.peer_address, &node.peer_address));
         }
         self.check_reachable_and_compatible(node, deadline).await?;
+        let advertised = self.shard_router.fetch_advertised_client_address(id, &node.peer_address).await?;
+        if let Some(running) = advertised.filter(|running| *running != node.client_address) {
+            return Err(address_mismatch_error(id, "client", &running, &node.client_address));
+        }
         let directory = self.shard_router.directory();
-        let id = NodeId(node.id);
         let Some(known) = directory.node_entry(id) else { return Ok(()) };
         if known.peer_address != node.peer_address
             && let Ok(at_old) = self.shard_router.fetch_release_at_address(id, &known.peer_address).await

@@ -114,4 +114,13 @@ async fn node_rejects_an_address_at_which_it_is_not_running() {
     let error = client.change_node_addresses(wrong).await.unwrap_err().to_string();
     assert!(error.contains("restart the node with the new configuration"), "{error}");
     client.change_node_addresses(running).await.unwrap();
+
+    // A client address is checked both by the node itself and by a peer.
+    for config in &test_cluster.configs[..2] {
+        let running = config.node_entry().unwrap();
+        let wrong = wire::Node { client_address: unused.to_string(), ..running.clone() };
+        let error = client.change_node_addresses(wrong).await.unwrap_err().to_string();
+        assert!(error.contains(&format!("the client address {}, not", running.client_address)), "{error}");
+        client.change_node_addresses(running).await.unwrap();
+    }
 }

@@ -53,6 +53,15 @@ impl From<DirectoryRequestError> for ServeError {
     }
 }
 
+/// A field that a node appends to its [`wire::NodeVersionInfo`] in a response to a peer. Its tag is far from those of
+/// that message, so each of the two decoders skips the other's fields.
+#[derive(Clone, PartialEq, Message)]
+pub(super) struct AdvertisedAddress {
+    /// Empty if the node advertises none, is still starting or runs release 0.3.0 or earlier.
+    #[prost(string, tag = "1000")]
+    pub(super) client_address: String,
+}
+
 impl ShardRouter {
     /// Serves a request to the cluster directory, if this node is its leader.
     pub(super) fn serve_directory_request(
@@ -74,6 +83,13 @@ impl ShardRouter {
             folder: self.peer_connections.handshake_context().identity().data_dir_id,
             start: self.peer_connections.handshake_context().identity().start_id,
         }
+    }
+
+    fn encode_release_and_address(&self) -> Bytes {
+        let addresses =
+            self.recent_activity.node_context().and_then(|context| context.advertised_addresses.clone());
+        let address = AdvertisedAddress { client_address: addresses.unwrap_or_default().client_address };
+        Bytes::from([self.node_release().encode_to_vec(), address.encode_to_vec()].concat())
     }
 
     async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, DirectoryRequestError> {
@@ -125,7 +141,7 @@ impl ShardRouter {
                 let chunk = wire::BackupChunk { content, size: snapshot.len() as u64 };
                 Ok(Bytes::from(chunk.encode_to_vec()))
             }
-            PeerRequest::GetSupportedVersions => Ok(Bytes::from(self.node_release().encode_to_vec())),
+            PeerRequest::GetSupportedVersions => Ok(self.encode_release_and_address()),
             PeerRequest::GetNodeReport => {
                 let reply = self.recent_activity.build_node_report().await;
                 let reply = reply

@@ -1,7 +1,7 @@
 //! Sends requests to the directory leader, retrying until the deadline, and fetches other nodes' versions.
 
 use super::backoff::RetryBackoff;
-use super::directory::DirectoryRequestError;
+use super::directory::{AdvertisedAddress, DirectoryRequestError};
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
@@ -124,6 +124,26 @@ impl ShardRouter {
         if node == self.node {
             return self.fetch_node_release(node, address).await;
         }
+        peer_request::decode_message(self.request_versions_at_address(node, address).await?)
+    }
+
+    /// Fetches the client address that the node at exactly this peer address advertises, if it reports one.
+    pub(crate) async fn fetch_advertised_client_address(
+        &self,
+        node: NodeId,
+        address: &str,
+    ) -> Result<Option<String>, ServeError> {
+        let response = if node == self.node {
+            self.serve_directory_request(PeerRequest::GetSupportedVersions).await?
+        } else {
+            self.request_versions_at_address(node, address).await?
+        };
+        let AdvertisedAddress { client_address } =
+            peer_request::decode_message::<AdvertisedAddress>(response)?;
+        Ok((!client_address.is_empty()).then_some(client_address))
+    }
+
+    async fn request_versions_at_address(&self, node: NodeId, address: &str) -> Result<Bytes, ServeError> {
         let link = self.peer_connections.link_to_address(node, address, StreamKind::ForwardedRequests);
         let result = fen_raft::forward_to_leader(
             &link,
@@ -132,8 +152,7 @@ impl ShardRouter {
             PEER_TIMEOUT,
         )
         .await;
-        let response = peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)?;
-        peer_request::decode_message(response)
+        peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)
     }
 }
 
