@@ -4,6 +4,7 @@
 //! layers above are the same for every transport: TLS, the hello exchange, frames and their checksums,
 //! streams, back-off.
 
+use socket2::{SockRef, TcpKeepalive};
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -86,8 +87,26 @@ async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
     let stream =
         tokio::time::timeout(CONNECT_TIMEOUT, socket.connect(address)).await.map_err(timed_out)??;
     reject_self_connection(&stream)?;
-    stream.set_nodelay(true)?;
+    set_peer_socket_options(&stream)?;
     Ok(stream)
+}
+
+/// A connection is closed once the peer's host has acknowledged nothing for this long. TCP would otherwise keep it for about 15
+/// minutes and double the retransmission interval up to two minutes, so it would resume long after a broken link is repaired.
+#[cfg(target_os = "linux")]
+const UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(10);
+/// The idle time after which keepalive probes start. They close the accepting end of a connection that the peer abandoned during a
+/// partition, which would otherwise count towards the listener's limit forever.
+const KEEPALIVE_IDLE_TIME: Duration = Duration::from_secs(5);
+const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+
+fn set_peer_socket_options(stream: &TcpStream) -> io::Result<()> {
+    let socket = SockRef::from(stream);
+    let keepalive = TcpKeepalive::new().with_time(KEEPALIVE_IDLE_TIME).with_interval(KEEPALIVE_INTERVAL);
+    socket.set_tcp_keepalive(&keepalive)?;
+    #[cfg(target_os = "linux")]
+    socket.set_tcp_user_timeout(Some(UNACKNOWLEDGED_TIMEOUT))?;
+    stream.set_nodelay(true)
 }
 
 /// Rejects a TCP self-connection, which occurs if nothing listens on the target port and the OS picks it as
@@ -113,7 +132,7 @@ impl Acceptor for TcpAcceptor {
     fn accept(&mut self) -> TransportFuture<'_, (BoxedStream, SocketAddr)> {
         Box::pin(async move {
             let (stream, peer) = self.socket.accept().await?;
-            stream.set_nodelay(true)?;
+            set_peer_socket_options(&stream)?;
             Ok((Box::new(stream) as BoxedStream, peer))
         })
     }
@@ -147,6 +166,16 @@ mod tests {
             }
         }
         panic!("20 outgoing connections blocked their local ports");
+    }
+
+    #[cfg(target_os = "linux")]
+    #[tokio::test]
+    async fn connection_to_a_silent_host_times_out() {
+        let acceptor = TcpTransport.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
+        let stream = connect(acceptor.address()).await.unwrap();
+        let socket = SockRef::from(&stream);
+        assert!(socket.keepalive().unwrap());
+        assert_eq!(socket.tcp_user_timeout().unwrap(), Some(UNACKNOWLEDGED_TIMEOUT));
     }
 
     #[tokio::test]
