@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"reflect"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +28,7 @@ const (
 )
 
 // mockCluster replaces a client's HTTP transport with the nodes a, b and c. They respond to requests with 503 and the next code in errors,
-// and accept them once there is none. Each wait between attempts makes a healthy call.
+// and accept them once there is none. Each wait between attempts makes a healthy call. Probes fail, so that a client always starts at a.
 type mockCluster struct {
 	t      *testing.T
 	client *Client
@@ -62,7 +63,16 @@ func newMockCluster(t *testing.T, errors ...ErrorCode) *mockCluster {
 	return cluster
 }
 
+// isProbe tells a probe from a call's attempt by its shorter timeout.
+func isProbe(request *http.Request) bool {
+	timeoutMs, err := strconv.ParseInt(request.Header.Get("Fen-Timeout-Ms"), 10, 64)
+	return err == nil && timeoutMs <= probeTimeout.Milliseconds()
+}
+
 func (cluster *mockCluster) RoundTrip(request *http.Request) (*http.Response, error) {
+	if isProbe(request) {
+		return nil, io.ErrUnexpectedEOF
+	}
 	if request.Header.Get("Fen-Fail-Fast") != "true" {
 		cluster.t.Errorf("%s has no Fen-Fail-Fast", request.URL.Path)
 	}
@@ -169,7 +179,7 @@ type lastNodeOnly struct {
 }
 
 func (nodes *lastNodeOnly) RoundTrip(request *http.Request) (*http.Response, error) {
-	if request.URL.Host[:1] != "e" {
+	if request.URL.Host[:1] != "e" && !isProbe(request) {
 		nodes.now = nodes.now.Add(silenceTimeout)
 		return nil, context.DeadlineExceeded
 	}
@@ -201,6 +211,28 @@ func serveWithALostShard(response http.ResponseWriter, request *http.Request) {
 	default:
 		<-request.Context().Done()
 	}
+}
+
+func TestNewClientSendsNoAttemptToAFrozenNode(t *testing.T) {
+	frozen := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, request *http.Request) {
+		if !isProbe(request) {
+			t.Errorf("the frozen node received an attempt: %s %s", request.Method, request.URL.Path)
+		}
+		<-request.Context().Done()
+	}))
+	defer frozen.Close()
+	healthy := httptest.NewServer(http.HandlerFunc(serveWithALostShard))
+	defer healthy.Close()
+	newClient := func() *Client {
+		client, err := NewClient(frozen.Listener.Addr().String()+","+healthy.Listener.Addr().String(), Options{Timeout: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return client
+	}
+	expectEqual(t, "error of a call", payWithID(context.Background(), newClient(), healthyID), nil)
+	ignore := func(Change) error { return nil }
+	expectEqual(t, "error of the feed", newClient().Feed(context.Background(), "", Fields{"follow": false}, ignore), nil)
 }
 
 func TestWaitingCallsOccupyNoConnection(t *testing.T) {

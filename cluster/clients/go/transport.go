@@ -33,6 +33,8 @@ const (
 	connectTimeout   = 2 * time.Second
 	// A node that has not responded for this long is probed, to tell a busy node from a hung one.
 	probeTimeout = 2 * time.Second
+	// Until a node has responded, the delay between the probes of successive nodes.
+	probeStagger = 100 * time.Millisecond
 	// The interval between two probes of a node that Fen-Leader names.
 	hintInterval = 5 * time.Second
 	// The read timeout of a feed, which sends a heartbeat every two seconds.
@@ -171,6 +173,7 @@ func tlsConfig(directory string) (*tls.Config, error) {
 
 // send returns the response body, retrying until the timeout.
 func (t *transport) send(ctx context.Context, req request, state *call) ([]byte, error) {
+	t.preferFirstToRespond(ctx)
 	picker, backoff := t.newPicker(), backoffFirst
 	defer picker.end()
 	for attempts := 0; ctx.Err() == nil; attempts++ {
@@ -223,13 +226,49 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 
 // makeContact waits for a first response from any node, so that firstContactTimeout does not end a slow first operation.
 func (t *transport) makeContact(ctx context.Context, state *call) (err error) {
-	t.lock.Lock()
-	hasResponded := t.hasResponded
-	t.lock.Unlock()
-	if !hasResponded {
+	if !t.hasAnyNodeResponded() {
 		_, err = t.send(ctx, statusesRequest, state)
 	}
 	return err
+}
+
+func (t *transport) hasAnyNodeResponded() bool {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	return t.hasResponded
+}
+
+// preferFirstToRespond chooses a new client's node. It probes the nodes in order without waiting for each, because a frozen node accepts
+// connections and never responds.
+func (t *transport) preferFirstToRespond(ctx context.Context) {
+	if len(t.addresses) < 2 || t.hasAnyNodeResponded() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, t.timeout/2)
+	defer cancel()
+	// A failed probe sends an empty address.
+	results := make(chan string, len(t.addresses))
+	for untried, pending := t.addresses, len(t.addresses); pending > 0 && ctx.Err() == nil; {
+		var stagger <-chan time.Time
+		if len(untried) > 0 {
+			go func(address string) {
+				if !t.responds(ctx, address) {
+					address = ""
+				}
+				results <- address
+			}(untried[0])
+			untried, stagger = untried[1:], time.After(probeStagger)
+		}
+		select {
+		case address := <-results:
+			if address != "" {
+				t.prefer(address)
+				return
+			}
+			pending--
+		case <-stagger:
+		}
+	}
 }
 
 // pauseMerging makes calls be sent separately for at least this long.

@@ -4,7 +4,9 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import java.io.IOException;
 import java.math.BigInteger;
+import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -24,6 +26,7 @@ import java.util.function.Supplier;
 /** Unit tests against mock nodes, with a clock for the merge pause and a timer that only the test advances. */
 public final class Unit {
     private static final long ATTEMPT_SECONDS = 12;
+    private static final long PROBE_MS = 2_000;
     private static final Duration TIMEOUT = Duration.ofHours(1);
     /** The mock nodes respond to a transfer with this id as {@link #errors} says. */
     private static final byte SCRIPTED = 1;
@@ -60,6 +63,8 @@ public final class Unit {
     /** Replaces each wait between attempts. */
     private volatile Supplier<CompletableFuture<Void>> onWait = () -> CompletableFuture.completedFuture(null);
     private volatile String timeoutMs;
+    /** Probes fail unless this is set, so that a client always starts at a. */
+    private volatile boolean acceptsProbes;
 
     private interface Test {
         void run(Unit fixture) throws Exception;
@@ -101,6 +106,7 @@ public final class Unit {
                 Unit::attemptCutShortByTheDeadlineKeepsThePreferredNode,
                 Unit::feedTriesOtherNodesLikeACall,
                 Unit::newClientTriesEveryListedNode,
+                Unit::newClientSendsNoAttemptToAFrozenNode,
                 Unit::waitingCallsOccupyNoWorker,
                 Unit::callThatIsCancelledWhileItWaitsIsNotRetried,
                 Unit::interruptEndsAWait,
@@ -240,7 +246,9 @@ public final class Unit {
         for (int count = 0; count < 4; count++) {
             HttpServer node = HttpServer.create(new InetSocketAddress("127.0.0.1", 0), 0);
             node.createContext("/", exchange -> {
-                tried.add(node);
+                if (!isProbe(exchange)) {
+                    tried.add(node);
+                }
                 exchange.close();
             });
             node.start();
@@ -258,6 +266,20 @@ public final class Unit {
         }
         expectEqual(tried.size(), 4);
         expectVisits("a", "");
+    }
+
+    private void newClientSendsNoAttemptToAFrozenNode() throws IOException {
+        acceptsProbes = true;
+        try (ServerSocket frozen = new ServerSocket(0, 0, InetAddress.getByName("127.0.0.1"))) {
+            String listed = "127.0.0.1:" + frozen.getLocalPort() + "," + addresses;
+            Supplier<Client> newClient = () -> new Client(new Transport(listed, null, null, TIMEOUT, nowNs::get, ms -> {
+                throw new AssertionError("an attempt failed");
+            }));
+            try (Client payer = newClient.get(); Client reader = newClient.get()) {
+                Client.check(payer.createTransfers(transfers(HEALTHY)));
+                reader.feed("", Map.of("follow", false), change -> true);
+            }
+        }
     }
 
     private void waitingCallsOccupyNoWorker() throws Exception {
@@ -329,7 +351,8 @@ public final class Unit {
     /** A client whose token supplier throws an {@link Error} after this many requests. The first request fetches the status names. */
     private Client clientWithTokens(int count) {
         Semaphore tokens = new Semaphore(count);
-        return Client.to(addresses).token(() -> {
+        // With one address, no probe uses a token.
+        return Client.to(addresses.split(",")[0]).token(() -> {
             if (!tokens.tryAcquire()) {
                 throw new LinkageError("no token");
             }
@@ -376,7 +399,17 @@ public final class Unit {
         return transport.isMergingPaused();
     }
 
+    /** Tells a probe from a call's attempt by its shorter timeout. */
+    private static boolean isProbe(HttpExchange exchange) {
+        long timeoutMs = Long.parseLong(exchange.getRequestHeaders().getFirst("Fen-Timeout-Ms"));
+        return exchange.getRequestMethod().equals("GET") && timeoutMs <= PROBE_MS;
+    }
+
     private void serve(String node, HttpExchange exchange) throws IOException {
+        if (isProbe(exchange) && !acceptsProbes) {
+            exchange.close();
+            return;
+        }
         byte[] records = exchange.getRequestBody().readAllBytes();
         byte id = records.length == 0 ? SCRIPTED : records[0];
         timeoutMs = exchange.getRequestHeaders().getFirst("Fen-Timeout-Ms");

@@ -1,3 +1,4 @@
+import { setMaxListeners } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
@@ -22,6 +23,8 @@ const OUTAGE_MERGE_PAUSE_MS = 15_000;
 const CONNECT_MS = 2_000;
 /** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
 const PROBE_MS = 2_000;
+/** Until a node has responded, the delay between the probes of successive nodes. */
+const PROBE_STAGGER_MS = 100;
 /** The interval between two probes of a node that `Fen-Leader` names. */
 const HINT_MS = 5_000;
 /** The read timeout of a feed, which sends a heartbeat every two seconds. */
@@ -185,6 +188,7 @@ export class Transport {
 
   /** Returns the response body, retrying until the timeout. */
   async send(request: Request, call = new Call()): Promise<Buffer> {
+    await this.preferFirstToRespond(call);
     const picker = new NodePicker(this);
     try {
       return await this.retry(request, call, picker);
@@ -240,6 +244,43 @@ export class Transport {
       await this.send({ method: "GET", path: "/v1/records/statuses" }, call);
       call.wasRetried = false;
     }
+  }
+
+  /**
+   * Chooses a new client's node. Probes the nodes in order without waiting for each, because a frozen node accepts connections and never
+   * responds.
+   */
+  async preferFirstToRespond(call: Call): Promise<void> {
+    if (this.hasResponded || this.addresses.length < 2 || call.signal?.aborted) {
+      return;
+    }
+    const controller = new AbortController();
+    const [{ signal }, abort] = [controller, () => controller.abort()];
+    setMaxListeners(0, signal);
+    const probesMs = PROBE_MS + this.addresses.length * PROBE_STAGGER_MS;
+    const timeout = setTimeout(abort, Math.min(probesMs, call.timeoutMs / 2, this.timeoutMs / 2));
+    call.signal?.addEventListener("abort", abort);
+    const probes: Promise<void>[] = [];
+    for (const address of this.addresses) {
+      if (signal.aborted) {
+        break;
+      }
+      await new Promise<void>((resume) => {
+        const stagger = setTimeout(resume, PROBE_STAGGER_MS);
+        const probe = this.responds(address, signal).then((responds) => {
+          if (responds && !signal.aborted) {
+            this.preferred = address;
+            abort();
+          }
+          clearTimeout(stagger);
+          resume();
+        });
+        probes.push(probe);
+      });
+    }
+    await Promise.all(probes);
+    clearTimeout(timeout);
+    call.signal?.removeEventListener("abort", abort);
   }
 
   /** Makes calls be sent separately for at least this long. */
@@ -350,10 +391,9 @@ export class Transport {
     return this.addresses.length > 1 && !(await this.responds(address)) && this.responds(this.next(address));
   }
 
-  private async responds(address: string): Promise<boolean> {
+  private async responds(address: string, signal = AbortSignal.timeout(PROBE_MS)): Promise<boolean> {
     try {
-      const call = new Call(AbortSignal.timeout(PROBE_MS));
-      const response = await this.open(address, { method: "GET", path: "/v1/records/statuses" }, call, PROBE_MS);
+      const response = await this.open(address, { method: "GET", path: "/v1/records/statuses" }, new Call(signal), PROBE_MS);
       this.acceptsMerged.set(address, response.headers["fen-accepts-merged"]);
       await readAll(response);
       return true;

@@ -11,7 +11,7 @@ import timers from "node:timers/promises";
 import { Client, RequestError } from "fen-client";
 
 const [RECORD_BYTES, RESULT_BYTES] = [128, 16];
-const [ATTEMPT_MS, TIMEOUT_MS] = [12_000, 30_000];
+const [PROBE_MS, ATTEMPT_MS, TIMEOUT_MS] = [2_000, 12_000, 30_000];
 const CONNECTIONS_PER_NODE_MAX = 256;
 /** The mock nodes always accept a transfer with this id. */
 const HEALTHY = 2n;
@@ -36,11 +36,18 @@ let onWait: (ms: number, signal?: AbortSignal) => Promise<unknown>;
 Object.assign(timers, { setTimeout: (ms: number, _value: unknown, options?: { signal?: AbortSignal }) => onWait(ms, options?.signal) });
 syncBuiltinESMExports();
 
+/** Tells a probe from a call's attempt by its shorter timeout. */
+function isProbe(request: IncomingMessage): boolean {
+  return request.url === "/v1/records/statuses" && Number(request.headers["fen-timeout-ms"]) <= PROBE_MS;
+}
+
 /** The nodes a, b and c. They respond to requests with 503 and the next code in `errors`, and accept them once there is none. */
 class MockCluster {
   errors: string[] = [];
   /** If set, a merged request fails after this function has run. */
   beforeMergedFailure: (() => Promise<void>) | undefined;
+  /** Probes fail unless this is set, so that a client always starts at a. */
+  acceptsProbes = false;
   mergedRequests = 0;
   timeoutMs = 0;
   visited = "";
@@ -49,6 +56,10 @@ class MockCluster {
   readonly waitsMs: number[] = [];
 
   async serve(node: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
+    if (isProbe(request) && !this.acceptsProbes) {
+      response.destroy();
+      return;
+    }
     const records = await buffer(request);
     const id = BigInt(records[0] ?? 0);
     this.failFast.add(request.headers["fen-fail-fast"]);
@@ -223,7 +234,7 @@ void test("a new client tries every listed node", { timeout: 60_000 }, async (co
   // All nodes but the last fail, each after more than the first-contact timeout.
   const servers = [..."abcde"].map((node) =>
     createServer((request, response) => {
-      if (node === "e") {
+      if (node === "e" || isProbe(request)) {
         void cluster.serve(node, request, response);
       } else {
         nowMs += 6_000;
@@ -242,6 +253,26 @@ void test("a new client tries every listed node", { timeout: 60_000 }, async (co
   onWait = async () => undefined;
   await pay(payer);
   assert.equal((await reader.feed({ follow: false }).next()).done, true);
+});
+
+void test("a new client sends no attempt to a frozen node", { timeout: 60_000 }, async (context) => {
+  const cluster = new MockCluster();
+  cluster.acceptsProbes = true;
+  const attempts: unknown[] = [];
+  const frozen = createServer((request) => isProbe(request) || attempts.push(request.url));
+  const servers = [frozen, createServer((request, response) => void cluster.serve("b", request, response))];
+  await Promise.all(servers.map((server) => once(server.listen(0, "127.0.0.1"), "listening")));
+  const addresses = servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`);
+  const [payer, reader] = [new Client(addresses), new Client(addresses)];
+  context.after(() => {
+    for (const open of [payer, reader, ...servers]) {
+      open.close();
+    }
+  });
+  onWait = async () => undefined;
+  await pay(payer);
+  assert.equal((await reader.feed({ follow: false }).next()).done, true);
+  assert.deepEqual([attempts, cluster.visited], [[], "bb"]);
 });
 
 testWithCluster("cancellation ends a wait at once, and moves the preferred node like a timeout", async (client, cluster) => {

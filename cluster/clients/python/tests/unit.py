@@ -280,6 +280,8 @@ class FrozenNodeTest(unittest.TestCase):
             self.assertEqual(len(cluster.healthy_visited), 1)
             connection = cleanup.enter_context(frozen[0].accept()[0])
             self.assertEqual(connection.recv(3), b"GET")
+            with Client(addresses + cluster.addresses) as reader, mock.patch("time.sleep", side_effect=AssertionError("a retry")):
+                self.assertEqual(list(reader.feed(follow=False)), [])
 
 
 class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):

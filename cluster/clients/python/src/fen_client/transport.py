@@ -177,8 +177,7 @@ class Transport:
 
     def send(self, request: Request, call: Call) -> Steps[bytes]:
         """Returns the response body, retrying until the timeout."""
-        if not self._has_responded and len(self._addresses) > 1:
-            self._prefer_first_to_respond(call.started + min(call.timeout, self._timeout) / 2)
+        self.choose_first_node(call)
         picker = NodePicker(self)
         try:
             return (yield from self._retry(request, call, picker))
@@ -226,6 +225,11 @@ class Transport:
         if not self._has_responded:
             yield from self.send(Request("GET", "/v1/records/statuses"), call)
             call.was_retried = False
+
+    def choose_first_node(self, call: Call) -> None:
+        """Until a node has responded, prefers the first that responds to a probe."""
+        if not self._has_responded and len(self._addresses) > 1:
+            self._prefer_first_to_respond(call.started + min(call.timeout, self._timeout) / 2)
 
     def pause_merging(self, seconds: float) -> None:
         """Makes calls be sent separately for at least this long."""

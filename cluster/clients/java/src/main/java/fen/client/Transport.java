@@ -19,9 +19,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.BlockingQueue;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.LongFunction;
@@ -49,6 +51,8 @@ final class Transport {
     private static final long CONNECT_MS = 2_000;
     /** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
     private static final long PROBE_MS = 2_000;
+    /** Until a node has responded, the delay between the probes of successive nodes. */
+    private static final long PROBE_STAGGER_MS = 100;
     /** The interval between two probes of a node that {@code Fen-Leader} names. */
     private static final long HINT_NS = 5_000_000_000L;
     /** The read timeout of a feed, which sends a heartbeat every two seconds. */
@@ -283,6 +287,7 @@ final class Transport {
 
     /** Like {@link #send}, but returns before the first wait if the call has a {@link Call#retryExecutor}. */
     CompletableFuture<byte[]> start(Request request, Call call) {
+        preferFirstToRespond(call);
         Attempts attempts = new Attempts(request, call);
         attempts.run();
         return attempts.result;
@@ -293,6 +298,40 @@ final class Transport {
         if (!hasResponded) {
             send(Request.STATUSES, call);
             call.wasRetried = false;
+        }
+    }
+
+    /**
+     * Chooses a new client's node. Probes the nodes in order without waiting for each, because a frozen node accepts connections and never
+     * responds. The attempt that follows reports any error or interrupt.
+     */
+    void preferFirstToRespond(Call call) {
+        if (hasResponded || addresses.size() < 2) {
+            return;
+        }
+        long probesEndMs = call.elapsedMs() + PROBE_MS + addresses.size() * PROBE_STAGGER_MS;
+        long deadlineMs = Math.min(probesEndMs, Math.min(call.timeoutMs, timeoutMs) / 2);
+        // A failed probe adds an empty address.
+        BlockingQueue<String> results = new LinkedBlockingQueue<>();
+        int started = 0;
+        int failed = 0;
+        try {
+            while (failed < addresses.size() && call.elapsedMs() < deadlineMs && !call.isCancelled) {
+                if (started < addresses.size()) {
+                    String address = addresses.get(started++);
+                    CompletableFuture.completedFuture(address).thenCompose(node -> responds(node, PROBE_MS))
+                            .whenComplete((responds, error) -> results.add(error == null && responds ? address : ""));
+                }
+                String result = results.poll(PROBE_STAGGER_MS, TimeUnit.MILLISECONDS);
+                if ("".equals(result)) {
+                    failed++;
+                } else if (result != null) {
+                    preferred = result;
+                    return;
+                }
+            }
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
         }
     }
 
