@@ -4,7 +4,7 @@
 use crate::invalid_input;
 use async_trait::async_trait;
 use http_body_util::BodyExt as _;
-use hyper::Uri;
+use hyper::{Method, StatusCode, Uri};
 use hyper_rustls::{HttpsConnector, HttpsConnectorBuilder};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector as TcpConnector;
@@ -80,6 +80,7 @@ impl HyperTransport {
     }
 
     async fn send_request(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
+        let method = request.method().clone();
         let response = self.0.request(request).await.map_err(|error| {
             http_error(
                 if error.is_connect() { HttpErrorKind::Connect } else { HttpErrorKind::Request },
@@ -88,8 +89,42 @@ impl HyperTransport {
         })?;
         let (parts, body) = response.into_parts();
         let body = body.collect().await.map_err(|error| http_error(HttpErrorKind::Interrupted, &error))?;
-        Ok(HttpResponse::from_parts(parts, HttpResponseBody::from(body.to_bytes())))
+        let body = body.to_bytes();
+        check_response(&method, parts.status, &body)
+            .map_err(|error| HttpError::new(HttpErrorKind::Decode, error))?;
+        Ok(HttpResponse::from_parts(parts, HttpResponseBody::from(body)))
     }
+}
+
+/// A response that `object_store` would take for a statement about an object, although it is none.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum ResponseError {
+    #[error(
+        "status 404 without the code NoSuchKey: the bucket does not exist, or the endpoint is not an S3 server"
+    )]
+    BucketNotFound,
+    #[error("the endpoint returned a web page instead of an S3 response")]
+    WebPage,
+}
+
+/// Rejects the responses that a proxy sends in place of its server. A 404 would make an existing object look absent. A
+/// maintenance page would look like an empty listing, a completed upload, or a fence.
+fn check_response(method: &Method, status: StatusCode, body: &[u8]) -> Result<(), ResponseError> {
+    const ABSENT_OBJECT_CODE: &[u8] = b"<Code>NoSuchKey</Code>";
+    if *method == Method::GET
+        && status == StatusCode::NOT_FOUND
+        && !body.windows(ABSENT_OBJECT_CODE.len()).any(|bytes| bytes == ABSENT_OBJECT_CODE)
+    {
+        return Err(ResponseError::BucketNotFound);
+    }
+    // Every object starts with an encryption header or is JSON. A range has the status 206.
+    let starts_with = |tag: &[u8]| {
+        body.trim_ascii_start().get(..tag.len()).is_some_and(|start| start.eq_ignore_ascii_case(tag))
+    };
+    if status == StatusCode::OK && (starts_with(b"<!doctype html") || starts_with(b"<html")) {
+        return Err(ResponseError::WebPage);
+    }
+    Ok(())
 }
 
 /// Converts an error, with the innermost cause as its message.
@@ -111,5 +146,34 @@ impl HttpService for HyperTransport {
 impl HttpConnector for HyperTransport {
     fn connect(&self, _options: &ClientOptions) -> object_store::Result<HttpClient> {
         Ok(HttpClient::new(self.clone()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_code_no_such_key_means_that_an_object_is_absent() {
+        let check =
+            |method: Method, body: &str| check_response(&method, StatusCode::NOT_FOUND, body.as_bytes());
+        assert_eq!(check(Method::GET, "<Error><Code>NoSuchKey</Code></Error>"), Ok(()));
+        assert_eq!(check(Method::HEAD, ""), Ok(()));
+        for body in ["<Error><Code>NoSuchBucket</Code></Error>", "404 page not found", ""] {
+            assert_eq!(check(Method::GET, body), Err(ResponseError::BucketNotFound), "{body}");
+        }
+    }
+
+    #[test]
+    fn web_page_is_not_a_successful_response() {
+        for method in [Method::GET, Method::PUT] {
+            let check = |body: &str| check_response(&method, StatusCode::OK, body.as_bytes());
+            for page in ["\n<!DOCTYPE html><title>Maintenance</title>", "<html lang=\"en\"></html>"] {
+                assert_eq!(check(page), Err(ResponseError::WebPage), "{page}");
+            }
+            for body in ["", "FENSEAL1<html>", "{}", "<ListBucketResult/>"] {
+                assert_eq!(check(body), Ok(()), "{body}");
+            }
+        }
     }
 }
