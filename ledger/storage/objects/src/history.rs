@@ -14,7 +14,8 @@
 
 use crate::bucket::Bucket;
 use crate::memory_file::{TemporaryFiles, read_all};
-use crate::url::open_bucket;
+use crate::outage::CircuitBreaker;
+use crate::url::open_bucket_with_read_timeout;
 use crate::{invalid_input, required_archive_keys};
 use fen_encryption::Keys;
 use fen_encryption::keys::ENCRYPTION_OVERHEAD_BYTES;
@@ -24,6 +25,7 @@ use std::fs;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 const ARCHIVE_DIRECTORY: &str = "journal/archive";
 const URL_EXTENSION: &str = "url";
@@ -31,10 +33,17 @@ const URL_EXTENSION: &str = "url";
 const REMOTE_MARKER_SUFFIX: &str = ".remote";
 const BLOCK_BYTES: u64 = 64 << 10;
 const ENCRYPTED_BLOCK_BYTES: u64 = BLOCK_BYTES + ENCRYPTION_OVERHEAD_BYTES;
+/// The timeout of a read, including retries. It is short because a starting node or a state machine may be waiting.
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
+/// The object that is requested during an outage. It need not exist.
+const PROBE_OBJECT_NAME: &str = "probe";
 
 /// Wraps a node's data directory, so that it follows the URLs that [`set_history_url`] records.
 pub fn with_remote_history(disk: Arc<dyn Disk>) -> Arc<dyn Disk> {
-    Arc::new(HistoryDisk::new(disk, Box::new(HistoryBucket::open)))
+    // All shards use the same server, and a node starts them one after the other.
+    let breaker = CircuitBreaker::default();
+    let connect = move |url: &Path| HistoryBucket::open(url, breaker.clone());
+    Arc::new(HistoryDisk::new(disk, Box::new(connect)))
 }
 
 /// Returns whether a journal's `archive` directory continues in a bucket.
@@ -44,7 +53,7 @@ pub fn has_history_url(archive: &Path) -> bool {
 
 /// Makes a journal's `archive` directory continue in a bucket. The URL cannot be changed afterwards.
 pub fn set_history_url(archive: &Path, url: &Path) -> io::Result<()> {
-    HistoryBucket::open(url)?.bucket.list(Path::new(""))?;
+    HistoryBucket::open(url, CircuitBreaker::default())?.bucket.list(Path::new(""))?;
     let (path, url) = (archive.with_extension(URL_EXTENSION), url.to_string_lossy());
     match fs::read_to_string(&path) {
         Ok(recorded) if recorded == url => return Ok(()),
@@ -66,6 +75,7 @@ pub fn set_history_url(archive: &Path, url: &Path) -> io::Result<()> {
 pub(crate) struct HistoryBucket {
     pub(crate) bucket: Arc<dyn Bucket>,
     pub(crate) keys: Keys,
+    pub(crate) breaker: CircuitBreaker,
 }
 
 fn block_associated_data(name: &Path, block: u64, size: u64) -> String {
@@ -73,12 +83,20 @@ fn block_associated_data(name: &Path, block: u64, size: u64) -> String {
 }
 
 impl HistoryBucket {
-    fn open(url: &Path) -> io::Result<Self> {
-        Ok(Self { bucket: open_bucket(url)?, keys: required_archive_keys()? })
+    fn open(url: &Path, breaker: CircuitBreaker) -> io::Result<Self> {
+        let bucket = open_bucket_with_read_timeout(url, READ_TIMEOUT)?;
+        Ok(Self { bucket, keys: required_archive_keys()?, breaker })
+    }
+
+    /// Runs a read of the bucket, unless its server has an outage.
+    fn run_read<T>(&self, read: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        let bucket = self.bucket.clone();
+        self.breaker.run(read, move || bucket.size(Path::new(PROBE_OBJECT_NAME)).map(drop))
     }
 
     fn open_object(self: &Arc<Self>, name: &Path) -> io::Result<RemoteFile> {
-        Ok(RemoteFile { bucket: self.clone(), name: name.to_owned(), stored_size: self.bucket.size(name)? })
+        let stored_size = self.run_read(|| self.bucket.size(name))?;
+        Ok(RemoteFile { bucket: self.clone(), name: name.to_owned(), stored_size })
     }
 
     /// Uploads a file, unless another replica has. Encryption is randomised, so the plain bytes are compared.
@@ -121,7 +139,7 @@ impl File for RemoteFile {
         let first = offset / BLOCK_BYTES;
         let range = first * ENCRYPTED_BLOCK_BYTES
             ..(end.div_ceil(BLOCK_BYTES) * ENCRYPTED_BLOCK_BYTES).min(self.stored_size);
-        let sealed = self.bucket.bucket.get_range(&self.name, range)?;
+        let sealed = self.bucket.run_read(|| self.bucket.bucket.get_range(&self.name, range))?;
         let to_index = |offset: u64| usize::try_from(offset).map_err(io::Error::other);
         let mut plain = Vec::new();
         for (number, block) in (first..).zip(sealed.chunks(to_index(ENCRYPTED_BLOCK_BYTES)?)) {

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `archive_disk` | the log archive as a disk of whole, encrypted files |
 //! | `history` | a node's data directory whose old segments are in a bucket |
+//! | `outage` | fails the reads of those segments immediately while the server is unavailable |
 //! | `bucket`, `url`, `s3` | the operations on a bucket, and their implementation with `object_store` |
 //! | `probe` | checks that a location gives the guarantees that Fen needs |
 //!
@@ -17,6 +18,7 @@ mod archive_disk;
 mod bucket;
 mod history;
 mod memory_file;
+mod outage;
 mod probe;
 #[cfg(feature = "s3")]
 mod s3;

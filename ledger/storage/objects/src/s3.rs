@@ -73,6 +73,8 @@ impl S3Settings {
 pub(crate) struct S3Bucket {
     store: AmazonS3,
     prefix: PathBuf,
+    /// The timeout for reading a size or up to 1 MiB of a range, including retries.
+    read_timeout: Option<Duration>,
 }
 
 fn to_io_error(error: object_store::Error) -> io::Error {
@@ -80,6 +82,8 @@ fn to_io_error(error: object_store::Error) -> io::Error {
         io::ErrorKind::NotFound
     } else if matches!(error, object_store::Error::AlreadyExists { .. }) {
         io::ErrorKind::AlreadyExists
+    } else if matches!(error, object_store::Error::PermissionDenied { .. }) {
+        io::ErrorKind::PermissionDenied
     } else {
         io::ErrorKind::Other
     };
@@ -98,15 +102,33 @@ fn shared_runtime() -> io::Result<&'static Runtime> {
 fn run<T: Send + 'static>(
     request: impl Future<Output = object_store::Result<T>> + Send + 'static,
 ) -> io::Result<T> {
+    run_with_timeout(None, request)
+}
+
+/// Runs a request and waits for it. After the timeout, if any, the request is cancelled.
+fn run_with_timeout<T: Send + 'static>(
+    timeout: Option<Duration>,
+    request: impl Future<Output = object_store::Result<T>> + Send + 'static,
+) -> io::Result<T> {
     let (sender, receiver) = mpsc::channel();
     shared_runtime()?.spawn(async move {
-        let _sent = sender.send(request.await);
+        let response = match timeout {
+            Some(timeout) => tokio::time::timeout(timeout, request).await.ok(),
+            None => Some(request.await),
+        };
+        let _sent = sender.send(response);
     });
-    receiver.recv().map_err(io::Error::other)?.map_err(to_io_error)
+    let timed_out = || io::Error::new(io::ErrorKind::TimedOut, "the request to the bucket timed out");
+    receiver.recv().map_err(io::Error::other)?.ok_or_else(timed_out)?.map_err(to_io_error)
 }
 
 impl S3Bucket {
-    pub(crate) fn open(settings: &S3Settings, name: &str, prefix: &str) -> io::Result<Self> {
+    pub(crate) fn open(
+        settings: &S3Settings,
+        name: &str,
+        prefix: &str,
+        read_timeout: Option<Duration>,
+    ) -> io::Result<Self> {
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(name)
             .with_endpoint(settings.endpoint.as_str())
@@ -120,7 +142,7 @@ impl S3Bucket {
         if let Some(token) = &settings.session_token {
             builder = builder.with_token(token.as_str());
         }
-        Ok(Self { store: builder.build().map_err(to_io_error)?, prefix: PathBuf::from(prefix) })
+        Ok(Self { store: builder.build().map_err(to_io_error)?, prefix: PathBuf::from(prefix), read_timeout })
     }
 
     fn client_and_object_key(&self, path: &Path) -> io::Result<(AmazonS3, Key)> {
@@ -142,12 +164,14 @@ impl Bucket for S3Bucket {
 
     fn get_range(&self, path: &Path, range: Range<u64>) -> io::Result<Vec<u8>> {
         let (store, key) = self.client_and_object_key(path)?;
-        run(async move { store.get_range(&key, range).await }).map(Vec::from)
+        let mebibytes = u32::try_from(range.end.saturating_sub(range.start) >> 20).unwrap_or(u32::MAX);
+        let timeout = self.read_timeout.map(|timeout| timeout.saturating_mul(mebibytes.saturating_add(1)));
+        run_with_timeout(timeout, async move { store.get_range(&key, range).await }).map(Vec::from)
     }
 
     fn size(&self, path: &Path) -> io::Result<u64> {
         let (store, key) = self.client_and_object_key(path)?;
-        Ok(run(async move { store.head(&key).await })?.size)
+        Ok(run_with_timeout(self.read_timeout, async move { store.head(&key).await })?.size)
     }
 
     fn put(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {

@@ -6,6 +6,7 @@ use crate::archive_disk::{ArchiveBackend, ArchiveDisk};
 use crate::bucket::Bucket;
 use crate::history::{HistoryBucket, HistoryDisk};
 use crate::memory_file::read_all;
+use crate::outage::CircuitBreaker;
 use crate::probe::mounted_bucket_product;
 use crate::url::parse_url;
 use crate::{ProbeError, create_exclusive, probe_storage_guarantees};
@@ -64,6 +65,10 @@ impl Bucket for MemoryBucket {
 
 fn test_keys(digit: &str) -> Keys {
     Keys::read(&digit.repeat(64)).unwrap()
+}
+
+fn history_bucket(bucket: Arc<MemoryBucket>) -> HistoryBucket {
+    HistoryBucket { bucket, keys: test_keys("1"), breaker: CircuitBreaker::default() }
 }
 
 #[test]
@@ -149,7 +154,7 @@ fn replicas_store_old_history_once_and_see_only_their_own_segments() {
     let (bucket, archive) = (Arc::new(MemoryBucket::default()), Path::new("1/journal/archive"));
     let [first, second] = [(); 2].map(|()| {
         let bucket = bucket.clone();
-        let connect = move |_url: &Path| Ok(HistoryBucket { bucket: bucket.clone(), keys: test_keys("1") });
+        let connect = move |_url: &Path| Ok(history_bucket(bucket.clone()));
         let disk = HistoryDisk::new(Arc::new(MemoryDisk::new()), Box::new(connect));
         disk.create_dir(archive).unwrap();
         write_file_atomically(&disk, Path::new("1/journal/archive.url"), b"s3://bank/history", 1).unwrap();
@@ -174,10 +179,7 @@ fn replicas_store_old_history_once_and_see_only_their_own_segments() {
 fn old_history_is_read_from_the_bucket_at_any_offset() {
     let (local, bucket) = (Arc::new(MemoryDisk::new()), Arc::new(MemoryBucket::default()));
     let (archive, shared) = (Path::new("1/journal/archive"), bucket.clone());
-    let disk = HistoryDisk::new(
-        local.clone(),
-        Box::new(move |_url| Ok(HistoryBucket { bucket: shared.clone(), keys: test_keys("1") })),
-    );
+    let disk = HistoryDisk::new(local.clone(), Box::new(move |_url| Ok(history_bucket(shared.clone()))));
     disk.create_dir(archive).unwrap();
     write_file_atomically(&disk, &archive.join("earlier"), b"on the disk", 1).unwrap();
     write_file_atomically(&disk, Path::new("1/journal/archive.url"), b"s3://bank/history", 1).unwrap();
