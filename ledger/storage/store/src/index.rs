@@ -56,6 +56,17 @@ pub(crate) fn for_each_candidate(
     candidates_with_filter_budget(BLOOM_FILTER_BYTES_MAX, runs, kind, ids, below, on_candidate)
 }
 
+/// Returns `false` if the runs' bounds show that no record before `below` has one of the ids. Reads only memory.
+pub(crate) fn may_contain_any(
+    runs: &[Arc<JournalIndexRun>],
+    ids: &[TransferId],
+    below: RecordNumber,
+) -> bool {
+    let spans = IdSpans::from_ids(ids);
+    runs.iter().any(|run| run.first_record_number() < below && run.may_contain_ids(KeyKind::Id, &spans))
+        || !candidate_ranges(runs, ids, below).is_empty()
+}
+
 /// Returns the ranges of ascending ids that may contain one of `ids`, each with that id's index, grouped by range.
 pub(crate) fn candidate_ranges<'a>(
     runs: &'a [Arc<JournalIndexRun>],

@@ -50,7 +50,7 @@ use fen_book::{
 use files::{JournalFiles, OpenSegments};
 use std::ops::Range;
 use std::path::Path;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, RwLock};
 
 pub use files::OPEN_SEGMENTS_MAX;
@@ -96,6 +96,10 @@ pub struct Journal {
     seal_lock: Mutex<()>,
     /// Held while runs are merged.
     merge_lock: Mutex<()>,
+    /// Held while a segment is moved to the archive. Sealing does not wait for it, because the archive may hang.
+    archive_lock: Mutex<()>,
+    /// The number of segments that have been moved to the archive. They are the oldest ones.
+    archived_segment_count: AtomicU32,
     merkle_root_cache: Mutex<roots::SegmentRootCache>,
     /// Index corruption that was repaired and has not been reported yet.
     unreported_repairs: Mutex<Vec<JournalError>>,
@@ -126,6 +130,8 @@ impl Journal {
             sealed_snapshot: RwLock::default(),
             seal_lock: Mutex::default(),
             merge_lock: Mutex::default(),
+            archive_lock: Mutex::default(),
+            archived_segment_count: AtomicU32::new(0),
             merkle_root_cache: Mutex::default(),
             unreported_repairs: Mutex::default(),
             uses_id_ranges: AtomicBool::new(false),
@@ -147,10 +153,17 @@ impl Journal {
                 Err(error) => return Err(error),
             }
         }
+        // An archive that is not mounted lists nothing.
+        if sealed.segments.iter().any(Result::is_err)
+            && let Ok(Some(number)) = journal.files.last_archived()
+        {
+            journal.count_as_archived(number);
+        }
         journal.publish_snapshot(|current| *current = sealed);
         journal.index_missing_segments()?;
         // An earlier release or a crash may have left the count behind. A full disk must not prevent opening.
         if let Some(number) = listing.last_archived_segment {
+            journal.count_as_archived(number);
             let _best_effort = journal.files.record_archived(number);
         }
         Ok(journal)
