@@ -8,7 +8,9 @@ mod restore;
 use crate::test_cluster;
 
 use fen_api::Client;
-use fen_book::{CreateTransferStatus as Status, TimeoutSeconds, Transfer, TransferFlags};
+use fen_book::{
+    Account, AccountFlags, CreateTransferStatus as Status, TimeoutSeconds, Timestamp, Transfer, TransferFlags,
+};
 use fen_cluster::backup::{self, BackupError, BackupProgress};
 use fen_cluster::{Config, NodeResourceLimits};
 use std::collections::BTreeSet;
@@ -494,14 +496,27 @@ async fn archive_that_is_missing_at_the_start_fails_backups_and_delays_old_retri
         .to_string();
     assert!(error.contains("segment 0 is missing"), "{error}");
 
-    // The timeout only gives the retry time to reach the log: it cannot complete without the archive.
+    // The timeouts only give a request time to reach the leader: it cannot complete without the archive.
     let retry = test_cluster::post(&client, payments[0]);
     assert!(tokio::time::timeout(Duration::from_secs(1), retry).await.is_err());
+    let status = test_cluster::post(&client, pay(200_001, BANK, customer(1), 1)).await;
+    assert!(
+        matches!(status, Status::Created | Status::Exists),
+        "the retry pauses no other payment: {status}"
+    );
+    // The leader does not check an imported account's timestamp, so this command waits in the log.
+    let imported = [Account {
+        id: customer(2),
+        flags: AccountFlags::IMPORTED,
+        timestamp: Timestamp::new(1),
+        ..Account::default()
+    }];
+    assert!(tokio::time::timeout(Duration::from_secs(1), client.create_accounts(&imported)).await.is_err());
     // A waiting replica can shut down.
     test_cluster.stop(0).await;
     rename_in_journals(&test_cluster, "away", "archive");
     test_cluster.start(0).await;
     assert_eq!(test_cluster::post(&client, payments[0]).await, Status::Exists);
-    assert_eq!(test_cluster.balance(customer(1)).await, 120_001);
+    assert_eq!(test_cluster.balance(customer(1)).await, 120_002);
     backup::take_backup(&client, directory.path(), false, &ignore_progress).await.unwrap();
 }

@@ -297,7 +297,7 @@ impl ShardStarter {
             self.router.clone(),
             self.environment.executor.clone(),
             id,
-            journal,
+            journal.clone(),
         );
         let log_time = self.router.clocks().log_time().clone();
         let machine = machine
@@ -326,7 +326,7 @@ impl ShardStarter {
             .as_ref()
             .map(|data| Arc::new(Lookup::new(&shard_path(data))));
         let node_environment = (self.config.node_id(), self.environment.clone());
-        let files = (self.log_writer.disk_space().clone(), lookup);
+        let files = (self.log_writer.disk_space().clone(), lookup, journal);
         let proposer = Proposer::start(group, hints, tracker.clone(), node_environment, files, failures);
         self.router.start_serving_shard(id, proposer.clone());
         task::spawn(maintain_indexes(self.router.clone(), proposer.clone()));

@@ -4,6 +4,7 @@
 //! full, the response is an immediate `Busy`. The steps of cross-shard transfers in flight have their own queue,
 //! so that new commands cannot crowd them out.
 
+mod archive_check;
 mod backlog;
 mod batcher;
 mod check;
@@ -28,6 +29,7 @@ use crate::shard::skipped::ShardFailures;
 use crate::shard::snapshot::ShardSnapshotCoordinator;
 use crate::shard::tally::ClearingTally;
 use crate::shard::{ShardMachine, shard_dir};
+use archive_check::ArchiveCheck;
 use batcher::run_batcher;
 use bytes::Bytes;
 use check::check_command_decodes;
@@ -37,6 +39,7 @@ use fen_net::NodeId;
 use fen_raft::task;
 use fen_raft::{Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
+use fen_store::journal::Journal;
 use queue::CommandQueues;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -127,6 +130,7 @@ pub struct ProposerState {
     repair_signal: Arc<Notify>,
     /// Used to avoid proposing commands that are known to fail.
     failed_commands: ShardFailures,
+    archive_check: ArchiveCheck,
 }
 
 impl Proposer {
@@ -140,7 +144,7 @@ impl Proposer {
             NodeId,
             NodeEnvironment,
         ),
-        (disk_space, secondary_indexes): (DiskSpace, Option<Arc<Lookup>>),
+        (disk_space, secondary_indexes, journal): (DiskSpace, Option<Arc<Lookup>>, Arc<Journal>),
         failed_commands: ShardFailures,
     ) -> Self {
         let (client_command_queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
@@ -157,6 +161,7 @@ impl Proposer {
         let (retained_snapshot, snapshot_coordinator) =
             (RetainedSnapshot::default(), ShardSnapshotCoordinator::default());
         let audit_cache = AuditCache::default();
+        let archive_check = ArchiveCheck::new(journal, executor.clone());
         let proposer = Self(Arc::new(ProposerState {
             raft_group,
             client_command_queue,
@@ -179,6 +184,7 @@ impl Proposer {
             ids_pending_creation: PendingCreationIds::default(),
             repair_signal: Arc::default(),
             failed_commands,
+            archive_check,
         }));
         task::spawn(advance_clock_when_idle(
             proposer.client_command_queue.downgrade(),
@@ -296,6 +302,13 @@ impl Proposer {
             ));
         }
         self.check_disk_space()?;
+        // A follower only redirects the command.
+        if let Some(keys) = self.archive_check.keys_to_check(&command)
+            && self.raft_group.leader_term().is_some()
+        {
+            // Boxed so that the future of an ordinary command stays small.
+            Box::pin(self.archive_check.check_keys(&self.raft_group, keys)).await?;
+        }
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
         let (queue, memory_budget) = if steps::kind::is_from_another_shard(command.kind) {
             (&self.cross_shard_step_queue, &self.cross_shard_memory_budget)
