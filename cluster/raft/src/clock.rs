@@ -13,14 +13,18 @@
 //! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
 //! election is later than with continuous ticks. The library makes that decision using its own timers. A
 //! leader that gets no response from a quorum for a second periodically suspends its heartbeats. Omitting heartbeats leaves no
-//! follower without contact for longer than a group without writes does.
+//! follower without contact for longer than a group without writes does. A leader whose disk falls a second behind a
+//! quorum of followers transfers its leadership ([`DurabilityLag`]).
 
 use crate::adapter::StateMachineAdapter;
 use crate::context::RaftTiming;
+use crate::durability_lag::{DURABILITY_LAG_MAX, DurabilityLag};
 use crate::idle::{self, FollowerEndpoint, HeartbeatActivity, HeartbeatSchedule, IdleGroups};
 use crate::lease::{self, LeaderContact};
+use crate::tail::SharedLogTail;
 use crate::types::{GroupId, IdleGroup, LogId, LogPosition, Peer, RaftTypes};
 use fen_net::{Link, LinkPool, NodeId, StreamKind};
+use fen_store::disk_space::DiskSpace;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Instant as _, Raft, RaftMetrics, ServerState};
 use std::sync::Arc;
@@ -45,6 +49,11 @@ pub(crate) struct HeartbeatTimer {
     pub(crate) peer_connections: LinkPool,
     pub(crate) timing: RaftTiming,
     pub(crate) disk_stalled: watch::Receiver<bool>,
+    pub(crate) disk_space: DiskSpace,
+    pub(crate) log_tail: Arc<SharedLogTail>,
+    pub(crate) durability_lag: DurabilityLag,
+    /// The last term whose leadership this replica transferred because of its disk.
+    pub(crate) yielded_term: Option<u64>,
 }
 
 impl HeartbeatTimer {
@@ -94,8 +103,12 @@ impl HeartbeatTimer {
             // the library cannot send a message to itself, which would deadlock it.
             let may_campaign = is_voter && !is_leader && since_contact.is_none();
             self.raft.runtime_config().tick(may_campaign && !is_disk_stalled);
+            let is_disk_behind = is_leader && self.yield_leadership_if_disk_lags().await;
             if is_leader && !is_disk_stalled {
-                if is_idle && let Some((idle, followers)) = self.idle_state_and_voter_links() {
+                if is_idle
+                    && !is_disk_behind
+                    && let Some((idle, followers)) = self.idle_state_and_voter_links()
+                {
                     if !self.run_idle_until_woken(idle, followers, schedule).await {
                         return;
                     }
@@ -128,6 +141,34 @@ impl HeartbeatTimer {
                 () = tokio::time::sleep(pause) => {}
             }
         }
+    }
+
+    /// Transfers the leadership to the most advanced voter if a committed entry has been missing from this node's disk
+    /// for too long. Returns whether one is missing.
+    async fn yield_leadership_if_disk_lags(&mut self) -> bool {
+        let committed = self.log_tail.last_committed();
+        let durable = committed.and_then(|committed| self.log_tail.last_durable_through(committed));
+        let [committed, durable] =
+            [committed, durable].map(|position| position.map(|position| position.index));
+        let Some(lag) = self.durability_lag.observe(committed, durable) else { return false };
+        // With a full disk, the node chooses the successor, because the followers may have no space for a vote.
+        if lag < DURABILITY_LAG_MAX.max(self.leader_contact.lease_duration) || self.disk_space.has_waiters() {
+            return true;
+        }
+        let metrics = self.raft.metrics();
+        let (term, successor) = {
+            let metrics = metrics.borrow_watched();
+            (metrics.current_term, most_advanced_voter(&metrics))
+        };
+        if let Some(to) = successor
+            && self.yielded_term != Some(term)
+        {
+            self.yielded_term = Some(term);
+            tracing::warn!(group = self.group.0, to, "slow disk: transferring leadership to another replica");
+            // If Raft has stopped, the caller's loop ends.
+            let _stopped = self.raft.trigger().transfer_leader(to).await;
+        }
+        true
     }
 
     /// Sends a heartbeat, unless this leader is in a quiet period or every follower has acknowledged a request that
@@ -230,6 +271,13 @@ impl HeartbeatTimer {
         tracing::debug!(group = self.group.0, "idle group became active");
         is_running
     }
+}
+
+/// Returns the other voter that has acknowledged the most entries.
+fn most_advanced_voter(metrics: &RaftMetrics<RaftTypes>) -> Option<u64> {
+    let replication = metrics.replication.as_ref()?;
+    let others = metrics.membership_config.voter_ids().filter(|voter| *voter != metrics.id);
+    others.max_by_key(|voter| replication.get(voter).copied().flatten().map(|matching| matching.index))
 }
 
 /// Returns the time since the library sent the last message that a quorum acknowledged, or `None` if there is

@@ -10,7 +10,7 @@
 
 use crate::any_result::{AnyResult, downcast_result};
 use crate::task;
-use crossbeam_channel::{Receiver, Select, Sender, TryRecvError};
+use crossbeam_channel::{Receiver, Select, SendTimeoutError, Sender, TryRecvError, TrySendError};
 use fen_store::background::lower_priority;
 use std::future::Future;
 use std::io;
@@ -19,6 +19,7 @@ use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
 use std::thread::{Thread, current, park};
 use std::time::Duration;
+use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Notify;
 
 /// The latency model of a simulated node.
@@ -180,13 +181,50 @@ impl<T> Clone for JobSender<T> {
 }
 
 impl<T> JobSender<T> {
-    pub(crate) fn send(&self, job: T) -> Result<(), QueueClosed> {
-        let jobs = self.jobs.as_ref().expect("the sender exists until drop");
-        jobs.send(job).map_err(|_| QueueClosed)?;
+    /// Queues a job, blocking while the queue is full.
+    pub(crate) fn send(&self, mut job: T) -> Result<(), QueueClosed> {
+        while let Some(unsent) = self.send_with_timeout(job, Duration::from_mins(1))? {
+            job = unsent;
+        }
+        Ok(())
+    }
+
+    /// Queues a job, blocking while the queue is full. Returns the job if the queue is still full after `timeout`.
+    pub(crate) fn send_with_timeout(&self, job: T, timeout: Duration) -> Result<Option<T>, QueueClosed> {
+        let jobs = self.sender();
+        match jobs.try_send(job) {
+            Ok(()) => {}
+            Err(TrySendError::Full(job)) => match block_outside_runtime(|| jobs.send_timeout(job, timeout)) {
+                Ok(()) => {}
+                Err(SendTimeoutError::Timeout(job)) => return Ok(Some(job)),
+                Err(SendTimeoutError::Disconnected(_)) => return Err(QueueClosed),
+            },
+            Err(TrySendError::Disconnected(_)) => return Err(QueueClosed),
+        }
         if let Some(notify) = &self.notify {
             notify.notify_one();
         }
-        Ok(())
+        Ok(None)
+    }
+
+    /// Returns whether the queue is bounded and more than half full.
+    pub(crate) fn is_backlogged(&self) -> bool {
+        let jobs = self.sender();
+        jobs.capacity().is_some_and(|capacity| jobs.len() > capacity / 2)
+    }
+
+    fn sender(&self) -> &Sender<T> {
+        self.jobs.as_ref().expect("the sender exists until drop")
+    }
+}
+
+/// Runs a blocking call, and moves the other tasks of this runtime thread to another one meanwhile. Otherwise a few
+/// groups that wait for a hung disk would stop every task of the node.
+fn block_outside_runtime<R>(call: impl FnOnce() -> R) -> R {
+    if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
+        tokio::task::block_in_place(call)
+    } else {
+        call()
     }
 }
 
@@ -305,6 +343,23 @@ mod tests {
             finished_rx.await.unwrap();
             assert_eq!(*done.lock().unwrap(), (0..10).collect::<Vec<_>>());
         });
+    }
+
+    #[test]
+    fn sender_that_waits_for_a_full_queue_does_not_block_other_tasks() {
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
+        let (sender, queue) = Executor::Threads.create_job_queue::<u32>(1);
+        sender.send(1).unwrap();
+        assert!(sender.is_backlogged());
+        assert_eq!(sender.send_with_timeout(2, Duration::ZERO).unwrap(), Some(2));
+        let (done, finished) = std::sync::mpsc::channel();
+        drop(runtime.spawn(async move {
+            drop(tokio::spawn(async move { done.send(()).unwrap() }));
+            let _closed = sender.send(2);
+        }));
+        let other_task = finished.recv_timeout(Duration::from_secs(30));
+        assert_eq!(queue.try_next(), Some(1));
+        other_task.unwrap();
     }
 
     #[test]

@@ -135,6 +135,12 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.heartbeat_activity.is_idle()
     }
 
+    /// Returns how long the node's current log write, for any group, has been waiting for the disk. It is zero if there
+    /// is none, or if the disk is full.
+    pub fn pending_log_write_time(&self) -> Duration {
+        self.replica.pending_log_write_time()
+    }
+
     /// Triggers a snapshot immediately.
     pub fn trigger_snapshot(&self) -> ReplicaFuture<'_, ()> {
         self.replica.trigger_snapshot()

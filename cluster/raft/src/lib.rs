@@ -13,7 +13,8 @@
 //! ([`StateSnapshot`]) is durable before the log that it covers is purged.
 //!
 //! **Failure modes.** A failed write stops the node ([`LogWriter::failed`]), and a failed state machine stops
-//! its group. A wiped node must rejoin under a new id, because under the old one it could vote twice.
+//! its group. A wiped node must rejoin under a new id, because under the old one it could vote twice. A leader
+//! whose disk hangs transfers its leadership, and a replica that is blocked on its disk rejects requests.
 //!
 //! Tested with the Raft library's own log storage suite (`src/suite.rs`) and with three nodes over loopback
 //! (`tests/three.rs`).
@@ -30,6 +31,7 @@ mod codec;
 mod commit_notices;
 #[cfg(not(test))]
 mod context;
+mod durability_lag;
 mod executor;
 #[cfg(not(test))]
 mod group;
@@ -59,6 +61,7 @@ pub mod task;
 mod term_starts;
 mod types;
 mod witness;
+mod write_timer;
 
 #[cfg(test)]
 mod suite;

@@ -21,7 +21,7 @@ use tokio::sync::{oneshot, watch};
 /// The maximum bytes of entries returned by one read. The Raft library only limits their number.
 const READ_BYTES_MAX: usize = 4 << 20;
 
-/// A group is reported as stalled if a vote is not durable within this time.
+/// A group is reported as stalled if it waits this long for a durable vote or purge, or for space in the writer's queue.
 const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// A handle to one group's log. Cheap to clone; all clones share the same log.
@@ -54,10 +54,25 @@ impl GroupLog {
     }
 
     fn send(&self, command: LogCommand) -> io::Result<()> {
-        self.writer_queue.send(command).map_err(|_| io::Error::other("the write-ahead log is closed"))
+        let sent = match self.writer_queue.send_with_timeout(command, STALL_THRESHOLD) {
+            Ok(None) => Ok(()),
+            Ok(Some(command)) => {
+                self.disk_stalled.send_replace(true);
+                let sent = self.writer_queue.send(command);
+                self.disk_stalled.send_replace(false);
+                sent
+            }
+            Err(closed) => Err(closed),
+        };
+        sent.map_err(|_| io::Error::other("the write-ahead log is closed"))
     }
 
-    /// Watches whether the group is stalled because a full disk blocks a write that it needs to proceed.
+    /// Returns whether the log writer is so far behind that more entries could soon block the group.
+    pub(crate) fn is_writer_backlogged(&self) -> bool {
+        self.writer_queue.is_backlogged()
+    }
+
+    /// Watches whether the group is stalled because a full or hung disk blocks a write that it needs to proceed.
     pub(crate) fn stalled(&self) -> watch::Receiver<bool> {
         self.disk_stalled.subscribe()
     }

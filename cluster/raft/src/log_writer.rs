@@ -19,6 +19,7 @@ use crate::tail::{LogTailState, SharedLogTail};
 use crate::term_starts::TermStartIndexes;
 use crate::types::{GroupId, LogPosition, RaftEntry, Vote};
 use crate::witness::LocalLogsView;
+use crate::write_timer::WriteTimer;
 use fen_book::Timestamp;
 use fen_store::disk::Disk;
 use fen_store::disk_space::{self, DiskSpace, WaitGuard};
@@ -57,6 +58,7 @@ pub struct LogWriter {
     failure_receiver: watch::Receiver<Option<String>>,
     usage: watch::Receiver<LogUsage>,
     disk_space: DiskSpace,
+    write_timer: WriteTimer,
     opened_at: tokio::time::Instant,
     idle_groups: Arc<IdleGroups>,
 }
@@ -91,7 +93,7 @@ impl LogWriter {
             retained_bytes: retained_bytes(&log_tails_by_group),
         });
         let wal_reader = wal.reader();
-        let disk_space = DiskSpace::default();
+        let (disk_space, write_timer) = (DiskSpace::default(), WriteTimer::default());
         let worker = LogWorker {
             executor: executor.clone(),
             wal,
@@ -101,6 +103,7 @@ impl LogWriter {
             failure_sender,
             usage_sender,
             disk_space: disk_space.clone(),
+            write_timer: write_timer.clone(),
             disk_reserve_state: DiskReserveState::default(),
         };
         executor.spawn_worker("fen-log-writer", worker.run()).map_err(|source| WalError::Disk {
@@ -119,6 +122,7 @@ impl LogWriter {
             failure_receiver,
             usage,
             disk_space,
+            write_timer,
             opened_at: tokio::time::Instant::now(),
             idle_groups: Arc::default(),
         })
@@ -159,6 +163,11 @@ impl LogWriter {
     /// Returns the common origin of the heartbeat schedules of all the node's groups.
     pub(crate) fn opened_at(&self) -> tokio::time::Instant {
         self.opened_at
+    }
+
+    /// Returns the timer of the write in progress.
+    pub(crate) fn write_timer(&self) -> &WriteTimer {
+        &self.write_timer
     }
 
     /// Returns the node's idle groups, whose heartbeats are coalesced.
@@ -294,6 +303,7 @@ struct LogWorker {
     failure_sender: watch::Sender<Option<String>>,
     usage_sender: watch::Sender<LogUsage>,
     disk_space: DiskSpace,
+    write_timer: WriteTimer,
     disk_reserve_state: DiskReserveState,
 }
 
@@ -331,7 +341,10 @@ impl LogWorker {
     async fn serve(&mut self) -> Result<(), WalError> {
         let (mut has_unflushed, mut timeout) = (false, COMMIT_INDEX_FLUSH_DELAY);
         loop {
-            match self.command_queue.next_job_with_timeout(timeout).await {
+            self.write_timer.stop();
+            let job = self.command_queue.next_job_with_timeout(timeout).await;
+            self.write_timer.start();
+            match job {
                 Ok(Some(command)) => {
                     timeout = COMMIT_INDEX_FLUSH_DELAY;
                     self.executor.simulate_delay("log-writer").await;

@@ -222,7 +222,7 @@ impl PeerSession {
         let replica = self.group_registry.replica(group).ok_or_else(unknown)?;
         // Requests to a stalled replica would pile up in memory with every retry.
         if *replica.disk_stalled.borrow() {
-            return Err(io::Error::other("this replica's disk is full"));
+            return Err(io::Error::other("this replica's disk is full or does not respond"));
         }
         Ok(replica)
     }

@@ -8,6 +8,7 @@ use crate::any_result::AnyResult;
 use crate::clock::{self, HeartbeatTimer};
 use crate::codec::membership_limit_violation;
 use crate::context::{GroupContext, RaftTiming};
+use crate::durability_lag::DurabilityLag;
 use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
 use crate::lease::LeaderContact;
@@ -24,7 +25,9 @@ use crate::types::{
     CommittedEntry, CommittedLeader, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition,
     MachineResponse, Peer, RaftTypes, Vote,
 };
+use crate::write_timer::WriteTimer;
 use fen_net::NodeId;
+use fen_store::disk_space::DiskSpace;
 use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{
@@ -35,21 +38,29 @@ use openraft::metrics::RaftServerMetrics;
 use openraft::{ChangeMembers, Config, Raft, RaftMetrics, ReadPolicy, ServerState, SnapshotPolicy};
 use std::collections::BTreeMap;
 use std::io;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::watch;
 
 /// The retry interval for a due snapshot that is blocked by the previous one.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// The interval at which a proposal checks whether the log writer has caught up.
+const LOG_BACKLOG_POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// This node's replica of a group.
 #[derive(Clone)]
 pub(crate) struct Replica {
     pub(crate) group_id: GroupId,
+    node: NodeId,
     pub(crate) raft: Raft<RaftTypes, StateMachineAdapter>,
     pub(crate) state_machine_handle: StateMachineHandle,
-    /// Whether the replica is stalled by a full disk.
+    /// Whether the replica is stalled by a full or hung disk.
     pub(crate) disk_stalled: watch::Receiver<bool>,
+    disk_space: DiskSpace,
+    write_timer: WriteTimer,
+    /// The number of requests that this replica has redirected without knowing the leader.
+    redirect_count: Arc<AtomicUsize>,
     pub(crate) log: GroupLog,
     pub(crate) leader_contact: LeaderContact,
     /// The source of heartbeats while this replica is the leader.
@@ -109,13 +120,21 @@ impl Replica {
                 peer_connections,
                 timing: context.timing,
                 disk_stalled: stalled.clone(),
+                disk_space: context.log_writer.disk_space().clone(),
+                log_tail: log.tail(),
+                durability_lag: DurabilityLag::default(),
+                yielded_term: None,
             };
             task::spawn(clock.run_until_stopped());
             let replica = Self {
                 group_id,
+                node: context.node,
                 raft,
                 state_machine_handle,
                 disk_stalled: stalled,
+                disk_space: context.log_writer.disk_space().clone(),
+                write_timer: context.log_writer.write_timer().clone(),
+                redirect_count: Arc::default(),
                 log,
                 leader_contact,
                 heartbeat_activity,
@@ -169,6 +188,68 @@ impl Replica {
         let _timed_out = tokio::time::timeout(lease, ready).await;
     }
 
+    /// Returns whether this replica's latest vote, durable or not, makes it the leader.
+    fn holds_leader_vote(&self) -> bool {
+        self.log.tail().vote().is_some_and(|vote| vote.committed && vote.leader_id.voted_for == self.node.0)
+    }
+
+    /// Returns whether this replica is not the leader and is blocked on its disk. The Raft library then responds to
+    /// nothing, and its metrics still show the state before the vote that it is writing.
+    fn is_stalled_follower(&self) -> bool {
+        let is_stalled = *self.disk_stalled.borrow();
+        is_stalled && !self.holds_leader_vote()
+    }
+
+    /// Runs a request until it completes or this replica becomes a [stalled follower](Self::is_stalled_follower), which
+    /// returns `None`. A leader's proposals are never abandoned: callers hold guards for as long as they can still be
+    /// appended or committed in the current term.
+    async fn unless_stalled<T>(&self, request: impl Future<Output = T>) -> Option<T> {
+        let mut stalled = self.disk_stalled.clone();
+        let becomes_stalled = async {
+            while !self.is_stalled_follower() {
+                if stalled.changed().await.is_err() {
+                    std::future::pending::<()>().await;
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = becomes_stalled => None,
+            output = request => Some(output),
+        }
+    }
+
+    /// Returns the rejection of a follower that cannot query the Raft library for the leader. Callers try a shard's other
+    /// replicas by themselves, but find the directory's leader only by redirects. These name the other voters in turn.
+    fn unknown_leader_error(&self) -> GroupError {
+        if self.group_id != GroupId::DIRECTORY {
+            return GroupError::NotLeader { leader: None };
+        }
+        let membership = self.raft.metrics().borrow_watched().membership_config.clone();
+        let is_other_voter =
+            |node: u64| node != self.node.0 && membership.voter_ids().any(|voter| voter == node);
+        let others: Vec<(&u64, &Peer)> =
+            membership.nodes().filter(|(node, _)| is_other_voter(**node)).collect();
+        let next = others.get(self.redirect_count.fetch_add(1, Ordering::Relaxed) % others.len().max(1));
+        GroupError::NotLeader { leader: next.map(|&(node, peer)| (NodeId(*node), peer.clone())) }
+    }
+
+    /// Delays a proposal while the log writer is far behind. A full queue would block the Raft library, which could then
+    /// not transfer the leadership.
+    async fn wait_for_log_writer(&self) -> Result<(), GroupError> {
+        while self.log.is_writer_backlogged() {
+            if !self.holds_leader_vote() {
+                return Err(self.unknown_leader_error());
+            }
+            tokio::time::sleep(LOG_BACKLOG_POLL_INTERVAL).await;
+        }
+        Ok(())
+    }
+
+    pub(crate) fn pending_log_write_time(&self) -> Duration {
+        if self.disk_space.has_waiters() { Duration::ZERO } else { self.write_timer.elapsed() }
+    }
+
     pub(crate) fn propose(
         &self,
         entry_batch: EntryBatch,
@@ -179,6 +260,21 @@ impl Replica {
                 let reason = format!("entry batch of {} bytes is too large", entry_batch.body.len());
                 return Err(GroupError::Rejected(reason));
             }
+            if self.is_stalled_follower() {
+                return Err(self.unknown_leader_error());
+            }
+            self.wait_for_log_writer().await?;
+            let result = self.unless_stalled(self.write(entry_batch, required_term)).await;
+            result.unwrap_or(Err(GroupError::LeadershipLost))
+        })
+    }
+
+    fn write(
+        &self,
+        entry_batch: EntryBatch,
+        required_term: Option<u64>,
+    ) -> ReplicaFuture<'_, MachineResponse> {
+        Box::pin(async move {
             self.wake_and_await_quorum().await;
             let Some(term) = required_term else {
                 return Ok(self.raft.client_write(entry_batch).await.map_err(write_error)?.data);
@@ -191,13 +287,21 @@ impl Replica {
         })
     }
 
+    /// Confirms the leadership with a quorum, waits until the entries committed so far are applied, and returns the index of
+    /// the last.
+    async fn confirm_leadership(&self) -> Result<u64, GroupError> {
+        let confirmed = self.unless_stalled(self.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await;
+        let confirmed = confirmed.ok_or_else(|| self.unknown_leader_error())?.map_err(read_error)?;
+        Ok(confirmed.index())
+    }
+
     pub(crate) fn read_linearizable(&self, query: ReadQuery) -> ReplicaFuture<'_, AnyResult> {
         Box::pin(async move {
             #[cfg(feature = "mutations")]
             if mutations::is_injected(InjectableBug::StaleRead) && self.status().is_leader {
                 return self.read_local(query).await;
             }
-            self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
+            self.confirm_leadership().await?;
             self.read_local(query).await
         })
     }
@@ -208,10 +312,10 @@ impl Replica {
 
     pub(crate) fn read_index(&self) -> ReplicaFuture<'_, u64> {
         Box::pin(async move {
-            let confirmed = self.raft.ensure_linearizable(ReadPolicy::ReadIndex).await.map_err(read_error)?;
+            let confirmed = self.confirm_leadership().await?;
             // The published status can lag behind acknowledged writes, so it is not enough by itself.
             let applied = self.status().last_applied.map_or(0, |position| position.index);
-            Ok(applied.max(confirmed.index()))
+            Ok(applied.max(confirmed))
         })
     }
 
@@ -273,7 +377,10 @@ impl Replica {
     }
 
     pub(crate) fn status(&self) -> GroupStatus {
-        let status = status_from_metrics(&self.raft.metrics().borrow_watched());
+        let mut status = status_from_metrics(&self.raft.metrics().borrow_watched());
+        if status.is_leader && self.is_stalled_follower() {
+            (status.is_leader, status.leader) = (false, None);
+        }
         GroupStatus { stop_reason: self.halt_reason.get().cloned().or(status.stop_reason), ..status }
     }
 

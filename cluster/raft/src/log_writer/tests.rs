@@ -39,6 +39,7 @@ fn test_worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<SharedLogTail>) {
         failure_sender,
         usage_sender: watch::channel(usage).0,
         disk_space: DiskSpace::default(),
+        write_timer: WriteTimer::default(),
         disk_reserve_state: DiskReserveState::default(),
     };
     (worker, tail)

@@ -2,7 +2,8 @@
 //! sending a command again would add to the load of a leader that is already behind.
 //!
 //! In a second scenario, all disks stall for longer than the election timeout. No election must follow, because no
-//! other leader would be faster.
+//! other leader would be faster. In a third, only the leader's disk hangs. It must transfer its leadership, and its node
+//! must keep forwarding payments.
 
 use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
 use crate::rng::Rng;
@@ -26,6 +27,8 @@ const BATCH_TRANSFERS: u64 = 2_000;
 const EXTRA_BYTES_MAX: u64 = BATCH_TRANSFERS * 64;
 /// Longer than a failover takes.
 const DISK_STALL: Duration = Duration::from_millis(800);
+/// Longer than a client retries.
+const DISK_HANG: Duration = Duration::from_mins(1);
 
 fn leads(node: &Node, shard: u32) -> bool {
     let replica = node.context().shard_router.proposer(GroupId(shard));
@@ -117,12 +120,44 @@ async fn pay_on_slow_disks(seed: u64) -> Result<(), String> {
     if new_terms > 0 { Err("slow disks caused an election".to_owned()) } else { Ok(()) }
 }
 
+async fn pay_through_node_with_hung_disk(seed: u64) -> Result<(), String> {
+    let cluster = PaymentCluster::start(seed, (3, 1), DISABLED_BALANCER_CONFIG).await?;
+    tokio::time::sleep(MEASUREMENT_TIME).await;
+    let mut payer = SingleShardPaymentClient {
+        gateway: cluster.leader_gateway(STALLED_SHARD)?,
+        accounts_by_shard: cluster.accounts_by_shard.clone(),
+        payer_shard_index: 0,
+        rng: Rng::new(seed, "payer"),
+    };
+    let leaders = || {
+        let hosts = cluster.sim_cluster.hosts.iter();
+        hosts.filter(|host| host.running_node.as_ref().is_some_and(|(node, _)| leads(node, STALLED_SHARD)))
+    };
+    let hung = leaders().next().ok_or("the shard has no leader")?;
+    hung.job_latency.stall_log_writer(DISK_HANG);
+    let started = Instant::now();
+    while started.elapsed() < MEASUREMENT_TIME {
+        payer.submit_payment_batch(1, 0).await?;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    if started.elapsed() >= DISK_HANG {
+        return Err("a payment waited for the hung disk".to_owned());
+    }
+    let leader_ids: Vec<_> = leaders().map(|host| host.node_id).collect();
+    println!("hung disk on node {}: the leaders are {leader_ids:?}", hung.node_id);
+    if leader_ids.len() != 1 || leader_ids.contains(&hung.node_id) {
+        return Err("the node with the hung disk has not transferred its leadership".to_owned());
+    }
+    Ok(())
+}
+
 /// Runs the scenarios and reports whether they passed.
 pub fn run(seed: u64) -> ExitCode {
     let results = [
         run_scenario(compare_with_and_without_stall(seed, false)),
         run_scenario(compare_with_and_without_stall(seed, true)),
         run_scenario(pay_on_slow_disks(seed)),
+        run_scenario(pay_through_node_with_hung_disk(seed)),
     ];
     results.into_iter().find(|result| *result != ExitCode::SUCCESS).unwrap_or(ExitCode::SUCCESS)
 }
