@@ -23,11 +23,11 @@ use fen_book::Timestamp;
 use fen_book::behaviour::Behaviour;
 use fen_book::payment_files::{BatchOperation, BatchReply, BatchStatus, Batches};
 use fen_raft::{
-    CheckpointProgress, EntryBatch, LogPosition, MachineResponse, Members, ResponseRecipient,
+    CheckpointProgress, EntryBatch, Executor, LogPosition, MachineResponse, Members, ResponseRecipient,
     SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::disk::{Disk, MemoryDisk};
-use fen_store::disk_space::RETRY_INTERVAL;
+use fen_store::disk_space::{DiskSpace, RETRY_INTERVAL};
 use file::DirectoryFile;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -123,6 +123,8 @@ pub struct DirectoryMachine {
     file: DirectoryFile,
     /// A checkpoint that waits for disk space, and the time of its next attempt.
     unwritten_checkpoint: Option<(SnapshotMetadata, Bytes, Instant)>,
+    /// Set if the installation of a snapshot may wait for disk space.
+    disk_space: Option<DiskSpace>,
 }
 
 /// The on-disk representation.
@@ -167,6 +169,7 @@ impl DirectoryMachine {
             snapshot_meta: SnapshotMetadata::default(),
             file,
             unwritten_checkpoint: None,
+            disk_space: None,
         };
         if let Some(bytes) = machine.file.read()? {
             machine.load(&bytes)?;
@@ -179,6 +182,13 @@ impl DirectoryMachine {
     pub(crate) fn with_log_time(mut self, log_time: LogTime) -> Self {
         log_time.observe(self.latest_applied_log_time);
         self.log_time = log_time;
+        self
+    }
+
+    /// Makes the installation of a snapshot wait for space on a full disk, if `executor` allows blocking.
+    #[must_use]
+    pub fn with_disk_space(mut self, disk_space: &DiskSpace, executor: &Executor) -> Self {
+        self.disk_space = executor.may_block_on_workers().then(|| disk_space.clone());
         self
     }
 
@@ -464,7 +474,10 @@ impl StateMachine for DirectoryMachine {
         state_snapshot.content.read(0, &mut bytes)?;
         self.unwritten_checkpoint = None;
         self.load(&bytes)?;
-        self.file.write(&bytes)
+        let Some(disk_space) = &self.disk_space else { return self.file.write(&bytes) };
+        let is_full = |error: &io::Error| is_disk_full(error.kind());
+        let written = disk_space.retry_while_full(is_full, || self.file.write(&bytes));
+        written.unwrap_or_else(|| Err(io::ErrorKind::StorageFull.into()))
     }
 }
 
@@ -557,6 +570,28 @@ mod tests {
         disk.set_capacity(None);
         tokio::time::advance(RETRY_INTERVAL).await;
         assert!(matches!(machine.step_checkpoint().unwrap(), CheckpointProgress::Complete(_)));
+        assert_eq!(DirectoryMachine::open(disk, Path::new("d")).unwrap().0.meta(), snapshot_meta);
+    }
+
+    #[tokio::test]
+    async fn snapshot_installation_waits_for_disk_space() {
+        let (mut leader, _changes) =
+            DirectoryMachine::open(Arc::new(MemoryDisk::new()), Path::new("d")).unwrap();
+        let position = Some(LogPosition { term: 1, index: 1 });
+        let snapshot_meta = SnapshotMetadata { position, ..SnapshotMetadata::default() };
+        let CheckpointProgress::Complete(snapshot) = leader.checkpoint(snapshot_meta.clone()).unwrap() else {
+            panic!("the checkpoint is incomplete");
+        };
+        let (disk, disk_space) = (Arc::new(MemoryDisk::new()), DiskSpace::default());
+        let (follower, _changes) = DirectoryMachine::open(disk.clone(), Path::new("d")).unwrap();
+        let mut follower = follower.with_disk_space(&disk_space, &Executor::Threads);
+        disk.set_capacity(Some(0));
+        let mut installation = tokio::task::spawn_blocking(move || follower.install(snapshot));
+        tokio::select! {
+            () = disk_space.wait_until_full() => disk.set_capacity(None),
+            result = &mut installation => panic!("the installation did not wait: {result:?}"),
+        }
+        installation.await.unwrap().unwrap();
         assert_eq!(DirectoryMachine::open(disk, Path::new("d")).unwrap().0.meta(), snapshot_meta);
     }
 
