@@ -21,7 +21,7 @@ use fen_api::cluster_status::replica_stopped_prefix;
 use fen_api::compat_0_2_0_3::encode_rejected_node;
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::wire;
-use fen_net::Credentials;
+use fen_net::{Credentials, NodeId};
 use fen_raft::GroupId;
 use fen_raft::task;
 use std::path::PathBuf;
@@ -223,7 +223,8 @@ impl NodeContext {
             let result =
                 self.shard_router.request_from_leader(GroupId(shard.group), &request, deadline).await;
             let time_ahead_ms = self.time_ahead_ms(GroupId(shard.group), deadline).await;
-            wire::RaftGroupHealth { time_ahead_ms, ..to_group_health(shard.group, result.map(|_| ())) }
+            let result = result.and_then(|response| self.check_direct_link(response.leader));
+            wire::RaftGroupHealth { time_ahead_ms, ..to_group_health(shard.group, result) }
         });
         let directory_status = async {
             if !directory.is_initialised() {
@@ -240,6 +241,16 @@ impl NodeContext {
         let (directory_status, mut groups) = tokio::join!(directory_status, join_all(probes));
         groups.splice(0..0, directory_status);
         groups
+    }
+
+    /// Fails if requests to a shard's leader are relayed. They succeed, but the broken link must be reported, and nothing
+    /// else reports it on a node without a replica of the shard.
+    fn check_direct_link(&self, leader: NodeId) -> Result<(), ServeError> {
+        let Some(relay) = self.shard_router.relay_to(leader) else { return Ok(()) };
+        Err(ServeError::peer_unreachable(format!(
+            "the link from {} to the leader, {leader}, is down; {relay} relays its requests",
+            self.node_id
+        )))
     }
 
     /// Returns how far a shard's ledger time is ahead of this node's clock, or zero if the node has no

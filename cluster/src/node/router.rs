@@ -15,6 +15,7 @@ mod leader_wait;
 mod peers;
 mod quota_rounds;
 mod read_authorisation;
+mod relay;
 mod replica_reads;
 mod sites;
 mod unique_ids;
@@ -92,6 +93,7 @@ pub struct RouterState {
     site_failover_state: Arc<SiteFailoverState>,
     recent_shard_outages: gather::RecentShardOutages,
     fail_fast_limiter: fail_fast::FailFastLimiter,
+    relays_by_peer: relay::RelaysByPeer,
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
@@ -130,6 +132,7 @@ impl ShardRouter {
             site_failover_state: Arc::default(),
             recent_shard_outages: gather::RecentShardOutages::default(),
             fail_fast_limiter: fail_fast::FailFastLimiter::default(),
+            relays_by_peer: RwLock::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
             quota_correction_deadlines: Mutex::default(),
@@ -331,7 +334,7 @@ impl ShardRouter {
                 },
             };
             if Instant::now() + delay >= deadline {
-                return Err(error.attribute_to_shard(group));
+                return Err(self.shard_failure_error(group, error));
             }
             // A follower redirects at once. A late `NotLeader` comes from a deposed leader, which may have
             // replicated the command.
@@ -484,7 +487,7 @@ impl ShardRouter {
                     .encode_request_for_protocol(&read.attach_to_request(request), link.protocol_version()),
                 None => self.encode_request_for_protocol(&attach_caller(request), link.protocol_version()),
             };
-            match fen_raft::forward_to_leader(&link, group, request, timeout).await {
+            match self.forward_to_peer((target, &link), group, request, timeout).await {
                 Ok(response) => self.decode_response(response),
                 Err(error) if error.is_overloaded() => Err(ServeError::Busy),
                 Err(error) => Err(ServeError::peer_unreachable(error)),
@@ -511,7 +514,7 @@ mod tests {
     use fen_net::{ClusterId, SecurityMode};
 
     #[tokio::test]
-    async fn unresponsive_replica_is_tried_last() {
+    async fn unresponsive_replica_is_tried_last_and_named_in_errors() {
         let mut directory = Directory::default();
         let shard = r#"{"group": 1, "founders": [2, 3, 4], "holders": [2, 3, 4]}"#;
         directory.shards.push(serde_json::from_str(shard).unwrap());
@@ -522,6 +525,10 @@ mod tests {
         assert_eq!(order(), [2, 3, 4]);
         router.clocks().record_probe(2, false);
         assert_eq!(order(), [3, 4, 2]);
+        assert_eq!(
+            router.shard_failure_error(GroupId(1), ServeError::timed_out()).to_string(),
+            "shard 1 is unavailable: the request timed out; node 5 gets no response from node 2"
+        );
         router.clocks().record_probe(2, true);
         assert_eq!(order(), [2, 3, 4]);
     }

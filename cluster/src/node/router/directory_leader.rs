@@ -67,7 +67,7 @@ impl ShardRouter {
         request: Bytes,
     ) -> Result<Bytes, ServeError> {
         let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
-        let result = fen_raft::forward_to_leader(&link, GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
+        let result = self.forward_to_peer((node, &link), GroupId::DIRECTORY, request, PEER_TIMEOUT).await;
         self.decode_response(result.map_err(ServeError::peer_unreachable)?)
     }
 }

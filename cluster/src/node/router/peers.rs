@@ -3,6 +3,7 @@
 
 use super::ShardRouter;
 use super::read_authorisation::{AuthorisedRead, can_return_customer_data};
+use super::relay::RelayedRequest;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
@@ -56,6 +57,22 @@ impl ShardRouter {
             &directory.shard_entry(group)?.replica_nodes
         };
         no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::no_quorum)
+    }
+
+    /// Attributes the last error of a request to its shard, and names the replicas that do not respond to this node.
+    pub(super) fn shard_failure_error(&self, group: GroupId, error: ServeError) -> ServeError {
+        let directory = self.directory();
+        let replicas = directory.shard_entry(group).map_or(&[][..], |shard| &shard.replica_nodes);
+        let unresponsive = replicas.iter().filter(|node| self.peer_clock_monitor.has_missed_probe(**node));
+        let names: Vec<String> = unresponsive.map(|node| NodeId(*node).to_string()).collect();
+        let mut error = error.attribute_to_shard(group);
+        if let ServeError::ShardUnavailable { reason, .. } = &mut error
+            && !names.is_empty()
+        {
+            reason.message =
+                format!("{}; {} gets no response from {}", reason.message, self.node, names.join(" or "));
+        }
+        error
     }
 
     /// Returns whether a node has free disk space. The probe is a clock pulse, which changes nothing and
@@ -142,6 +159,13 @@ impl ShardRouter {
         }
     }
 
+    /// Encodes a response for a peer, in the form that the cluster's behaviour version allows.
+    fn encode_response(&self, log_time: Option<u64>, response: &Result<Bytes, ServeError>) -> Bytes {
+        let includes_cause =
+            response.is_err() && Behaviour::new(self.directory().behaviour_version).sends_error_causes();
+        peer_request::encode_response_for_peer(log_time, includes_cause, response)
+    }
+
     /// Decodes a peer's response, and merges the log time that it carries into this node's.
     pub(super) fn decode_response(&self, response: Bytes) -> Result<Bytes, ServeError> {
         let (log_time, response) = peer_request::split_log_time(response);
@@ -166,7 +190,8 @@ fn is_caused_by_another_shard(peer_request: &PeerRequest) -> bool {
 }
 
 impl ForwardHandler for ShardRouter {
-    /// Serves a peer's request locally and never forwards it, so that requests cannot loop.
+    /// Serves a peer's request locally, or relays it to the node that it names. It never follows a redirect, so that
+    /// requests cannot loop.
     fn serve(
         &self,
         group: GroupId,
@@ -174,6 +199,10 @@ impl ForwardHandler for ShardRouter {
     ) -> Pin<Box<dyn Future<Output = Result<Bytes, ForwardHandlerError>> + Send>> {
         let router = self.clone();
         Box::pin(async move {
+            if let Some(relayed) = RelayedRequest::decode(&request) {
+                let response = Box::pin(router.serve_as_relay(group, relayed)).await;
+                return Ok(response.unwrap_or_else(|error| router.encode_response(None, &Err(error))));
+            }
             let (log_time, request) = peer_request::split_log_time(request);
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
             let local_protocol =
@@ -232,9 +261,7 @@ impl ForwardHandler for ShardRouter {
                 Ok(peer_request) => router.serve_peer_request(group, peer_request).await,
             };
             let log_time = log_time.map(|_| router.peer_clock_monitor.log_time().latest());
-            let includes_cause = response.is_err()
-                && Behaviour::new(router.directory().behaviour_version).sends_error_causes();
-            Ok(peer_request::encode_response_for_peer(log_time, includes_cause, &response))
+            Ok(router.encode_response(log_time, &response))
         })
     }
 }

@@ -1,0 +1,274 @@
+//! Sends requests through a third node while the direct link to a peer is down.
+//!
+//! Raft keeps a leader that reaches a quorum, so one broken link causes no election. Without a relay, the nodes at its ends
+//! could not use each other's shards, and cross-shard transfers between those shards would stay in flight until it is repaired.
+//!
+//! ```text
+//! node 1 ---x--- node 2      node 1 prefixes its request with the id of node 2 and sends it to node 3,
+//!      \         /           which forwards it unchanged and returns the response unchanged
+//!       node 3
+//! ```
+//!
+//! **Invariants.** A relay is used only after the peer has responded to a probe through it and then missed a direct one. A peer
+//! that is down or slow therefore gets no relayed requests, and neither does a relay of an earlier release, which rejects the
+//! probe. A relay uses only its direct link, so requests cannot loop. A relay never bypasses an identity check that has failed.
+//!
+//! **Limits.** Raft messages and clock probes are not relayed: a follower that is cut off from its leader falls behind.
+
+use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, ShardRouter};
+use crate::error::ServeError;
+use crate::join::join_all;
+use crate::peer_request::{self, PeerRequest};
+use bytes::{Buf, BufMut, Bytes, BytesMut};
+use fen_api::node_reports::EventKind;
+use fen_net::{Link, NetError, NodeId, StreamKind};
+use fen_raft::GroupId;
+use std::collections::BTreeMap;
+use std::sync::{PoisonError, RwLock};
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The first byte of a request for a relay. No [`PeerRequest`] has this tag.
+const RELAY_TAG: u8 = 200;
+/// The tag, the target's id, and the timeout in milliseconds.
+const RELAY_HEADER_BYTES: usize = 1 + 8 + 4;
+/// The pause between two rounds of probes.
+const ROUND_INTERVAL: Duration = Duration::from_millis(250);
+/// The number of nodes that are tried as relays to one peer in each round.
+const CANDIDATES_PER_ROUND: usize = 3;
+/// The timeout of a probe through a candidate. It is shorter than that of a direct probe, so that a slow peer fails it first.
+const CANDIDATE_TIMEOUT: Duration = Duration::from_millis(400);
+/// The longest backoff of a link. Until it has passed, a peer that has just restarted may respond only through another node.
+const RECONNECT_DELAY: Duration = Duration::from_millis(500);
+
+/// The relay of each peer that this node cannot reach directly.
+pub(super) type RelaysByPeer = RwLock<BTreeMap<NodeId, NodeId>>;
+
+/// An encoded request that a relay is to forward.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(super) struct RelayedRequest {
+    target: NodeId,
+    timeout: Duration,
+    request: Bytes,
+}
+
+impl RelayedRequest {
+    fn encode(&self) -> Bytes {
+        let mut bytes = BytesMut::with_capacity(RELAY_HEADER_BYTES + self.request.len());
+        bytes.put_u8(RELAY_TAG);
+        bytes.put_u64_le(self.target.0);
+        bytes.put_u32_le(u32::try_from(self.timeout.as_millis()).unwrap_or(u32::MAX));
+        bytes.put_slice(&self.request);
+        bytes.freeze()
+    }
+
+    /// Returns `None` if the message is a request for the receiving node itself.
+    pub(super) fn decode(message: &Bytes) -> Option<Self> {
+        if message.first() != Some(&RELAY_TAG) || message.len() < RELAY_HEADER_BYTES {
+            return None;
+        }
+        let mut request = message.slice(1..);
+        let target = NodeId(request.get_u64_le());
+        let timeout = Duration::from_millis(u64::from(request.get_u32_le()));
+        Some(Self { target, timeout, request })
+    }
+}
+
+/// Returns the nodes to try as relays in a round. Consecutive rounds cover all of them.
+fn candidates_in_round(nodes: &[NodeId], round: usize) -> Vec<NodeId> {
+    let first = round.wrapping_mul(CANDIDATES_PER_ROUND).checked_rem(nodes.len()).unwrap_or(0);
+    nodes.iter().cycle().skip(first).take(CANDIDATES_PER_ROUND.min(nodes.len())).copied().collect()
+}
+
+impl ShardRouter {
+    /// Returns the node through which requests to a peer are sent, if they are not sent directly.
+    pub(crate) fn relay_to(&self, peer: NodeId) -> Option<NodeId> {
+        self.relays_by_peer.read().unwrap_or_else(PoisonError::into_inner).get(&peer).copied()
+    }
+
+    /// Sends an encoded request to a peer, over `link` or through a relay. Fails as soon as that route is found to be broken,
+    /// so that the caller can retry on the next one.
+    pub(super) async fn forward_to_peer(
+        &self,
+        (target, link): (NodeId, &Link),
+        group: GroupId,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, NetError> {
+        let relay = self.relay_to(target);
+        let response = async {
+            match relay {
+                None => fen_raft::forward_to_leader(link, group, request, timeout).await,
+                Some(relay) => {
+                    let relayed = RelayedRequest { target, timeout, request };
+                    Box::pin(self.send_directly(relay, group, relayed.encode(), timeout)).await
+                }
+            }
+        };
+        let route_failure = async {
+            loop {
+                sleep(LEADER_POLL_INTERVAL).await;
+                // A relay that is dropped because the direct link is back still returns its responses.
+                if self.relay_to(target) != relay && self.clocks().has_missed_probe(target.0) {
+                    let reason = "the route to it has failed".to_owned();
+                    return NetError::Unreachable { peer: target.to_string(), reason };
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            response = response => response,
+            error = route_failure => Err(error),
+        }
+    }
+
+    /// Forwards another node's request, and returns the target's encoded response.
+    pub(super) async fn serve_as_relay(
+        &self,
+        group: GroupId,
+        relayed: RelayedRequest,
+    ) -> Result<Bytes, ServeError> {
+        let RelayedRequest { target, timeout, request } = relayed;
+        match self.send_directly(target, group, request, timeout).await {
+            Ok(response) => Ok(response),
+            Err(error) if error.is_overloaded() => Err(ServeError::Busy),
+            Err(error) => {
+                Err(ServeError::peer_unreachable(format!("{} cannot relay to {target}: {error}", self.node)))
+            }
+        }
+    }
+
+    async fn send_directly(
+        &self,
+        target: NodeId,
+        group: GroupId,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, NetError> {
+        let directory = self.directory();
+        let Some(entry) = directory.node_entry(target) else {
+            let reason = "it is not in the cluster".to_owned();
+            return Err(NetError::Unreachable { peer: target.to_string(), reason });
+        };
+        let link = self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
+        fen_raft::forward_to_leader(&link, group, request, timeout).await
+    }
+
+    /// Looks for relays to the peers that miss their clock probes, until the node stops.
+    pub(crate) async fn maintain_relays(self) {
+        // Nodes start at different positions of the rotation, so that they do not all choose the same relay.
+        let mut round = usize::try_from(self.node.0).unwrap_or(0);
+        loop {
+            sleep(ROUND_INTERVAL).await;
+            round = round.wrapping_add(1);
+            let (unresponsive, responsive) = self.unresponsive_and_responsive_peers();
+            let candidates = candidates_in_round(&responsive, round);
+            let mut searches = Vec::new();
+            for peer in &unresponsive {
+                searches.push(self.choose_relay(*peer, &candidates));
+            }
+            let relays = join_all(searches).await;
+            let routes = unresponsive.iter().zip(relays).filter_map(|(peer, relay)| Some((*peer, relay?)));
+            self.replace_relays(routes.collect());
+        }
+    }
+
+    /// Returns the peers that missed their latest clock probe, and the others. Peers that reject this node or are rejected
+    /// by it are in neither list.
+    fn unresponsive_and_responsive_peers(&self) -> (Vec<NodeId>, Vec<NodeId>) {
+        let mut excluded = vec![self.node.0];
+        excluded.extend(self.rejections_by_peers().into_iter().map(|(node, _)| node));
+        excluded.extend(self.rejected_peers().into_iter().map(|(node, _, _)| node));
+        let directory = self.directory();
+        let peers = directory.nodes.keys().copied().filter(|node| !excluded.contains(node));
+        peers.map(NodeId).partition(|peer| self.clocks().has_missed_probe(peer.0))
+    }
+
+    /// Returns the current relay to a peer, or else one of the candidates, if only that route works.
+    async fn choose_relay(&self, peer: NodeId, candidates: &[NodeId]) -> Option<NodeId> {
+        let mut relay = self.relay_to(peer);
+        if let Some(current) = relay
+            && !self.probe_route(peer, Some(current), PEER_TIMEOUT).await
+        {
+            relay = None;
+        }
+        if relay.is_none() {
+            let mut probes = Vec::new();
+            for candidate in candidates {
+                probes.push(self.probe_route(peer, Some(*candidate), CANDIDATE_TIMEOUT));
+            }
+            let results = join_all(probes).await;
+            let index = results.iter().position(|has_responded| *has_responded)?;
+            relay = Some(candidates[index]);
+            sleep(RECONNECT_DELAY).await;
+        }
+        if self.probe_route(peer, None, PEER_TIMEOUT).await { None } else { relay }
+    }
+
+    /// Returns whether a peer responds through a relay, or directly if there is none.
+    async fn probe_route(&self, target: NodeId, relay: Option<NodeId>, timeout: Duration) -> bool {
+        let request = PeerRequest::GetSupportedVersions.encode();
+        let (first_hop, message) = match relay {
+            Some(relay) => (relay, RelayedRequest { target, timeout, request }.encode()),
+            None => (target, request),
+        };
+        match self.send_directly(first_hop, GroupId::DIRECTORY, message, timeout).await {
+            Ok(response) => peer_request::decode_response(response).is_ok(),
+            // The link to an overloaded peer works, and a relay would only add to the load.
+            Err(error) => relay.is_none() && error.is_overloaded(),
+        }
+    }
+
+    fn replace_relays(&self, relays: BTreeMap<NodeId, NodeId>) {
+        for (peer, relay) in &relays {
+            if self.relay_to(*peer) != Some(*relay) {
+                tracing::warn!(
+                    peer = peer.0,
+                    relay = relay.0,
+                    "the link to a peer is down; relaying requests"
+                );
+                let text = format!("the link to {peer} is down; requests are relayed by {relay}");
+                self.recent_activity().record_event(EventKind::Peer, text);
+            }
+        }
+        let mut current = self.relays_by_peer.write().unwrap_or_else(PoisonError::into_inner);
+        for peer in current.keys().filter(|peer| !relays.contains_key(*peer)) {
+            tracing::info!(peer = peer.0, "requests to a peer are no longer relayed");
+        }
+        *current = relays;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::collections::BTreeSet;
+
+    #[test]
+    fn relayed_requests_round_trip_and_differ_from_all_others() {
+        let request = PeerRequest::ReadIndex.encode_for_protocol(0, Some(77));
+        assert_eq!(RelayedRequest::decode(&request), None);
+        let relayed = RelayedRequest { target: NodeId(7), timeout: Duration::from_millis(1_500), request };
+        let message = relayed.encode();
+        assert_eq!(RelayedRequest::decode(&message), Some(relayed));
+        assert_eq!(RelayedRequest::decode(&message.slice(..RELAY_HEADER_BYTES - 1)), None);
+        assert_eq!(
+            PeerRequest::decode(message),
+            Err(peer_request::PeerRequestError::UnknownQueryNumber(RELAY_TAG))
+        );
+    }
+
+    #[test]
+    fn candidates_per_round_are_bounded_and_include_every_node() {
+        for count in [0, 1, 3, 4, 40] {
+            let nodes: Vec<NodeId> = (1..=count).map(NodeId).collect();
+            let mut tried = BTreeSet::new();
+            for round in 7..7 + nodes.len().div_ceil(CANDIDATES_PER_ROUND) {
+                let candidates = candidates_in_round(&nodes, round);
+                assert_eq!(candidates.len(), CANDIDATES_PER_ROUND.min(nodes.len()));
+                tried.extend(candidates);
+            }
+            assert!(tried.iter().eq(&nodes));
+        }
+    }
+}
