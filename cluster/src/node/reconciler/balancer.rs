@@ -40,6 +40,8 @@ pub(super) struct BalancerTimers {
     config: BalancerConfig,
     /// The time since which each unresponsive node has been so.
     down_since: BTreeMap<u64, Instant>,
+    /// The last time at which each of those nodes was known to respond through a relay.
+    last_relayed_at: BTreeMap<u64, Instant>,
     /// The conditions that must stay unchanged for the settling period before the balancer acts, and the time of
     /// their last change.
     last_seen_conditions: Option<(BalancerConditions, Instant)>,
@@ -69,6 +71,7 @@ impl BalancerTimers {
         Self {
             config,
             down_since: BTreeMap::new(),
+            last_relayed_at: BTreeMap::new(),
             last_seen_conditions: None,
             manual_placement_hold: None,
             replica_move_attempts: BTreeMap::new(),
@@ -84,6 +87,9 @@ impl BalancerTimers {
         let is_down = |node: &u64| *node != router.node().0 && router.clocks().is_unresponsive(*node);
         let since = |node: u64| (node, self.down_since.get(&node).copied().unwrap_or(now));
         self.down_since = directory.nodes.keys().copied().filter(is_down).map(since).collect();
+        self.last_relayed_at.retain(|node, _| self.down_since.contains_key(node));
+        let relayed = self.down_since.keys().filter(|node| router.relay_to(NodeId(**node)).is_some());
+        self.last_relayed_at.extend(relayed.map(|node| (*node, now)));
         let node = |node: &u64| (*node, self.is_down(*node), state.zones_by_node.get(node).cloned());
         let conditions = BalancerConditions {
             node_health_and_zones: directory.nodes.keys().map(node).collect(),
@@ -139,11 +145,20 @@ impl BalancerTimers {
         self.down_since.get(&node).is_some_and(|since| since.elapsed() + UNRESPONSIVE_AFTER >= period)
     }
 
+    /// Returns whether a node's replicas are to be replaced. A node that responds through a relay is running, and the fault
+    /// may as well be at this end of the link.
+    fn is_lost(&self, node: u64) -> bool {
+        let seconds = self.config.node_lost_after_seconds;
+        let period = Duration::from_secs(seconds).max(UNRESPONSIVE_AFTER);
+        self.is_down_for(node, seconds)
+            && self.last_relayed_at.get(&node).is_none_or(|at| at.elapsed() >= period)
+    }
+
     fn node_state(&self, node: u64, clock_offsets_ms: &BTreeMap<u64, i64>) -> NodeState {
         let is_skewed =
             clock_offsets_ms.get(&node).is_some_and(|ms| ms.abs() > CLOCK_SKEW_MAX_NS / 1_000_000);
         let mut attempts = self.replica_move_attempts.iter().filter(|((_, to), _)| *to == node);
-        if self.is_down_for(node, self.config.node_lost_after_seconds) {
+        if self.is_lost(node) {
             NodeState::Lost
         } else if self.is_down(node) {
             NodeState::Down
