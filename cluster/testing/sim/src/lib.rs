@@ -22,6 +22,7 @@ pub mod marks;
 pub mod mutations;
 pub mod oracle;
 pub mod outage;
+pub mod partition;
 mod payments;
 pub mod plan;
 pub mod rng;

@@ -12,12 +12,15 @@
 //! fen-sim --growth             three nodes join three under load; prints the longest pause
 //! fen-sim --stall              a leader or all disks stall; fails if a command is sent twice or an election follows
 //! fen-sim --outage             a shard has no quorum; fails if retries flood it or healthy shards are delayed
+//! fen-sim --partition          one link is cut; fails if payments stop or a running node is replaced
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
 use clap::Parser;
 use fen_sim::batch::{SeedBudget, SeedFilter};
-use fen_sim::{batch, entropy, failures, growth, marks, outage, run, scale, scripts, sites, stall};
+use fen_sim::{
+    batch, entropy, failures, growth, marks, outage, partition, run, scale, scripts, sites, stall,
+};
 use std::process::ExitCode;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -64,6 +67,9 @@ struct SimOptions {
     /// A shard has no quorum; fails if retries flood it or healthy shards are delayed.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall"])]
     outage: bool,
+    /// One link is cut; fails if payments stop or a running node is replaced.
+    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage"])]
+    partition: bool,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.
     #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=256))]
     nodes: Option<u64>,
@@ -101,6 +107,7 @@ fn main() -> ExitCode {
         || options.growth
         || options.stall
         || options.outage
+        || options.partition
         || size.is_some()
     {
         let seed = options.seed.unwrap_or(0);
@@ -109,6 +116,7 @@ fn main() -> ExitCode {
             None if options.growth => growth::run(seed),
             None if options.stall => stall::run(seed),
             None if options.outage => outage::run(seed),
+            None if options.partition => partition::run(seed),
             None if options.failures => failures::run(seed),
             None => scripts::run(seed),
         };

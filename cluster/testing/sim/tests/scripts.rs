@@ -43,6 +43,11 @@ fn requests_that_wait_for_a_lost_shard_back_off_and_delay_no_others() {
     simulate(&["--outage"]);
 }
 
+#[test]
+fn payments_complete_while_one_link_is_cut() {
+    simulate(&["--partition"]);
+}
+
 /// A failover after a split, and a restore after two, yield a prefix of the real history.
 #[test]
 fn failover_and_restore_work_after_shard_splits() {

@@ -1,0 +1,119 @@
+//! The link between two nodes is cut, while every group keeps its leader and its quorum. Payments through either node must
+//! complete, including those between the shards that they lead. Health checks must report the link until it is repaired. The
+//! balancer must not replace a node that only the directory's leader cannot reach.
+
+use crate::payments::{PaymentCluster, pay, run_scenario};
+use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
+use fen_api::wire;
+use fen_api::wire::cluster_server::Cluster;
+use fen_book::AccountId;
+use fen_cluster::config::BalancerConfig;
+use fen_cluster::gateway::Gateway;
+use fen_cluster::node::router::ShardRouter;
+use fen_raft::GroupId;
+use std::process::ExitCode;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+use tonic::Request;
+
+/// The time in which a new cluster elects its leaders, and in which nodes notice that a link is back.
+const SETTLING_TIME: Duration = Duration::from_secs(5);
+/// The longest latency of a payment. It includes the detection of the cut between nodes that rarely probe each other.
+const PAYMENT_LATENCY_MAX: Duration = Duration::from_secs(12);
+const NODE_LOST_AFTER_SECONDS: u64 = 10;
+
+/// Returns the router and the gateway of a node.
+fn node_of(cluster: &PaymentCluster, id: u64) -> Result<(ShardRouter, Gateway), String> {
+    let host = cluster.sim_cluster.hosts.iter().find(|host| host.node_id == id);
+    let (node, _) = host.and_then(|host| host.running_node.as_ref()).ok_or("a node is not running")?;
+    Ok((node.context().shard_router.clone(), node.gateway().clone()))
+}
+
+fn leader_of(cluster: &PaymentCluster, group: GroupId) -> Result<u64, String> {
+    let leads = |id: &u64| {
+        node_of(cluster, *id).is_ok_and(|(router, _)| {
+            if group == GroupId::DIRECTORY {
+                router.directory_group().is_some_and(|replica| replica.status().is_leader)
+            } else {
+                router.proposer(group).is_some_and(|replica| replica.group().status().is_leader)
+            }
+        })
+    };
+    let mut ids = cluster.sim_cluster.hosts.iter().map(|host| host.node_id);
+    ids.find(leads).ok_or_else(|| format!("{group} has no leader"))
+}
+
+async fn pay_promptly(gateway: &Gateway, id: u128, accounts: [AccountId; 2]) -> Result<(), String> {
+    let paid = timeout(PAYMENT_LATENCY_MAX, pay(gateway, id, &accounts)).await;
+    paid.map_err(|_| format!("payment {id} did not complete while the link was cut"))?
+}
+
+/// Returns whether a node's health check reports a problem with a group.
+async fn reports_problem(gateway: &Gateway, group: GroupId) -> Result<bool, String> {
+    let reply = Cluster::health(gateway, Request::new(wire::HealthRequest {})).await;
+    let groups = reply.map_err(|status| status.to_string())?.into_inner().groups;
+    Ok(groups.iter().any(|health| health.group == group.0 && !health.fault.is_empty()))
+}
+
+/// Cuts the link between the leaders of two shards, which follow each other's shard or have no replica of it.
+async fn cut_link_between_leaders(seed: u64, shares_nodes: bool) -> Result<(), String> {
+    let (nodes, shards) = if shares_nodes { (3, 3) } else { (6, 6) };
+    let cluster = PaymentCluster::start(seed, (nodes, shards), DISABLED_BALANCER_CONFIG).await?;
+    sleep(SETTLING_TIME).await;
+    let near = leader_of(&cluster, GroupId(1))?;
+    let (router, gateway) = node_of(&cluster, near)?;
+    let is_suitable = |group: &GroupId| {
+        router.proposer(*group).is_some() == shares_nodes
+            && leader_of(&cluster, *group).is_ok_and(|leader| leader != near)
+    };
+    let far_shard = (2..=shards).map(GroupId).find(is_suitable).ok_or("no suitable shard")?;
+    let far = leader_of(&cluster, far_shard)?;
+    let (own, other) = (&cluster.accounts_by_shard[0], &cluster.accounts_by_shard[far_shard.0 as usize - 1]);
+    let routes = [(near, far), (far, near)];
+    cluster.sim_cluster.network.block_routes(&routes);
+    pay_promptly(&gateway, 1, [own[0], other[0]]).await?;
+    pay_promptly(&gateway, 2, [other[0], own[0]]).await?;
+    pay_promptly(&gateway, 3, [other[0], other[1]]).await?;
+    if leader_of(&cluster, far_shard)? == far && !reports_problem(&gateway, far_shard).await? {
+        return Err("the health check does not report the link".to_owned());
+    }
+    cluster.sim_cluster.network.unblock_routes(&routes);
+    sleep(SETTLING_TIME).await;
+    if reports_problem(&gateway, far_shard).await? {
+        return Err("the health check still reports the repaired link".to_owned());
+    }
+    Ok(())
+}
+
+/// Cuts the link between the directory's leader and a replica, in a cluster with a spare node.
+async fn cut_link_to_directory_leader(seed: u64) -> Result<(), String> {
+    let balancer =
+        BalancerConfig { node_lost_after_seconds: NODE_LOST_AFTER_SECONDS, ..DISABLED_BALANCER_CONFIG };
+    let cluster = PaymentCluster::start(seed, (4, 1), balancer).await?;
+    sleep(SETTLING_TIME).await;
+    let leader = leader_of(&cluster, GroupId::DIRECTORY)?;
+    let (router, _) = node_of(&cluster, leader)?;
+    let voters = || router.directory().shards[0].desired_voters.clone();
+    let voters_before = voters();
+    let cut_off = *voters_before.iter().find(|node| **node != leader).ok_or("the shard has one replica")?;
+    cluster.sim_cluster.network.block_routes(&[(leader, cut_off), (cut_off, leader)]);
+    sleep(Duration::from_secs(3 * NODE_LOST_AFTER_SECONDS)).await;
+    if voters() != voters_before {
+        return Err("the balancer replaced a node that its other peers reach".to_owned());
+    }
+    let (_, gateway) = node_of(&cluster, cut_off)?;
+    if reports_problem(&gateway, GroupId::DIRECTORY).await? {
+        return Err("the node cannot send requests to the cluster directory".to_owned());
+    }
+    Ok(())
+}
+
+/// Runs the scenarios and reports whether they passed.
+pub fn run(seed: u64) -> ExitCode {
+    let results = [
+        run_scenario(cut_link_between_leaders(seed, true)),
+        run_scenario(cut_link_between_leaders(seed, false)),
+        run_scenario(cut_link_to_directory_leader(seed)),
+    ];
+    results.into_iter().find(|result| *result != ExitCode::SUCCESS).unwrap_or(ExitCode::SUCCESS)
+}
