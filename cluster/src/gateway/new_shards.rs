@@ -32,7 +32,6 @@ use crate::join::join_all;
 use crate::node::router::gather::{ShardResponses, require_all_shard_results};
 use crate::peer_request::{ShardQuery, SlotCheckedQuery};
 use crate::shard::caller::Caller;
-use crate::shard::slot_check::checks_slot_counts_of_commands;
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_book::home::Home;
@@ -84,7 +83,7 @@ impl Gateway {
                 return Ok(());
             }
             if let Some(shard) = routed_with.shard_entry(group)
-                && checks_slot_counts_of_commands(Behaviour::new(shard.behaviour_version))
+                && Behaviour::new(shard.behaviour_version).checks_slot_counts_of_commands()
                 && let Some(caller) = Caller::current()
             {
                 caller.assume_slot_count(group, routed_with.slot_count(group));

@@ -16,7 +16,6 @@ use crate::shard::cross_shard_transfer::steps::kind::RESERVE_ON_SOURCE;
 use crate::shard::kind::body_layout;
 use bytes::Bytes;
 use fen_api::records::RECORD_BYTES;
-use fen_book::Behaviour;
 use std::io;
 
 /// The kind number of a command with a slot check.
@@ -40,11 +39,6 @@ impl<'a> SlotCheckedBody<'a> {
         let (slot_count, kind) = (u32::from_le_bytes(*slot_count), u16::from_le_bytes(*kind));
         (kind == RESERVE_ON_SOURCE || body_layout(kind).is_some()).then_some(Self { slot_count, kind, body })
     }
-}
-
-/// Returns whether a shard at this behaviour version applies slot checks. Queries carry them from the same version.
-pub(crate) fn checks_slot_counts_of_commands(behaviour: Behaviour) -> bool {
-    behaviour.reads_consistent_cuts()
 }
 
 /// Adds a slot check to a command, if there is a count. A command that already has a check keeps it, because the earlier

@@ -35,7 +35,7 @@ use crate::shard::id_entries::{
 };
 use crate::shard::new_ids::{self, IdWithOwner};
 use crate::shard::proposer::Proposer;
-use crate::shard::slot_check::{checks_slot_counts_of_commands, unwrap_command, wrap_command};
+use crate::shard::slot_check::{unwrap_command, wrap_command};
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
@@ -81,7 +81,7 @@ impl IdClaimPlan {
         let may_be_separated_from_home = |object: &IdWithOwner| {
             object.owner.slot() != Some(new_ids::home_slot_of_id(object.id)) && is_local(object)
         };
-        let needs_slot_check = checks_slot_counts_of_commands(book.behaviour())
+        let needs_slot_check = book.behaviour().checks_slot_counts_of_commands()
             && new_ids.iter().any(may_be_separated_from_home);
         Self {
             new_ids,

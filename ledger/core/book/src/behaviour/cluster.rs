@@ -139,6 +139,8 @@ rules! {
     /// A standby's cluster directory records the start of each replication round and the final cut. It also records
     /// that a promotion is a planned switchover, and that the primary has missed the fence.
     records_replication_cut since V6;
+    /// A shard rejects a command whose sender saw another slot count.
+    checks_slot_counts_of_commands since V6;
 
     /// After a split, only the first shard posts the interest, charges and sweeps of the bank's own accounts.
     runs_bank_deposits_on_one_shard since V6;
