@@ -56,6 +56,7 @@ pub(crate) mod upgrade;
 pub(crate) mod write_ahead_log;
 pub(crate) mod zone;
 
+use crate::clock::ProposalClock as _;
 use crate::directory::{
     BalancerChange, Directory, DirectoryChange, NodeEntry, SHARDS_MAX, SUPPORTED_REPLICA_COUNTS,
 };
@@ -153,12 +154,7 @@ impl NodeContext {
                 .site_takeover
                 .as_ref()
                 .map(|takeover| failover_status(takeover, directory.site_failover_count)),
-            log_time: self
-                .shard_router
-                .clocks()
-                .log_time()
-                .latest()
-                .max(self.shard_router.clocks().system_time()),
+            log_time: self.shard_router.clocks().log_time().latest().max(self.shard_router.clocks().now()),
             standbys: self.standby_reports(),
             split: directory.split_in_progress.as_ref().map(|split| wire::ShardSplitStatus {
                 shard: split.new_shard.group,

@@ -318,6 +318,7 @@ impl ShardStarter {
         machine: DirectoryMachine,
         listener: PeerListener,
     ) -> Result<ListenerHandle, NodeError> {
+        let machine = machine.with_disk_space(self.log_writer.disk_space(), &self.environment.executor);
         let directory = ReplicationGroup::start(&self.group_context(), GroupId::DIRECTORY, machine).await?;
         directory.set_election_enabled(false);
         self.peer_connections.handshake_context().set_peers(self.router.directory().peer_identities());
@@ -357,6 +358,7 @@ fn periodic_tasks(
         zone::report_node_zone(router.clone(), config.zone).boxed(),
         security_courier::run_outbox_delivery(router.clone()).boxed(),
         router.clone().run_quota_corrections().boxed(),
+        router.clone().maintain_relays().boxed(),
         clock_monitor::monitor_clock_skew(router.clone()).boxed(),
         log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
         catch_up::sync_remittance_texts(router).boxed(),
@@ -410,7 +412,7 @@ fn build_node_context(
         node_id,
         shard_router: builder.router.clone(),
         cluster_id: format!("{:032x}", cluster.0),
-        advertised_peer_address: builder.config.node_entry().ok().map(|node| node.peer_address),
+        advertised_addresses: builder.config.node_entry().ok(),
         health_probe: HealthProbeState::from_host_resources(host_resources),
         log_archiver: archiver,
         access_control,

@@ -70,11 +70,11 @@ groups:
           summary: "group {{ $labels.group }} held {{ $value }} elections in ten minutes"
           runbook: ops/runbooks/FenFrequentElections.md
       - alert: FenLogWritesSlow
-        expr: histogram_quantile(0.99, rate(fen_log_write_seconds_bucket[5m])) > 0.05
+        expr: histogram_quantile(0.99, rate(fen_log_write_seconds_bucket[5m])) > 0.05 or ignoring (node) fen_log_write_pending_seconds > 1
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }}: p99 log write latency is above 50 ms"
+          summary: "{{ $labels.instance }}: p99 log write latency is above 50 ms, or a write hangs"
           runbook: ops/runbooks/FenLogWritesSlow.md
       - alert: FenOverloaded
         expr: sum by (instance) (rate(fen_calls_total{outcome="busy"}[5m])) > 1

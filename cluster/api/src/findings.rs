@@ -39,11 +39,13 @@ pub enum FindingCode {
     ClearingUnbalanced,
     /// A membership change was rejected because a node that it involves did not respond.
     NodeUnresponsive,
+    /// The node's disk has not completed a log write for several seconds.
+    DiskStalled,
     /// The node sent no code, or one that this release does not know.
     Other,
 }
 
-const FINDING_CODE_NAMES: [(FindingCode, &str); 10] = [
+const FINDING_CODE_NAMES: [(FindingCode, &str); 11] = [
     (FindingCode::RejectedByPeer, "rejected_by_peer"),
     (FindingCode::PeerRejectedByThisNode, "peer_rejected"),
     (FindingCode::ReplicaStopped, "replica_stopped"),
@@ -54,6 +56,7 @@ const FINDING_CODE_NAMES: [(FindingCode, &str); 10] = [
     (FindingCode::FileRegistryInconsistent, "registry_inconsistent"),
     (FindingCode::ClearingUnbalanced, "clearing_unbalanced"),
     (FindingCode::NodeUnresponsive, "node_unresponsive"),
+    (FindingCode::DiskStalled, "disk_stalled"),
 ];
 
 impl FindingCode {

@@ -302,7 +302,7 @@ fn network_partition_problem(status: &ClusterStatus, group: &wire::RaftGroupStat
     let (nodes, name) = (nodes.join(", "), group_display_name(group.group));
     Some(Diagnosis::new(
         "partial_partition",
-        format!("{name} can commit, but not requests sent through node {nodes}: {reason}"),
+        format!("{name} can commit, but not directly through node {nodes}: {reason}"),
         "check the network between that node and the leader; as a workaround, move leadership to \
          another replica: fen cluster transfer-leader",
     ))
@@ -505,7 +505,7 @@ mod tests {
         );
         let found =
             problem_descriptions(&groups, &[], &[sample_health_reply(1, "late"), sample_health_reply(2, "")]);
-        assert_eq!(found, ["shard 1 can commit, but not requests sent through node 1: late"]);
+        assert_eq!(found, ["shard 1 can commit, but not directly through node 1: late"]);
         let found = problem_descriptions(
             &groups,
             &[],

@@ -235,6 +235,11 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         "How far the shard's ledger time is ahead of the node's clock",
         shards.map(|health| (group_label(health.group), format_ms_as_seconds(health.time_ahead_ms))),
     );
+    gauges.write_single_gauge(
+        "fen_log_write_pending_seconds",
+        "How long the current log write has been waiting for the disk",
+        format_ms_as_seconds(context.pending_log_write_time().as_millis()),
+    );
     if health.disk_bytes > 0 {
         gauges.write_single_gauge(
             "fen_disk_free_bytes",

@@ -33,6 +33,8 @@ use tokio::time::Instant;
 const HEALTH_CACHE_TTL: Duration = Duration::from_secs(1);
 /// A group that has not committed within this time is reported as unable to commit.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// A disk is reported as stalled when one log write has taken this long.
+const DISK_STALL_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
@@ -149,7 +151,7 @@ impl NodeContext {
         (reply, [exclusions, rejected_peers].concat())
     }
 
-    /// Returns why this node does not take part in its groups: peers that reject it, and stopped replicas.
+    /// Returns why this node does not take part in its groups: peers that reject it, stopped replicas and a stalled disk.
     fn group_exclusion_findings(&self) -> Vec<Finding> {
         let directory = self.shard_router.directory();
         // Ignore rejections from nodes of other clusters, which may have been probed for joining. Keep those that
@@ -171,7 +173,20 @@ impl NodeContext {
             );
             finding.on_node(self.node_id.0).in_shard(group)
         });
-        rejections.chain(stopped).collect()
+        let pending = self.pending_log_write_time();
+        let stalled = (pending >= DISK_STALL_THRESHOLD).then(|| {
+            let message = format!(
+                "a log write has been waiting for the disk for {} s: see ops/runbooks/FenLogWritesSlow.md",
+                pending.as_secs()
+            );
+            Finding::new(FindingCode::DiskStalled, message).on_node(self.node_id.0)
+        });
+        rejections.chain(stopped).chain(stalled).collect()
+    }
+
+    /// Returns how long the current log write has been waiting for a disk that is not full.
+    pub(crate) fn pending_log_write_time(&self) -> Duration {
+        self.shard_router.directory_group().map_or(Duration::ZERO, |group| group.pending_log_write_time())
     }
 
     /// Explains why a node without a cluster directory serves no requests. A node that has lost its disk must

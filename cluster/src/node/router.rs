@@ -56,6 +56,8 @@ const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 const BULK_PEER_TIMEOUT: Duration = Duration::from_secs(4);
 /// The interval at which a call waiting for a leader checks for a leadership change.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// A replica serves no follower reads while a log write has been waiting for the disk this long.
+const FOLLOWER_READ_DISK_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Timeout for queries that scan all of a large book.
 const SLOW_QUERY_TIMEOUT: Duration = Duration::from_mins(1);
 
@@ -396,6 +398,11 @@ impl ShardRouter {
             self.check_customer_keys(group, voters.ids.clone()).await?;
         }
         if let PeerRequest::FollowerRead(read) = request {
+            // A replica applies entries before it has written them, so it can catch up although its disk hangs. The
+            // balancer would then choose it as a leader.
+            if proposer.group().pending_log_write_time() >= FOLLOWER_READ_DISK_WAIT_MAX {
+                return Err(ServeError::not_ready("this node's disk does not respond"));
+            }
             self.catch_up_with_leader(group, &proposer).await?;
             return proposer.serve(PeerRequest::StaleRead(read)).await;
         }
