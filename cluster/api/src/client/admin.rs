@@ -24,13 +24,13 @@ impl Client {
         call!(self.call_with_retry, new_cluster_client.status(wire::StatusRequest {})).await
     }
 
-    /// Returns the departing nodes and under-replicated shards, as seen by the first node that responds.
+    /// Like [`Self::status`], and also returns the departing nodes and under-replicated shards.
     #[doc(hidden)]
-    pub async fn membership_status(&self) -> Result<MembershipStatus, ClientError> {
+    pub async fn status_with_membership(&self) -> Result<(wire::StatusReply, MembershipStatus), ClientError> {
         let call = |channel| async move {
             new_cluster_client(channel).status(wire::StatusRequest {}).await.map(|response| {
                 let membership = MembershipStatus::from_response(&response);
-                response.map(|_| membership)
+                response.map(|reply| (reply, membership))
             })
         };
         self.call_with_retry(call).await

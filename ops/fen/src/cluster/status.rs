@@ -84,16 +84,17 @@ pub(super) async fn fetch_status_and_details(
     connection: &ClusterArgs,
 ) -> Result<(ClusterStatus, StatusDetails), Failure> {
     let mut client = connection.create_client()?;
-    let mut reply = client.status().await.map_err(client_failure)?;
+    let (mut reply, mut membership) = client.status_with_membership().await.map_err(client_failure)?;
     if reply.nodes.is_empty() {
         // A node that has lost its disk knows no peers. The other endpoints know the cluster and may be
         // rejecting this node.
         let others = join_all(
             connection
                 .client_per_node()
-                .map(|other| async move { Some((other.status().await.ok()?, other)) }),
+                .map(|other| async move { Some((other.status_with_membership().await.ok()?, other)) }),
         );
-        let informed = others.await.into_iter().flatten().find(|(response, _)| !response.nodes.is_empty());
+        let informed =
+            others.await.into_iter().flatten().find(|((response, _), _)| !response.nodes.is_empty());
         let Some((response, other)) = informed else {
             let healths = interpret_health_reply(reply.node, client.health().await).into_iter().collect();
             return Ok((
@@ -101,7 +102,8 @@ pub(super) async fn fetch_status_and_details(
                 StatusDetails::default(),
             ));
         };
-        (client, reply) = (other, response);
+        client = other;
+        (reply, membership) = response;
     }
     let requests = reply.nodes.iter().map(|node| async move {
         let mut findings = Vec::new();
@@ -127,7 +129,6 @@ pub(super) async fn fetch_status_and_details(
         overview.plan = client.pending_cluster_changes().await.unwrap_or_default();
     }
     overview.releases = client.node_versions().await.unwrap_or_default();
-    let membership = client.membership_status().await.unwrap_or_default();
     Ok((overview, StatusDetails { findings, membership }))
 }
 
