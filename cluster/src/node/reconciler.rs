@@ -343,7 +343,8 @@ impl ReconcilerRound<'_> {
             return false;
         }
         let mut down_voter_count = 0;
-        for voter in &status.voters {
+        // The leader has just responded, even if only through a relay.
+        for voter in status.voters.iter().filter(|voter| **voter != status.leader) {
             if self.balancer_timers.is_down(*voter) || !self.is_responsive(*voter).await {
                 down_voter_count += 1;
             }
