@@ -91,7 +91,7 @@ impl Directory {
     }
 
     /// Returns the number of replicas that a shard should have. That is the replication factor, unless the shard is
-    /// deliberately smaller: the cluster has never had that many nodes, or `add-shard` named fewer.
+    /// deliberately smaller: fewer nodes have ever joined, removed ones included, or `add-shard` named fewer.
     fn expected_replica_count(&self, shard: &ShardEntry) -> usize {
         let factor = self.desired_replica_count();
         if shard.is_copied_from_parent || self.nodes.len() + self.removed_nodes.len() < factor {
