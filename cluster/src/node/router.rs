@@ -37,6 +37,7 @@ use crate::shard::skipped::FailureRegistry;
 use crate::traces;
 use backoff::RetryBackoff;
 use bytes::{BufMut, Bytes, BytesMut};
+use fen_api::ErrorCause;
 use fen_net::{LinkPool, NodeId, StreamKind};
 use fen_raft::{GroupId, ReplicationGroup};
 use futures_util::FutureExt;
@@ -282,6 +283,8 @@ impl ShardRouter {
     ) -> Result<RoutedResponse, ServeError> {
         let mut disk_full_nodes = BTreeSet::new();
         let mut attempt = 0_usize;
+        let is_command =
+            matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..));
         if hint.is_none()
             && matches!(request, PeerRequest::SubmitCommand(_))
             && self.check_writable(request).is_ok()
@@ -324,6 +327,12 @@ impl ShardRouter {
                 | ServeError::Forbidden(_)
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. } => return Err(error),
+                // The leader cannot read its archive. Retries would delay the requests that were merged with this one.
+                ServeError::Unavailable(_)
+                    if is_command && error.cause() == Some(&ErrorCause::StorageFailure) =>
+                {
+                    return Err(error);
+                }
                 ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
                     Duration::ZERO
@@ -343,9 +352,7 @@ impl ShardRouter {
             let may_be_applied =
                 matches!(error, ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. })
                     || sent_at.elapsed() >= LEADER_POLL_INTERVAL;
-            if may_be_applied
-                && matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..))
-            {
+            if may_be_applied && is_command {
                 Caller::record_retry();
             }
             if !delay.is_zero() {
