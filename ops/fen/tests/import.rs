@@ -303,6 +303,37 @@ fn row_posted_under_a_retry_id_is_not_posted_again() {
 }
 
 #[test]
+fn row_posted_under_a_retry_id_is_found_in_a_copy_made_from_an_export() {
+    let row = |number: &str, amounts: &str| format!("{number};02.01.2024;A;EUR;t;{amounts};\r\n");
+    let bank = Bank::new(&row("001", "1,00;"));
+    let mapping = MAPPING_TOML.replace(r#"["history"]"#, r#"["debits_must_not_exceed_credits"]"#);
+    fs::write(bank.path("map.toml"), mapping).unwrap();
+    for _ in 0..4 {
+        assert_eq!(bank.import_with_exit_code("source", 1)["refused"], json!(1));
+    }
+    bank.write("bank.csv", &format!("{CSV_HEADER}{}", row("001", ";1,00")));
+    assert_eq!(bank.import("source", &[])["posted"], json!(1));
+
+    let mut nodes = nodes::Nodes::new();
+    nodes.add(1);
+    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    let [source, books, accounts, transfers] =
+        ["source", "books", "accounts.csv", "transfers.csv"].map(|name| bank.path(name));
+    for (what, path) in [("accounts", &accounts), ("transfers", &transfers)] {
+        nodes.run_ok(&["export", "--data", text(&source), "--what", what, "--out", text(path)]);
+    }
+    let endpoints = nodes.endpoints(&[1]);
+    for (option, copy) in [("--data", text(&books)), ("--endpoint", endpoints[0].as_str())] {
+        nodes.run_ok(&["import", option, copy, text(&accounts), text(&transfers)]);
+    }
+    for number in ["001", "1"] {
+        let (local, sharded) = bank.import_locally_and_into_cluster(&nodes, &row(number, ";1,00"), 0);
+        assert_eq!(local["present"], json!(1), "{number}");
+        assert_eq!(sharded["present"], json!(1), "{number}");
+    }
+}
+
+#[test]
 fn import_is_idempotent() {
     let bank = Bank::new(ROWS);
     let first = bank.import("books", &[]);

@@ -30,6 +30,10 @@ use std::collections::{HashMap, HashSet};
 /// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
 const LISTED_UNPOSTED_ROWS_MAX: usize = 1_000;
 
+/// Maximum number of retries of a rejected row, across all imports. A resent request reports its own rejections as
+/// `id_already_failed`, so without a limit an import whose requests are all resent would never end.
+const RETRIES_MAX: u16 = 10_000;
+
 /// The outcome counts of the rows.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct PostingCounts {
@@ -70,8 +74,8 @@ struct QueuedRow {
     key: Box<str>,
     /// Other ids that the row may have in the ledger.
     alternative_ids: Option<Box<AlternativeIds>>,
-    /// Whether this import has already sent the row under an id that was consumed.
-    is_retry: bool,
+    /// The number of consumed ids under which this import has sent the row.
+    retry_count: u16,
 }
 
 /// A transfer and the row that it comes from.
@@ -269,13 +273,13 @@ impl<'a> BatchPoster<'a> {
     /// Counts a row as rejected or, if its id was consumed by an earlier rejection, retries it under the next
     /// id, since the cause may be gone.
     fn reject_or_retry(&mut self, (transfer, pending): QueuedTransfer, status: CreateTransferStatus) {
-        if status != CreateTransferStatus::IdAlreadyFailed {
+        if status != CreateTransferStatus::IdAlreadyFailed || pending.retry_count >= RETRIES_MAX {
             self.counts.count_outcome(RowOutcome::Rejected, pending, status.name());
             return;
         }
         self.may_have_retried_rows = true;
         let id = TransferId::new(RowId::retry_id(transfer.id.get()));
-        let pending = QueuedRow { alternative_ids: None, is_retry: true, ..pending };
+        let pending = QueuedRow { alternative_ids: None, retry_count: pending.retry_count + 1, ..pending };
         self.retries.push((Transfer { id, ..transfer }, pending));
     }
 
@@ -463,7 +467,7 @@ impl QueuedRow {
             day: row.day,
             key: row.display_key(),
             alternative_ids: None,
-            is_retry: false,
+            retry_count: 0,
         }
     }
 }

@@ -143,13 +143,13 @@ fn resaved_row_is_posted_once_after_many_rejections() {
 }
 
 #[test]
-fn new_row_costs_one_lookup_if_the_ledger_reports_consumed_ids() {
-    for (reports_consumed_ids, expected) in [(true, 1), (false, 5)] {
+fn new_row_costs_five_lookups() {
+    for reports_consumed_ids in [true, false] {
         let connection = Arc::new(CountingConnection::new(reports_consumed_ids));
         let target = ImportTarget(Arc::<CountingConnection>::clone(&connection));
         assert_eq!(import_row(&target, "1,2024-01-05,A,1.00").created, 1);
         connection.lookup_count.store(0, Ordering::Relaxed);
         assert_eq!(import_row(&target, "2,2024-01-06,A,1.00").created, 1);
-        assert_eq!(connection.lookup_count.load(Ordering::Relaxed), expected);
+        assert_eq!(connection.lookup_count.load(Ordering::Relaxed), 5);
     }
 }

@@ -1,8 +1,9 @@
 //! Detects the rows that are already in the ledger, under their own id, a retry id or an alternative one, and the rows whose
 //! id belongs to a transfer with other accounts.
 //!
-//! A row gets its next retry id only after a shard has consumed the previous one. The search for a row therefore follows
-//! its ids while they are consumed, and ends at the first unused one. For a new row, that is one lookup.
+//! A row gets its next retry id only after a shard has consumed the previous one, so the search for a row follows its ids
+//! while they are consumed. It also continues past a few ids that are not: an export omits consumed ids, and a cluster does
+//! not always report them.
 
 use super::{BatchPoster, QueuedTransfer, RowOutcome};
 use crate::error::ImportError;
@@ -15,9 +16,19 @@ use std::collections::HashMap;
 /// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
 const MATCHED_TRANSFER_IDS_MAX: usize = 1 << 20;
 
-/// Number of retry ids under which a row is looked up if the ledger does not report consumed ids. Each costs one more
+/// Number of consecutive ids that a search continues past although they are not reported as consumed. Each costs one more
 /// lookup for every new row.
-const UNCONFIRMED_RETRY_IDS_MAX: usize = 4;
+const UNCONFIRMED_IDS_MAX: usize = 4;
+
+/// The position of a search among the ids of a row's attempts.
+struct AttemptSearch {
+    /// The id at which the search started.
+    id: TransferId,
+    /// The id to look up next.
+    attempt_id: TransferId,
+    /// The number of consecutive ids before `attempt_id` that did not extend the search.
+    gap: usize,
+}
 
 impl BatchPoster<'_> {
     /// Counts the rows that are already in the ledger, or whose id is there with other accounts, and returns the others.
@@ -32,21 +43,20 @@ impl BatchPoster<'_> {
             self.claimed_transfer_ids.clear();
         }
         self.claimed_transfer_ids.extend(requested.iter().map(|(transfer, _)| transfer.id));
-        let (mut first_ids, mut single_ids) = (Vec::new(), Vec::new());
+        let (mut first_ids, mut retry_ids) = (Vec::new(), Vec::new());
         for (transfer, pending) in &requested {
-            // One book reports a consumed id, which leads to the retry id. A shard that did not reject the id posts it,
-            // so the retry ids are searched before the row's first attempt.
-            if self.may_have_several_shards && !pending.is_retry {
-                first_ids.push(transfer.id);
-            } else if self.may_have_several_shards || may_exist(transfer) {
-                single_ids.push(transfer.id);
+            if self.may_have_several_shards || may_exist(transfer) {
+                let ids = if pending.retry_count == 0 { &mut first_ids } else { &mut retry_ids };
+                ids.push(transfer.id);
             }
         }
-        if first_ids.is_empty() && single_ids.is_empty() {
+        if first_ids.is_empty() && retry_ids.is_empty() {
             return Ok(requested);
         }
+        // A shard that did not reject an id posts it, and so does a copy that was made from an export.
         let mut found = self.lookup_with_retry_ids(&first_ids)?;
-        found.extend(self.lookup_transfers(&single_ids)?);
+        // The search before a row's first attempt has followed its consumed ids. Repeating that would take quadratic time.
+        found.extend(self.search_attempts(&retry_ids, |_state| false)?);
         let alternatives = |(transfer, pending): &QueuedTransfer| -> Vec<TransferId> {
             let is_unmatched = may_exist(transfer) && !found.contains_key(&transfer.id);
             let alternative_ids = pending.alternative_ids.iter().filter(|_| is_unmatched);
@@ -124,45 +134,35 @@ impl BatchPoster<'_> {
         &self,
         ids: &[TransferId],
     ) -> Result<HashMap<TransferId, Transfer>, ImportError> {
+        self.search_attempts(ids, |state| *state == TransferIdState::Consumed)
+    }
+
+    /// Looks up each id and its successive retry ids. A search ends at a transfer, or after more than
+    /// [`UNCONFIRMED_IDS_MAX`] consecutive ids that `extends_search` does not accept.
+    fn search_attempts(
+        &self,
+        ids: &[TransferId],
+        extends_search: fn(&TransferIdState) -> bool,
+    ) -> Result<HashMap<TransferId, Transfer>, ImportError> {
+        let gap_max = if self.may_have_retried_rows { UNCONFIRMED_IDS_MAX } else { 0 };
         let mut found = HashMap::new();
-        // Each entry is a given id, and the id of that row's next attempt.
-        let mut searches: Vec<(TransferId, TransferId)> = ids.iter().map(|id| (*id, *id)).collect();
-        let mut unconfirmed_ids_left = if self.may_have_retried_rows { UNCONFIRMED_RETRY_IDS_MAX } else { 0 };
+        let mut searches: Vec<AttemptSearch> =
+            ids.iter().map(|&id| AttemptSearch { id, attempt_id: id, gap: 0 }).collect();
         while !searches.is_empty() {
-            let mut next_searches = Vec::new();
-            for chunk in searches.chunks(EVENTS_MAX) {
-                let attempt_ids: Vec<TransferId> = chunk.iter().map(|(_, attempt_id)| *attempt_id).collect();
-                for (&(id, attempt_id), state) in
-                    chunk.iter().zip(self.ledger.transfer_id_states(&attempt_ids)?)
-                {
-                    let may_be_retried = match state {
-                        TransferIdState::Found(transfer) => {
-                            found.insert(id, transfer);
-                            false
-                        }
-                        TransferIdState::Consumed => true,
-                        TransferIdState::Unused => false,
-                        TransferIdState::NotFound => unconfirmed_ids_left > 0,
-                    };
-                    if may_be_retried {
-                        next_searches.push((id, TransferId::new(RowId::retry_id(attempt_id.get()))));
+            for chunk in std::mem::take(&mut searches).chunks(EVENTS_MAX) {
+                let attempt_ids: Vec<TransferId> = chunk.iter().map(|search| search.attempt_id).collect();
+                for (search, state) in chunk.iter().zip(self.ledger.transfer_id_states(&attempt_ids)?) {
+                    let gap = if extends_search(&state) { 0 } else { search.gap + 1 };
+                    if let TransferIdState::Found(transfer) = state {
+                        found.insert(search.id, transfer);
+                    } else if gap <= gap_max {
+                        let attempt_id = TransferId::new(RowId::retry_id(search.attempt_id.get()));
+                        searches.push(AttemptSearch { id: search.id, attempt_id, gap });
                     }
                 }
             }
-            searches = next_searches;
-            unconfirmed_ids_left = unconfirmed_ids_left.saturating_sub(1);
         }
         Ok(found)
-    }
-
-    /// Looks up transfers in the ledger by id.
-    fn lookup_transfers(&self, ids: &[TransferId]) -> Result<HashMap<TransferId, Transfer>, ImportError> {
-        let mut lookup_transfers = HashMap::new();
-        for ids in ids.chunks(EVENTS_MAX) {
-            let transfers = self.ledger.transfers(ids.to_vec())?.into_iter().flatten();
-            lookup_transfers.extend(transfers.map(|transfer| (transfer.id, transfer)));
-        }
-        Ok(lookup_transfers)
     }
 
     /// Returns whether two transfers are equal, ignoring the booking time and how the date is stored.
