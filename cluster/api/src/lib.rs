@@ -148,6 +148,9 @@ pub const OUTCOME_UNKNOWN_METADATA_KEY: &str = "fen-outcome-unknown";
 /// - `internal`: a transfer lookup assumes that the ids belong to transfers between two of the bank's control
 ///   accounts, and needs only the shards that store those.
 /// - `complete`: an account lookup finds one of the bank's own accounts only if every shard has its part.
+/// - `id-states`: a transfer lookup returns a record with flag bit 14 for an id that a rejection has consumed, and an
+///   empty record for an unused id. It needs behaviour version 6 and permission to read all transfers, and is otherwise
+///   an ordinary lookup.
 pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
 
 /// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a second
