@@ -331,7 +331,7 @@ impl ShardRouter {
                 ServeError::Unavailable(_)
                     if is_command && error.cause() == Some(&ErrorCause::StorageFailure) =>
                 {
-                    return Err(error);
+                    return Err(error.attribute_to_shard(group));
                 }
                 ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
