@@ -7,7 +7,7 @@ pub trait ProposalClock: Send + Sync + 'static {
     /// Returns the time in nanoseconds since the Unix epoch.
     fn now(&self) -> u64;
 
-    /// Returns whether forward jumps are intentional, as when a script sets the time. A system clock jumps
+    /// Returns whether jumps are intentional, as when a script sets the time. A system clock jumps
     /// only if it was wrong.
     fn may_jump(&self) -> bool {
         false

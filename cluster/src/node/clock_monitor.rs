@@ -48,6 +48,31 @@ fn voters_to_probe_in_round(voters: BTreeSet<NodeId>, round: usize) -> BTreeSet<
     voters.into_iter().skip(round % VOTER_ROTATION_ROUNDS).step_by(VOTER_ROTATION_ROUNDS).collect()
 }
 
+/// Returns the sample for a peer's response to a request that was sent at `local_time_ns`. Returns `None` if the peer
+/// reports no clock or the round trip was too long.
+fn clock_sample(
+    local_time_ns: u64,
+    round_trip: Duration,
+    peer_clock_ns: u64,
+    data_dir_id: u64,
+) -> Option<ClockSample> {
+    // The timeout does not bound the round trip: a node that was paused finds the responses waiting. They would all have
+    // the same error, and overrule its correct clock.
+    let round_trip_ns = to_nanoseconds(round_trip);
+    if peer_clock_ns == 0 || round_trip_ns > CLOCK_SKEW_MAX_NS.unsigned_abs() {
+        return None;
+    }
+    // The peer read its clock at some point during the round trip. Assume the midpoint.
+    let one_way_ns = round_trip_ns / 2;
+    let offset_ns = i128::from(peer_clock_ns) - i128::from(local_time_ns.saturating_add(one_way_ns));
+    Some(ClockSample {
+        peer_clock_offset_ns: i64::try_from(offset_ns).unwrap_or(i64::MAX),
+        peer_time_ns: peer_clock_ns.saturating_add(one_way_ns),
+        data_dir_id,
+        sampled_at: Instant::now(),
+    })
+}
+
 /// Compares this node's clock with its peers' before it serves any request, because it may have started with a wrong one.
 pub(crate) async fn compare_clocks_at_startup(router: &ShardRouter) {
     compare_peer_clocks(router.clocks(), router, 0).await;
@@ -78,18 +103,7 @@ async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, ro
         let response = tokio::time::timeout(PEER_CLOCK_TIMEOUT, request).await.ok().and_then(Result::ok);
         clocks.record_probe(*id, response.is_some());
         let response = response?;
-        // The peer read its clock at some point during the round trip. Assume the midpoint.
-        let one_way_ns = to_nanoseconds(sent_at.elapsed()) / 2;
-        let midpoint = local_time.saturating_add(one_way_ns);
-        let peer_clock_offset_ns =
-            i64::try_from(i128::from(response.clock) - i128::from(midpoint)).unwrap_or(i64::MAX);
-        let sample = ClockSample {
-            peer_clock_offset_ns,
-            peer_time_ns: response.clock.saturating_add(one_way_ns),
-            data_dir_id: response.folder,
-            sampled_at: Instant::now(),
-        };
-        (response.clock != 0).then_some((*id, sample))
+        Some((*id, clock_sample(local_time, sent_at.elapsed(), response.clock, response.folder)?))
     });
     let samples = join_all(request).await;
     clocks.record_samples(|node| directory.nodes.contains_key(&node), samples.into_iter().flatten());
@@ -164,6 +178,16 @@ async fn step_down_if_skewed<M: StateMachine>(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn response_that_is_read_after_a_pause_yields_no_sample() {
+        let sample = |round_trip_ms| {
+            clock_sample(5_000_000_000, Duration::from_millis(round_trip_ms), 5_001_000_000, 0)
+                .map(|sample| (sample.peer_clock_offset_ns, sample.peer_time_ns))
+        };
+        assert_eq!(sample(2), Some((0, 5_002_000_000)));
+        assert_eq!(sample(3_000), None);
+    }
 
     #[test]
     fn probes_per_round_are_bounded_and_reach_every_peer() {
