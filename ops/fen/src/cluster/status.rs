@@ -37,8 +37,8 @@ pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure>
     } else {
         format_cluster_status(&overview, &details.membership)
     })?;
-    let is_healthy = overview.is_healthy() && details.membership.under_replicated_shards.is_empty();
-    Ok(if is_healthy { Exit::Success } else { Exit::Rejected })
+    // Under-replication alone is no failure: a cluster may have been reduced on purpose, and cannot record that.
+    Ok(if overview.is_healthy() { Exit::Success } else { Exit::Rejected })
 }
 
 /// Rechecks, after a short delay, the nodes that reported a group that cannot commit, because the group may
