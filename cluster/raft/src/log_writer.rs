@@ -423,6 +423,8 @@ impl LogWorker {
     fn commit(&mut self) -> Result<(), WalError> {
         let started = Instant::now();
         self.wal.commit()?;
+        // One batch of commands commits repeatedly if it has purges or waits for disk space.
+        self.write_timer.start();
         metrics::histogram!("fen_log_write_seconds").record(started.elapsed().as_secs_f64());
         for staged in self.staged_writes.drain(..) {
             if let Some(positions) = staged.entry_positions {

@@ -63,6 +63,16 @@ async fn stopping_node_does_not_wait_for_disk_space() {
     assert!(matches!(result, Err(WalError::DiskFull { .. })), "{result:?}");
 }
 
+#[tokio::test(start_paused = true)]
+async fn commit_restarts_the_write_timer() {
+    let (mut worker, _tail) = test_worker(Arc::new(MemoryDisk::new()));
+    worker.write_timer.start();
+    tokio::time::advance(Duration::from_secs(10)).await;
+    assert_eq!(worker.write_timer.elapsed(), Duration::from_secs(10));
+    worker.commit().unwrap();
+    assert_eq!(worker.write_timer.elapsed(), Duration::ZERO);
+}
+
 /// Entries and a purge are queued together, and the entries fill several segments before any of them has
 /// a position.
 #[tokio::test]
