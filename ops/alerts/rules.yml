@@ -70,7 +70,7 @@ groups:
           summary: "group {{ $labels.group }} held {{ $value }} elections in ten minutes"
           runbook: ops/runbooks/FenFrequentElections.md
       - alert: FenLogWritesSlow
-        expr: histogram_quantile(0.99, rate(fen_log_write_seconds_bucket[5m])) > 0.05 or ignoring (node) fen_log_write_pending_seconds > 1
+        expr: histogram_quantile(0.99, rate(fen_log_write_seconds_bucket[5m])) > 0.05 or max without (node) (fen_log_write_pending_seconds) > 1
         for: 5m
         labels: { severity: ticket }
         annotations:

@@ -241,3 +241,35 @@ tests:
             exp_annotations:
               summary: "standby north is 160 s behind; losing the primary site would lose that much data"
               runbook: ops/runbooks/FenStandbyBehind.md
+
+  - name: one disk hangs, one is slow and then hangs, and one has a single slow write
+    interval: 1m
+    input_series:
+      - series: fen_log_write_pending_seconds{instance="hung",node="1"}
+        values: 0 30+60x14
+      - series: fen_log_write_pending_seconds{instance="slow",node="2"}
+        values: 0x6 30+60x8
+      - series: fen_log_write_seconds_bucket{instance="slow",le="0.1"}
+        values: 0x15
+      - series: fen_log_write_seconds_bucket{instance="slow",le="+Inf"}
+        values: 0+100x6 600x8
+      - series: fen_log_write_pending_seconds{instance="healthy",node="3"}
+        values: 0 2 0x13
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: FenLogWritesSlow
+      - eval_time: 6m30s
+        alertname: FenLogWritesSlow
+        exp_alerts: &slow_disks
+          - exp_labels: { severity: ticket, instance: hung }
+            exp_annotations:
+              summary: "hung: p99 log write latency is above 50 ms, or a write hangs"
+              runbook: ops/runbooks/FenLogWritesSlow.md
+          - exp_labels: { severity: ticket, instance: slow }
+            exp_annotations:
+              summary: "slow: p99 log write latency is above 50 ms, or a write hangs"
+              runbook: ops/runbooks/FenLogWritesSlow.md
+      # The histogram no longer has recent writes.
+      - eval_time: 13m
+        alertname: FenLogWritesSlow
+        exp_alerts: *slow_disks
