@@ -3,16 +3,20 @@
 //!
 //! In a second scenario, all disks stall for longer than the election timeout. No election must follow, because no
 //! other leader would be faster. In a third, only the leader's disk hangs. It must transfer its leadership, and its node
-//! must keep forwarding payments.
+//! must keep forwarding payments and report the disk until it recovers.
 
 use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
 use crate::rng::Rng;
 use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
+use fen_api::findings::FINDINGS_METADATA_KEY;
+use fen_api::wire;
+use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::Node;
 use fen_raft::GroupId;
 use std::process::ExitCode;
 use std::time::Duration;
 use tokio::time::Instant;
+use tonic::Request;
 
 const NODE_COUNT: u64 = 6;
 const SHARD_COUNT: u32 = 6;
@@ -120,6 +124,22 @@ async fn pay_on_slow_disks(seed: u64) -> Result<(), String> {
     if new_terms > 0 { Err("slow disks caused an election".to_owned()) } else { Ok(()) }
 }
 
+/// Checks that the nodes' health replies list exactly these findings, in their metadata encoding.
+async fn check_findings(cluster: &PaymentCluster, expected: &[String]) -> Result<(), String> {
+    let mut findings = Vec::new();
+    for (node, _) in cluster.sim_cluster.hosts.iter().filter_map(|host| host.running_node.as_ref()) {
+        let response = Cluster::health(node.gateway(), Request::new(wire::HealthRequest {})).await;
+        let response = response.map_err(|status| status.to_string())?;
+        let items = response.metadata().get(FINDINGS_METADATA_KEY);
+        findings.extend(items.and_then(|items| items.to_str().ok()).map(str::to_owned));
+    }
+    if findings == expected {
+        Ok(())
+    } else {
+        Err(format!("the findings are {findings:?}, not {expected:?}"))
+    }
+}
+
 async fn pay_through_node_with_hung_disk(seed: u64) -> Result<(), String> {
     let cluster = PaymentCluster::start(seed, (3, 1), DISABLED_BALANCER_CONFIG).await?;
     tokio::time::sleep(MEASUREMENT_TIME).await;
@@ -148,7 +168,9 @@ async fn pay_through_node_with_hung_disk(seed: u64) -> Result<(), String> {
     if leader_ids.len() != 1 || leader_ids.contains(&hung.node_id) {
         return Err("the node with the hung disk has not transferred its leadership".to_owned());
     }
-    Ok(())
+    check_findings(&cluster, &[format!("disk_stalled;node={}", hung.node_id)]).await?;
+    tokio::time::sleep_until(started + DISK_HANG + MEASUREMENT_TIME).await;
+    check_findings(&cluster, &[]).await
 }
 
 /// Runs the scenarios and reports whether they passed.
