@@ -122,6 +122,8 @@ pub(crate) struct KnownPeers {
     observed_start_ids: BTreeMap<u64, (u64, Instant)>,
     /// The last connection error for each peer, and the reason if it was a rejection of this node.
     last_connection_errors: BTreeMap<u64, (Option<String>, String)>,
+    /// The peers whose last completed handshake ended in a rejection by either side, including one of a certificate.
+    failed_handshakes: BTreeSet<u64>,
     /// Callers that failed the identity check, with the reason and the time of their last attempt.
     rejected_peers: BTreeMap<u64, (PeerRejection, String, Instant)>,
     /// Peers running on an outdated copy of their disk, with the evidence. An entry stays until the peer
@@ -159,6 +161,9 @@ impl KnownPeers {
         match error {
             Some(error) => {
                 let is_rejection = matches!(error, NetError::Rejected(_));
+                if is_rejection || matches!(error, NetError::SecurityCheckFailed(_)) {
+                    self.failed_handshakes.insert(peer.0);
+                }
                 if !is_rejection {
                     // A peer that is unresponsive at its address may have restarted.
                     self.forget_start_id(peer);
@@ -168,8 +173,13 @@ impl KnownPeers {
             }
             None => {
                 self.last_connection_errors.remove(&peer.0);
+                self.failed_handshakes.remove(&peer.0);
             }
         }
+    }
+
+    pub(crate) fn has_failed_handshake(&self, peer: NodeId) -> bool {
+        self.failed_handshakes.contains(&peer.0)
     }
 
     pub(crate) fn last_error(&self, peer: NodeId) -> Option<String> {
@@ -271,6 +281,21 @@ mod tests {
         known.record_start_id(NodeId(2), Incarnation { data_dir_id: 22, start_id: 6 });
         known.forget_start_id(NodeId(2));
         assert_eq!(rejected(&known, 2, 22, 7), None, "the node was restarted again immediately");
+    }
+
+    #[test]
+    fn failed_handshake_is_remembered_until_one_succeeds() {
+        let (mut known, peer) = (KnownPeers::default(), NodeId(2));
+        let timeout = NetError::Timeout { milliseconds: 1 };
+        known.record_connection_result(peer, Some(&timeout));
+        assert!(!known.has_failed_handshake(peer));
+        for error in [NetError::SecurityCheckFailed("revoked".into()), NetError::Rejected("removed".into())] {
+            known.record_connection_result(peer, Some(&error));
+            known.record_connection_result(peer, Some(&timeout));
+            assert!(known.has_failed_handshake(peer));
+            known.record_connection_result(peer, None);
+            assert!(!known.has_failed_handshake(peer));
+        }
     }
 
     #[test]

@@ -248,6 +248,12 @@ impl HandshakeContext {
         self.lock_peers().last_error(peer)
     }
 
+    /// Returns whether the last completed handshake with a peer ended in a rejection by either side, including one of a
+    /// certificate. A later network error does not change the result.
+    pub fn has_failed_handshake(&self, peer: NodeId) -> bool {
+        self.lock_peers().has_failed_handshake(peer)
+    }
+
     /// Returns the callers that recently failed the node identity check, and the members of the cluster that were
     /// restored differently, each with the cause and its message.
     pub fn rejected_callers(&self) -> Vec<(u64, PeerRejection, String)> {

@@ -93,6 +93,7 @@ async fn connect(address: SocketAddr) -> io::Result<TcpStream> {
 
 /// A connection is closed once the peer's host has acknowledged nothing for this long. TCP would otherwise keep it for about 15
 /// minutes and double the retransmission interval up to two minutes, so it would resume long after a broken link is repaired.
+/// The limit also applies while the peer's receive buffer stays full, as it does if its process is frozen or its disk hangs.
 #[cfg(target_os = "linux")]
 const UNACKNOWLEDGED_TIMEOUT: Duration = Duration::from_secs(10);
 /// The idle time after which keepalive probes start. They close the accepting end of a connection that the peer abandoned during a
@@ -170,7 +171,7 @@ mod tests {
 
     #[cfg(target_os = "linux")]
     #[tokio::test]
-    async fn connection_to_a_silent_host_times_out() {
+    async fn connections_have_keepalives_and_a_user_timeout() {
         let acceptor = TcpTransport.listen("127.0.0.1:0".parse().unwrap()).await.unwrap();
         let stream = connect(acceptor.address()).await.unwrap();
         let socket = SockRef::from(&stream);

@@ -9,11 +9,13 @@
 //!       node 3
 //! ```
 //!
-//! **Invariants.** A relay is used only after the peer has responded to a probe through it and then missed a direct one. A peer
-//! that is down or slow therefore gets no relayed requests, and neither does a relay of an earlier release, which rejects the
-//! probe. A relay uses only its direct link, so requests cannot loop. A relay never bypasses an identity check that has failed.
+//! **Invariants.** A relay is chosen only if the peer responds to a probe through it and misses a direct one that is sent at the
+//! same time. A peer that is down or slow therefore gets no relayed requests, and neither does a relay of an earlier release,
+//! which rejects the probe. A relay uses only its direct link, so requests cannot loop. A node uses no relay to a peer after
+//! either has rejected the other's identity or certificate.
 //!
-//! **Limits.** Raft messages and clock probes are not relayed: a follower that is cut off from its leader falls behind.
+//! **Limits.** Raft messages and clock probes are not relayed: a follower that is cut off from its leader falls behind. A
+//! request that was sent on the broken link can arrive after its relayed retry, until TCP closes that connection.
 
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
@@ -26,7 +28,7 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
 /// The first byte of a request for a relay. No [`PeerRequest`] has this tag.
 const RELAY_TAG: u8 = 200;
@@ -34,6 +36,8 @@ const RELAY_TAG: u8 = 200;
 const RELAY_HEADER_BYTES: usize = 1 + 8 + 4;
 /// The pause between two rounds of probes.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
+/// The longest pause between two searches for a relay to one peer. Every node searches for as long as that peer is down.
+const SEARCH_BACKOFF_MAX: Duration = Duration::from_secs(8);
 /// The number of nodes that are tried as relays to one peer in each round.
 const CANDIDATES_PER_ROUND: usize = 3;
 /// The timeout of a probe through a candidate. It is shorter than that of a direct probe, so that a slow peer fails it first.
@@ -71,6 +75,24 @@ impl RelayedRequest {
         let target = NodeId(request.get_u64_le());
         let timeout = Duration::from_millis(u64::from(request.get_u32_le()));
         Some(Self { target, timeout, request })
+    }
+}
+
+/// The consecutive searches that have found no relay to a peer.
+#[derive(Clone, Copy, Default)]
+struct FailedSearches {
+    count: u32,
+    last_at: Option<Instant>,
+}
+
+impl FailedSearches {
+    fn record(&mut self) {
+        *self = Self { count: self.count.saturating_add(1), last_at: Some(Instant::now()) };
+    }
+
+    fn is_retry_due(self) -> bool {
+        let backoff = ROUND_INTERVAL.saturating_mul(self.count).min(SEARCH_BACKOFF_MAX);
+        self.last_at.is_none_or(|at| at.elapsed() >= backoff)
     }
 }
 
@@ -156,20 +178,32 @@ impl ShardRouter {
 
     /// Looks for relays to the peers that miss their clock probes, until the node stops.
     pub(crate) async fn maintain_relays(self) {
-        // Nodes start at different positions of the rotation, so that they do not all choose the same relay.
-        let mut round = usize::try_from(self.node.0).unwrap_or(0);
+        let mut failures_by_peer: BTreeMap<NodeId, FailedSearches> = BTreeMap::new();
         loop {
             sleep(ROUND_INTERVAL).await;
-            round = round.wrapping_add(1);
-            let (unresponsive, responsive) = self.unresponsive_and_responsive_peers();
-            let candidates = candidates_in_round(&responsive, round);
+            let (mut unresponsive, responsive) = self.unresponsive_and_responsive_peers();
+            failures_by_peer.retain(|peer, _| unresponsive.contains(peer));
+            unresponsive
+                .retain(|peer| failures_by_peer.get(peer).is_none_or(|failures| failures.is_retry_due()));
             let mut searches = Vec::new();
             for peer in &unresponsive {
-                searches.push(self.choose_relay(*peer, &candidates));
+                // Each pair starts at its own position of the rotation, so that they do not all choose the same relay.
+                let failures = failures_by_peer.get(peer).map_or(0, |failures| failures.count);
+                let round = self.node.0.wrapping_add(peer.0).wrapping_add(u64::from(failures));
+                let candidates = candidates_in_round(&responsive, usize::try_from(round).unwrap_or(0));
+                searches.push(self.choose_relay(*peer, candidates));
             }
-            let relays = join_all(searches).await;
-            let routes = unresponsive.iter().zip(relays).filter_map(|(peer, relay)| Some((*peer, relay?)));
-            self.replace_relays(routes.collect());
+            let results = join_all(searches).await;
+            let mut relays = BTreeMap::new();
+            for (peer, relay) in unresponsive.into_iter().zip(results) {
+                if let Some(relay) = relay {
+                    failures_by_peer.remove(&peer);
+                    relays.insert(peer, relay);
+                } else {
+                    failures_by_peer.entry(peer).or_default().record();
+                }
+            }
+            self.replace_relays(relays);
         }
     }
 
@@ -177,32 +211,45 @@ impl ShardRouter {
     /// by it are in neither list.
     fn unresponsive_and_responsive_peers(&self) -> (Vec<NodeId>, Vec<NodeId>) {
         let mut excluded = vec![self.node.0];
-        excluded.extend(self.rejections_by_peers().into_iter().map(|(node, _)| node));
         excluded.extend(self.rejected_peers().into_iter().map(|(node, _, _)| node));
-        let directory = self.directory();
-        let peers = directory.nodes.keys().copied().filter(|node| !excluded.contains(node));
-        peers.map(NodeId).partition(|peer| self.clocks().has_missed_probe(peer.0))
+        let (directory, handshakes) = (self.directory(), self.peer_connections.handshake_context());
+        let peers = directory.nodes.keys().copied().map(NodeId);
+        let peers =
+            peers.filter(|peer| !excluded.contains(&peer.0) && !handshakes.has_failed_handshake(*peer));
+        peers.partition(|peer| self.clocks().has_missed_probe(peer.0))
     }
 
     /// Returns the current relay to a peer, or else one of the candidates, if only that route works.
-    async fn choose_relay(&self, peer: NodeId, candidates: &[NodeId]) -> Option<NodeId> {
-        let mut relay = self.relay_to(peer);
-        if let Some(current) = relay
-            && !self.probe_route(peer, Some(current), PEER_TIMEOUT).await
-        {
-            relay = None;
-        }
-        if relay.is_none() {
-            let mut probes = Vec::new();
-            for candidate in candidates {
-                probes.push(self.probe_route(peer, Some(*candidate), CANDIDATE_TIMEOUT));
+    async fn choose_relay(&self, peer: NodeId, candidates: Vec<NodeId>) -> Option<NodeId> {
+        if let Some(current) = self.relay_to(peer) {
+            let (responds_relayed, responds_directly) =
+                self.probe_both_routes(peer, current, PEER_TIMEOUT).await;
+            if responds_directly {
+                return None;
             }
-            let results = join_all(probes).await;
-            let index = results.iter().position(|has_responded| *has_responded)?;
-            relay = Some(candidates[index]);
-            sleep(RECONNECT_DELAY).await;
+            if responds_relayed {
+                return Some(current);
+            }
         }
-        if self.probe_route(peer, None, PEER_TIMEOUT).await { None } else { relay }
+        let mut probes = Vec::new();
+        for candidate in &candidates {
+            probes.push(self.probe_route(peer, Some(*candidate), CANDIDATE_TIMEOUT));
+        }
+        let results = join_all(probes).await;
+        let relay = candidates[results.iter().position(|has_responded| *has_responded)?];
+        sleep(RECONNECT_DELAY).await;
+        let (responds_relayed, responds_directly) =
+            self.probe_both_routes(peer, relay, CANDIDATE_TIMEOUT).await;
+        (responds_relayed && !responds_directly).then_some(relay)
+    }
+
+    /// Returns whether a peer responds through a relay, and whether it responds directly. The probes are concurrent, so that
+    /// a stall of the peer fails both.
+    async fn probe_both_routes(&self, peer: NodeId, relay: NodeId, relay_timeout: Duration) -> (bool, bool) {
+        tokio::join!(
+            self.probe_route(peer, Some(relay), relay_timeout),
+            self.probe_route(peer, None, PEER_TIMEOUT)
+        )
     }
 
     /// Returns whether a peer responds through a relay, or directly if there is none.
@@ -212,11 +259,15 @@ impl ShardRouter {
             Some(relay) => (relay, RelayedRequest { target, timeout, request }.encode()),
             None => (target, request),
         };
-        match self.send_directly(first_hop, GroupId::DIRECTORY, message, timeout).await {
-            Ok(response) => peer_request::decode_response(response).is_ok(),
-            // The link to an overloaded peer works, and a relay would only add to the load.
-            Err(error) => relay.is_none() && error.is_overloaded(),
-        }
+        let is_overloaded = match self.send_directly(first_hop, GroupId::DIRECTORY, message, timeout).await {
+            Ok(response) => match peer_request::decode_response(response) {
+                Ok(_) => return true,
+                Err(error) => matches!(error, ServeError::Busy),
+            },
+            Err(error) => error.is_overloaded(),
+        };
+        // An overloaded route works, and leaving it would resend every request in flight. It is not chosen as a new relay.
+        is_overloaded && (relay.is_none() || relay == self.relay_to(target))
     }
 
     fn replace_relays(&self, relays: BTreeMap<NodeId, NodeId>) {
@@ -256,6 +307,23 @@ mod tests {
             PeerRequest::decode(message),
             Err(peer_request::PeerRequestError::UnknownQueryNumber(RELAY_TAG))
         );
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn searches_for_a_peer_that_stays_down_back_off() {
+        let mut failures = FailedSearches::default();
+        let mut searches_by_minute = [0; 4];
+        for searches in &mut searches_by_minute {
+            for _round in 0..240 {
+                if failures.is_retry_due() {
+                    failures.record();
+                    *searches += 1;
+                }
+                tokio::time::advance(ROUND_INTERVAL).await;
+            }
+        }
+        assert!(searches_by_minute[0] >= 20, "{searches_by_minute:?}");
+        assert!((7..=8).contains(&searches_by_minute[3]), "{searches_by_minute:?}");
     }
 
     #[test]
