@@ -145,7 +145,7 @@ impl BalancerTimers {
         self.down_since.get(&node).is_some_and(|since| since.elapsed() + UNRESPONSIVE_AFTER >= period)
     }
 
-    /// Returns whether a node's replicas are to be replaced. A node that responds through a relay is running, and the fault
+    /// Returns whether all of a node's replicas are to be replaced. A node that responds through a relay is running, and the fault
     /// may as well be at this end of the link.
     fn is_lost(&self, node: u64) -> bool {
         let seconds = self.config.node_lost_after_seconds;
@@ -200,7 +200,11 @@ impl ReconcilerRound<'_> {
             self.revert_move(failed, placement.target_after_failure(&failed)).await;
         } else if state.is_automatic || state.is_run_requested {
             let is_free = waiting.is_none();
-            match self.next_repair(&placement).or_else(|| is_free.then(|| placement.next_move())?) {
+            let mut repair = self.next_repair(&placement);
+            if repair.is_none() {
+                repair = self.next_repair_on_relayed_node(&placement).await;
+            }
+            match repair.or_else(|| is_free.then(|| placement.next_move())?) {
                 Some(planned) => self.start_move(planned).await,
                 None if is_free && state.is_run_requested => self.try_change_directory(&finish).await,
                 None => {}
@@ -266,6 +270,29 @@ impl ReconcilerRound<'_> {
             }
         }
         preferred.next_repair(is_selected).or_else(|| placement.next_repair(is_selected))
+    }
+
+    /// Returns the replacement of a replica on a node that has responded only through a relay for `lost_seconds`. A voter that
+    /// keeps up with its leader stays. Any other replica would stay behind, or wait for its promotion, until the link is repaired.
+    async fn next_repair_on_relayed_node(&self, placement: &ClusterPlacement) -> Option<PlannedMove> {
+        let timers = &*self.balancer_timers;
+        for node in timers.last_relayed_at.keys() {
+            if !timers.is_down_for(*node, timers.config.node_lost_after_seconds) {
+                continue;
+            }
+            let mut assumed = placement.clone();
+            assumed.nodes.entry(*node).and_modify(|placed| placed.availability = NodeState::Lost);
+            while let Some(planned) = self.next_repair(&assumed) {
+                let PlannedMove { group, source_node, .. } = planned;
+                let is_voter =
+                    self.voters_by_group.get(&group).is_some_and(|voters| voters.contains(&source_node));
+                if !is_voter || !self.router.is_caught_up(NodeId(source_node), GroupId(group)).await {
+                    return Some(planned);
+                }
+                assumed.shards.retain(|shard| shard.group != group);
+            }
+        }
+        None
     }
 
     /// Returns one of the balancer's own moves whose target responds, but has not run the replica for

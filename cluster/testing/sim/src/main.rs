@@ -12,7 +12,7 @@
 //! fen-sim --growth             three nodes join three under load; prints the longest pause
 //! fen-sim --stall              a leader or all disks stall; fails if a command is sent twice or an election follows
 //! fen-sim --outage             a shard has no quorum; fails if retries flood it or healthy shards are delayed
-//! fen-sim --partition          one link is cut; fails if payments stop or a running node is replaced
+//! fen-sim --partition          one link is cut; fails if payments stop or a working replica is replaced
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
@@ -67,7 +67,7 @@ struct SimOptions {
     /// A shard has no quorum; fails if retries flood it or healthy shards are delayed.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall"])]
     outage: bool,
-    /// One link is cut; fails if payments stop or a running node is replaced.
+    /// One link is cut; fails if payments stop or a working replica is replaced.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage"])]
     partition: bool,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.

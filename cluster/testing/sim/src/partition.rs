@@ -1,6 +1,6 @@
 //! The link between two nodes is cut, while every group keeps its leader and its quorum. Payments through either node must
 //! complete, including those between the shards that they lead. Health checks must report the link until it is repaired. The
-//! balancer must not replace a node that only the directory's leader cannot reach.
+//! balancer must replace only those replicas of a running node that are cut off from their leader.
 
 use crate::payments::{PaymentCluster, pay, run_scenario};
 use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
@@ -85,21 +85,35 @@ async fn cut_link_between_leaders(seed: u64, shares_nodes: bool) -> Result<(), S
     Ok(())
 }
 
-/// Cuts the link between the directory's leader and a replica, in a cluster with a spare node.
+/// Cuts the link between the directory's leader and one of its followers, in a cluster where each shard has a spare node.
 async fn cut_link_to_directory_leader(seed: u64) -> Result<(), String> {
     let balancer =
         BalancerConfig { node_lost_after_seconds: NODE_LOST_AFTER_SECONDS, ..DISABLED_BALANCER_CONFIG };
-    let cluster = PaymentCluster::start(seed, (4, 1), balancer).await?;
+    let cluster = PaymentCluster::start(seed, (4, 4), balancer).await?;
     sleep(SETTLING_TIME).await;
     let leader = leader_of(&cluster, GroupId::DIRECTORY)?;
-    let (router, _) = node_of(&cluster, leader)?;
-    let voters = || router.directory().shards[0].desired_voters.clone();
-    let voters_before = voters();
-    let cut_off = *voters_before.iter().find(|node| **node != leader).ok_or("the shard has one replica")?;
+    let (router, gateway) = node_of(&cluster, leader)?;
+    let before = router.directory();
+    let is_led_locally = |group: u32| leader_of(&cluster, GroupId(group)).is_ok_and(|node| node == leader);
+    let local_shards: Vec<u32> =
+        before.shards.iter().map(|shard| shard.group).filter(|group| is_led_locally(*group)).collect();
+    let shard =
+        before.shards.iter().find(|shard| local_shards.contains(&shard.group)).unwrap_or(&before.shards[0]);
+    let cut_off =
+        *shard.desired_voters.iter().find(|node| **node != leader).ok_or("the shard has one replica")?;
     cluster.sim_cluster.network.block_routes(&[(leader, cut_off), (cut_off, leader)]);
-    sleep(Duration::from_secs(3 * NODE_LOST_AFTER_SECONDS)).await;
-    if voters() != voters_before {
-        return Err("the balancer replaced a node that its other peers reach".to_owned());
+    for (id, accounts) in (1..).zip(&cluster.accounts_by_shard) {
+        pay_promptly(&gateway, id, [accounts[0], accounts[1]]).await?;
+    }
+    sleep(Duration::from_secs(4 * NODE_LOST_AFTER_SECONDS)).await;
+    for (old, new) in before.shards.iter().zip(&router.directory().shards) {
+        let must_keep = old.desired_voters.contains(&cut_off) && !local_shards.contains(&old.group);
+        if new.desired_voters.contains(&cut_off) != must_keep {
+            return Err(format!(
+                "shard {}: voters {:?} after node {cut_off} was cut off from node {leader}",
+                new.group, new.desired_voters
+            ));
+        }
     }
     let (_, gateway) = node_of(&cluster, cut_off)?;
     if reports_problem(&gateway, GroupId::DIRECTORY).await? {
