@@ -84,6 +84,13 @@ impl RecentShardOutages {
             SHARD_RESPONSE_GRACE
         }
     }
+
+    /// Returns how long to wait for a shard before checking its quorum. The wait stays short from an outage until the
+    /// shard's next response, because a shard that has recovered passes the check.
+    fn quorum_check_delay(&self, group: GroupId) -> Duration {
+        let was_down = self.lock_outages().contains_key(&(group, ShardOutageKind::Down));
+        if was_down { SLOW_SHARD_RESPONSE_GRACE } else { self.grace_period(group) }
+    }
 }
 
 /// Returns all parts of a result, or an error that names every unavailable shard.
@@ -154,7 +161,7 @@ impl ShardRouter {
         (group, read): PendingShardRead<'_>,
     ) -> Option<Result<Bytes, ServeError>> {
         let is_down = async {
-            tokio::time::sleep(self.recent_shard_outages.grace_period(group)).await;
+            tokio::time::sleep(self.recent_shard_outages.quorum_check_delay(group)).await;
             while !self.recent_shard_outages.has_recent_outage(group, ShardOutageKind::Down)
                 && self.has_quorum(group).await
             {
@@ -208,5 +215,23 @@ impl ShardRouter {
                 .request_from_leader(group, &PeerRequest::ReadIndex, Instant::now() + PROBE_TIMEOUT)
                 .await
                 .is_ok()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn quorum_is_checked_early_until_a_lost_shard_responds() {
+        let (outages, group) = (RecentShardOutages::default(), GroupId(1));
+        outages.record_outage(group, ShardOutageKind::Down);
+        tokio::time::advance(SLOW_SHARD_RECORD_TTL * 2).await;
+        assert_eq!(outages.quorum_check_delay(group), SLOW_SHARD_RESPONSE_GRACE);
+        // The expired mark no longer omits the shard without a check.
+        assert!(!outages.has_recent_outage(group, ShardOutageKind::Down));
+        assert_eq!(outages.grace_period(group), SHARD_RESPONSE_GRACE);
+        outages.record_response(group);
+        assert_eq!(outages.quorum_check_delay(group), SHARD_RESPONSE_GRACE);
     }
 }
