@@ -7,6 +7,8 @@ import itertools
 import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import AsyncExitStack
+from functools import partial
 
 from drivers import TIMEOUT_SECONDS, Driver
 from nodes import Cluster, SecureNode
@@ -194,3 +196,25 @@ async def unreachable_leader(driver: Driver) -> None:
             outcome = await driver.first_call("transfers", [Event(1)])
             assert not any(chunk.startswith(b"POST") for chunk in requests_to_leader), "a call waited for the unreachable leader"
             assert outcome.values == ["created"]
+
+
+async def adjacent_frozen_nodes(driver: Driver) -> None:
+    """After a failover to a frozen node, new calls go to a node that responds, and the waiting call skips a second frozen one."""
+    received: dict[str, list[int]] = {name: [] for name in ("failing", "frozen", "also frozen", "healthy")}
+
+    async def serve(name: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        while True:
+            _, records = await read_request(reader)
+            received[name] += records[:1]
+            # The first transfer makes the client leave the first node.
+            if name == ("healthy" if received["failing"] else "failing"):
+                respond(writer, bytes(len(records) // 8) or b'{"accounts": {}, "transfers": {"0": "created"}}')
+            elif "frozen" not in name:
+                return
+
+    async with AsyncExitStack() as stack:
+        await driver.connect([await stack.enter_async_context(listen(partial(serve, name))) for name in received])
+        waiting = asyncio.create_task(driver.call("transfers", [Event(1)]))
+        await until(lambda: received["frozen"], lambda: asyncio.sleep(0.02), "the call did not fail over")
+        assert (await driver.call("transfers", [Event(2)])).values == (await waiting).values == ["created"]
+    assert (received["frozen"], received["also frozen"]) == ([1], []), received

@@ -183,6 +183,7 @@ class Suite:
         await self.check("error causes", lambda s: typed_checks.error_causes(s.driver), ["rust"])
         await self.check("closed TLS handshake", lambda s: checks.closed_handshake(node, s.driver))
         await self.check("unreachable leader", lambda s: checks.unreachable_leader(s.driver), ["rust"])
+        await self.check("adjacent frozen nodes", lambda s: checks.adjacent_frozen_nodes(s.driver), ["rust"])
         await self.with_cuts_and_cancellation()
         await self.with_a_killed_leader()
         await self.with_a_lost_shard()

@@ -56,10 +56,16 @@ func (p *nodePicker) failed(err error, isCutShort bool) {
 		p.outage, p.delayMin = message, p.outageBackoff
 		p.outageBackoff = minimum(p.outageBackoff*2, outageBackoffMax)
 	}
-	if isUnreachable := !hasResponse && !isCutShort; p.outage == "" || isUnreachable {
+	isUnreachable := !hasResponse && !isCutShort
+	if p.outage == "" || isUnreachable {
 		p.transport.failOver(p.address)
 	}
-	p.address = p.transport.next(p.address)
+	if p.outage == "" && isUnreachable {
+		// A probe may have found a node beyond the next one.
+		p.address = p.transport.preferredAddress()
+	} else {
+		p.address = p.transport.next(p.address)
+	}
 }
 
 // succeeded prefers a node that reaches the shard which an earlier one did not.

@@ -33,7 +33,7 @@ const (
 	connectTimeout   = 2 * time.Second
 	// A node that has not responded for this long is probed, to tell a busy node from a hung one.
 	probeTimeout = 2 * time.Second
-	// Until a node has responded, the delay between the probes of successive nodes.
+	// The delay between the probes of successive nodes, in the search for one that responds.
 	probeStagger = 100 * time.Millisecond
 	// The interval between two probes of a node that Fen-Leader names.
 	hintInterval = 5 * time.Second
@@ -93,12 +93,15 @@ type transport struct {
 	acceptsMerged      map[string]string
 	nextProbe          map[string]time.Time
 	mergingPausedUntil time.Time
+	// The time of each node's last response. A preferred node without an entry is probed before a call is sent to it.
+	respondedAt map[string]time.Time
 }
 
 func newTransport(addresses string, options Options) (*transport, error) {
 	t := &transport{
 		scheme: "http://", token: options.Token, timeout: options.Timeout, clock: time.Now, backOff: sleep,
 		lastError: "no request was sent", acceptsMerged: map[string]string{}, nextProbe: map[string]time.Time{},
+		respondedAt: map[string]time.Time{},
 	}
 	for _, address := range strings.Split(addresses, ",") {
 		if address = strings.TrimSpace(address); address != "" {
@@ -173,7 +176,7 @@ func tlsConfig(directory string) (*tls.Config, error) {
 
 // send returns the response body, retrying until the timeout.
 func (t *transport) send(ctx context.Context, req request, state *call) ([]byte, error) {
-	t.preferFirstToRespond(ctx)
+	t.verifyPreferred(ctx)
 	picker, backoff := t.newPicker(), backoffFirst
 	defer picker.end()
 	for attempts := 0; ctx.Err() == nil; attempts++ {
@@ -226,29 +229,37 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 
 // makeContact waits for a first response from any node, so that firstContactTimeout does not end a slow first operation.
 func (t *transport) makeContact(ctx context.Context, state *call) (err error) {
-	if !t.hasAnyNodeResponded() {
+	t.lock.Lock()
+	hasResponded := t.hasResponded
+	t.lock.Unlock()
+	if !hasResponded {
 		_, err = t.send(ctx, statusesRequest, state)
 	}
 	return err
 }
 
-func (t *transport) hasAnyNodeResponded() bool {
+// verifyPreferred keeps calls away from a frozen node when the client is new or has just failed over.
+func (t *transport) verifyPreferred(ctx context.Context) {
 	t.lock.Lock()
-	defer t.lock.Unlock()
-	return t.hasResponded
-}
-
-// preferFirstToRespond chooses a new client's node. It probes the nodes in order without waiting for each, because a frozen node accepts
-// connections and never responds.
-func (t *transport) preferFirstToRespond(ctx context.Context) {
-	if len(t.addresses) < 2 || t.hasAnyNodeResponded() {
+	preferred := t.preferred
+	_, isVerified := t.respondedAt[preferred]
+	t.lock.Unlock()
+	if isVerified || len(t.addresses) < 2 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.timeout/2)
 	defer cancel()
+	t.preferFirstToRespond(ctx, preferred, append([]string{preferred}, t.nodesAfter(preferred)...))
+}
+
+// preferFirstToRespond reports whether a candidate responds, and prefers it unless the client has already left the replaced node. It
+// probes the candidates in order without waiting for each, because a frozen node accepts connections and never responds.
+func (t *transport) preferFirstToRespond(ctx context.Context, replaced string, candidates []string) bool {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	// A failed probe sends an empty address.
-	results := make(chan string, len(t.addresses))
-	for untried, pending := t.addresses, len(t.addresses); pending > 0 && ctx.Err() == nil; {
+	results := make(chan string, len(candidates))
+	for untried, pending := candidates, len(candidates); pending > 0 && ctx.Err() == nil; {
 		var stagger <-chan time.Time
 		if len(untried) > 0 {
 			go func(address string) {
@@ -262,13 +273,14 @@ func (t *transport) preferFirstToRespond(ctx context.Context) {
 		select {
 		case address := <-results:
 			if address != "" {
-				t.prefer(address)
-				return
+				t.replacePreferred(replaced, address)
+				return true
 			}
 			pending--
 		case <-stagger:
 		}
 	}
+	return false
 }
 
 // pauseMerging makes calls be sent separately for at least this long.
@@ -351,7 +363,7 @@ func (t *transport) followHint(leader string) {
 // cancelIfHung ends an attempt if its node is silent while another one responds. If all nodes are slow, a retry would only add load.
 func (t *transport) cancelIfHung(attempt context.Context, address string, cancel func()) {
 	for len(t.addresses) > 1 && attempt.Err() == nil {
-		if !t.responds(attempt, address) && t.responds(attempt, t.next(address)) {
+		if !t.responds(attempt, address) && t.preferFirstToRespond(attempt, address, t.nodesAfter(address)) {
 			cancel()
 			return
 		}
@@ -443,6 +455,14 @@ func (t *transport) prefer(address string) {
 	t.preferred = address
 }
 
+func (t *transport) replacePreferred(replaced, address string) {
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	if t.preferred == replaced {
+		t.preferred = address
+	}
+}
+
 func (t *transport) setLastError(message string) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
@@ -456,7 +476,20 @@ func (t *transport) failOver(address string) {
 	delete(t.acceptsMerged, address)
 	if t.preferred == address {
 		t.preferred = t.next(address)
+		if time.Since(t.respondedAt[t.preferred]) > probeTimeout {
+			delete(t.respondedAt, t.preferred)
+		}
 	}
+}
+
+// nodesAfter returns the other listed nodes, starting with the next one.
+func (t *transport) nodesAfter(address string) []string {
+	for index, known := range t.addresses {
+		if known == address {
+			return append(append([]string{}, t.addresses[index+1:]...), t.addresses[:index]...)
+		}
+	}
+	return t.addresses
 }
 
 func (t *transport) next(address string) string {
@@ -495,6 +528,7 @@ func (t *transport) open(ctx context.Context, address string, req request) (*htt
 		t.lock.Lock()
 		defer t.lock.Unlock()
 		t.hasResponded, t.acceptsMerged[address] = true, response.Header.Get("Fen-Accepts-Merged")
+		t.respondedAt[address] = time.Now()
 	}
 	return response, err
 }

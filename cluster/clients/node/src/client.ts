@@ -162,7 +162,7 @@ export class Client extends Operations {
     let backoff = 50;
     let failingSince: number | undefined;
     let failures = 0;
-    await this.transport.preferFirstToRespond(new Call(signal));
+    await this.transport.verifyPreferred(new Call(signal));
     let picker = new NodePicker(this.transport);
     while (!signal?.aborted) {
       if (picker.outage === undefined) {

@@ -23,7 +23,7 @@ const OUTAGE_MERGE_PAUSE_MS = 15_000;
 const CONNECT_MS = 2_000;
 /** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
 const PROBE_MS = 2_000;
-/** Until a node has responded, the delay between the probes of successive nodes. */
+/** The delay between the probes of successive nodes, in the search for one that responds. */
 const PROBE_STAGGER_MS = 100;
 /** The interval between two probes of a node that `Fen-Leader` names. */
 const HINT_MS = 5_000;
@@ -134,7 +134,8 @@ export class NodePicker {
     if (this.outage === undefined || isUnreachable) {
       this.transport.failOver(this.address);
     }
-    this.address = this.transport.next(this.address);
+    // A probe may have found a node beyond the next one.
+    this.address = this.outage === undefined && isUnreachable ? this.transport.preferred : this.transport.next(this.address);
   }
 
   /** Prefers a node that reaches the shard which an earlier one did not. */
@@ -165,6 +166,8 @@ export class Transport {
   /** Each node's last `Fen-Accepts-Merged`, which is the number of shards. */
   private readonly acceptsMerged = new Map<string, unknown>();
   private readonly nextProbe = new Map<string, number>();
+  /** The time of each node's last response. A preferred node without an entry is probed before a call is sent to it. */
+  private readonly respondedAt = new Map<string, number>();
   private mergingPausedUntil = 0;
   private hasResponded = false;
   private lastError = "no request was sent";
@@ -188,7 +191,7 @@ export class Transport {
 
   /** Returns the response body, retrying until the timeout. */
   async send(request: Request, call = new Call()): Promise<Buffer> {
-    await this.preferFirstToRespond(call);
+    await this.verifyPreferred(call);
     const picker = new NodePicker(this);
     try {
       return await this.retry(request, call, picker);
@@ -246,41 +249,47 @@ export class Transport {
     }
   }
 
-  /**
-   * Chooses a new client's node. Probes the nodes in order without waiting for each, because a frozen node accepts connections and never
-   * responds.
-   */
-  async preferFirstToRespond(call: Call): Promise<void> {
-    if (this.hasResponded || this.addresses.length < 2 || call.signal?.aborted) {
-      return;
+  /** Keeps calls away from a frozen node when the client is new or has just failed over. */
+  async verifyPreferred(call: Call): Promise<void> {
+    const address = this.preferred;
+    if (!this.respondedAt.has(address) && this.addresses.length > 1) {
+      await this.preferFirstToRespond(address, [address, ...this.nodesAfter(address)], call);
     }
+  }
+
+  /**
+   * Returns whether a candidate responds, and prefers it unless the client has already left the replaced node. Probes the candidates in
+   * order without waiting for each, because a frozen node accepts connections and never responds.
+   */
+  private async preferFirstToRespond(replaced: string, candidates: string[], call: Call): Promise<boolean> {
     const controller = new AbortController();
     const [{ signal }, abort] = [controller, () => controller.abort()];
     setMaxListeners(0, signal);
-    const probesMs = PROBE_MS + this.addresses.length * PROBE_STAGGER_MS;
-    const timeout = setTimeout(abort, Math.min(probesMs, call.timeoutMs / 2, this.timeoutMs / 2));
+    const timeout = setTimeout(abort, Math.min(PROBE_MS + candidates.length * PROBE_STAGGER_MS, call.timeoutMs / 2, this.timeoutMs / 2));
     call.signal?.addEventListener("abort", abort);
-    const probes: Promise<void>[] = [];
-    for (const address of this.addresses) {
-      if (signal.aborted) {
+    const probes: Promise<boolean>[] = [];
+    for (const address of candidates) {
+      if (signal.aborted || call.signal?.aborted) {
         break;
       }
       await new Promise<void>((resume) => {
         const stagger = setTimeout(resume, PROBE_STAGGER_MS);
         const probe = this.responds(address, signal).then((responds) => {
-          if (responds && !signal.aborted) {
-            this.preferred = address;
+          if (responds) {
+            this.preferred = this.preferred === replaced ? address : this.preferred;
             abort();
           }
           clearTimeout(stagger);
           resume();
+          return responds;
         });
         probes.push(probe);
       });
     }
-    await Promise.all(probes);
+    const results = await Promise.all(probes);
     clearTimeout(timeout);
     call.signal?.removeEventListener("abort", abort);
+    return results.includes(true);
   }
 
   /** Makes calls be sent separately for at least this long. */
@@ -346,7 +355,16 @@ export class Transport {
     this.acceptsMerged.delete(address);
     if (this.preferred === address) {
       this.preferred = this.next(address);
+      if (performance.now() - (this.respondedAt.get(this.preferred) ?? 0) > PROBE_MS) {
+        this.respondedAt.delete(this.preferred);
+      }
     }
+  }
+
+  /** The other listed nodes, starting with the next one. */
+  private nodesAfter(address: string): string[] {
+    const index = this.addresses.indexOf(address);
+    return [...this.addresses.slice(index + 1), ...this.addresses.slice(0, Math.max(index, 0))];
   }
 
   /** Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here. */
@@ -364,12 +382,13 @@ export class Transport {
     const attempt = new Call(controller.signal);
     const abort = () => controller.abort();
     const timeout = setTimeout(abort, ms);
-    const probe = setInterval(() => void this.hangs(address).then((hangs) => hangs && abort()), PROBE_MS);
+    const probe = setInterval(() => void this.hangs(address, attempt).then((hangs) => hangs && abort()), PROBE_MS);
     call.signal?.addEventListener("abort", abort);
     try {
       const response = await this.open(address, request, attempt, ms);
       const [{ headers }, body] = [response, await readAll(response)];
       this.hasResponded = true;
+      this.respondedAt.set(address, performance.now());
       this.acceptsMerged.set(address, headers["fen-accepts-merged"]);
       call.wasRetried ||= attempt.wasRetried || "fen-retried" in headers;
       if (typeof headers["fen-leader"] === "string") {
@@ -387,13 +406,15 @@ export class Transport {
   }
 
   /** Whether a node is silent while another one responds. If all nodes are slow, a retry would only add load. */
-  private async hangs(address: string): Promise<boolean> {
-    return this.addresses.length > 1 && !(await this.responds(address)) && this.responds(this.next(address));
+  private async hangs(address: string, attempt: Call): Promise<boolean> {
+    const isSilent = this.addresses.length > 1 && !(await this.responds(address));
+    return isSilent && this.preferFirstToRespond(address, this.nodesAfter(address), attempt);
   }
 
   private async responds(address: string, signal = AbortSignal.timeout(PROBE_MS)): Promise<boolean> {
     try {
       const response = await this.open(address, { method: "GET", path: "/v1/records/statuses" }, new Call(signal), PROBE_MS);
+      this.respondedAt.set(address, performance.now());
       this.acceptsMerged.set(address, response.headers["fen-accepts-merged"]);
       await readAll(response);
       return true;

@@ -150,7 +150,7 @@ class Client(Operations):
             query["after"] = page["next"]
 
     def _feed(self, position: str, follow: bool, filter: dict[str, Any]) -> Iterator[Wait | dict[str, Any]]:
-        self._transport.choose_first_node(Call())
+        self._transport.verify_preferred(Call())
         backoff, failing_since, failures, picker = 0.05, None, 0, NodePicker(self._transport)
         while True:
             query = {"from": position, "follow": _text(follow), **{name: _text(value) for name, value in filter.items()}}

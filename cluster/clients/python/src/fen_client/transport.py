@@ -39,7 +39,7 @@ CONNECT_SECONDS = 2.0
 PROBE_SECONDS = 2.0
 """A node that has not responded for this long is probed, to tell a busy node from a hung one."""
 PROBE_STAGGER_SECONDS = 0.1
-"""Until a node has responded, the delay between the probes of successive nodes."""
+"""The delay between the probes of successive nodes, in the search for one that responds."""
 HINT_SECONDS = 5.0
 """The interval between two probes of a node that `Fen-Leader` names."""
 SILENCE_SECONDS = 8.0
@@ -128,7 +128,11 @@ class NodePicker:
         """Moves on to the next node."""
         if self.outage is None or is_unreachable:
             self._transport.fail_over(self._address)
-        self._address = self._transport.node_after(self._address)
+        if self.outage is None and is_unreachable:
+            # A probe may have found a node beyond the next one.
+            self._address = self._transport.preferred
+        else:
+            self._address = self._transport.node_after(self._address)
 
     def succeeded(self) -> None:
         """Prefers a node that reaches the shard which an earlier one did not."""
@@ -164,6 +168,8 @@ class Transport:
         self._accepts_merged: dict[str, str | None] = {}
         """Each node's last `Fen-Accepts-Merged`, which is the number of shards."""
         self._next_probe: dict[str, float] = {}
+        self._responded_at: dict[str, float] = {}
+        """The time of each node's last response. A preferred node without an entry is probed before a call is sent to it."""
         self._merging_paused_until = 0.0
         self._pause_lock = PerProcess(threading.Lock)
         self._has_responded = False
@@ -177,7 +183,7 @@ class Transport:
 
     def send(self, request: Request, call: Call) -> Steps[bytes]:
         """Returns the response body, retrying until the timeout."""
-        self.choose_first_node(call)
+        self.verify_preferred(call)
         picker = NodePicker(self)
         try:
             return (yield from self._retry(request, call, picker))
@@ -226,10 +232,12 @@ class Transport:
             yield from self.send(Request("GET", "/v1/records/statuses"), call)
             call.was_retried = False
 
-    def choose_first_node(self, call: Call) -> None:
-        """Until a node has responded, prefers the first that responds to a probe."""
-        if not self._has_responded and len(self._addresses) > 1:
-            self._prefer_first_to_respond(call.started + min(call.timeout, self._timeout) / 2)
+    def verify_preferred(self, call: Call) -> None:
+        """Keeps calls away from a frozen node when the client is new or has just failed over."""
+        address = self.preferred
+        if address not in self._responded_at and len(self._addresses) > 1:
+            deadline = call.started + min(call.timeout, self._timeout) / 2
+            self._prefer_first_to_respond(address, [address, *self._nodes_after(address)], deadline)
 
     def pause_merging(self, seconds: float) -> None:
         """Makes calls be sent separately for at least this long."""
@@ -305,7 +313,17 @@ class Transport:
         """Prefers the next node if this one was preferred."""
         self._accepts_merged.pop(address, None)
         if self.preferred == address:
-            self.preferred = self.node_after(address)
+            following = self.node_after(address)
+            if time.monotonic() - self._responded_at.get(following, 0.0) > PROBE_SECONDS:
+                self._responded_at.pop(following, None)
+            self.preferred = following
+
+    def _nodes_after(self, address: str) -> list[str]:
+        """The other listed nodes, starting with the next one."""
+        if address not in self._addresses:
+            return self._addresses
+        index = self._addresses.index(address)
+        return self._addresses[index + 1 :] + self._addresses[:index]
 
     def _may_merge_at(self, address: str) -> bool:
         # Without an identity there are no approval requests, so a node of any release will do.
@@ -323,26 +341,31 @@ class Transport:
 
         threading.Thread(target=probe, name="fen-client-probe", daemon=True).start()
 
-    def _prefer_first_to_respond(self, deadline: float) -> None:
-        """Probes the nodes in order without waiting for each, because a frozen node accepts connections and never responds."""
+    def _prefer_first_to_respond(self, replaced: str, candidates: list[str], deadline: float) -> bool:
+        """Returns whether a candidate responds, and prefers it unless the client has already left the replaced node.
+
+        Probes the candidates in order without waiting for each, because a frozen node accepts connections and never responds.
+        """
         results: queue.SimpleQueue[str | None] = queue.SimpleQueue()
 
         def probe(address: str) -> None:
             results.put(address if self._responds(address, deadline) else None)
 
-        untried, pending = deque(self._addresses), len(self._addresses)
+        untried, pending = deque(candidates), len(candidates)
         while pending:
             is_last_wait = not untried
             if untried:
                 threading.Thread(target=probe, args=(untried.popleft(),), name="fen-client-probe", daemon=True).start()
             try:
                 if address := results.get(timeout=PROBE_SECONDS if is_last_wait else PROBE_STAGGER_SECONDS):
-                    self.preferred = address
-                    return
+                    if self.preferred == replaced:
+                        self.preferred = address
+                    return True
                 pending -= 1
             except queue.Empty:
                 if is_last_wait:
-                    return
+                    break
+        return False
 
     def _headers(self) -> dict[str, str]:
         headers = {"Fen-Fail-Fast": "true"}
@@ -388,7 +411,7 @@ class Transport:
             connection.close()
         else:
             self._idle.get().setdefault(address, deque()).append(connection)
-        self._has_responded = True
+        self._has_responded, self._responded_at[address] = True, time.monotonic()
         self._accepts_merged[address] = response.headers.get("Fen-Accepts-Merged")
         call.was_retried |= "Fen-Retried" in response.headers
         if leader := response.headers.get("Fen-Leader"):
@@ -423,7 +446,8 @@ class Transport:
             return
         while not _is_readable(connection, min(PROBE_SECONDS, _remaining(deadline))):
             # If all nodes are slow, a retry would only add load.
-            if not self._responds(address, deadline) and self._responds(self.node_after(address), deadline):
+            is_silent = not self._responds(address, deadline)
+            if is_silent and self._prefer_first_to_respond(address, self._nodes_after(address), deadline):
                 raise TimeoutError("the node hangs")
 
     def _responds(self, address: str, deadline: float) -> bool:
@@ -432,6 +456,7 @@ class Transport:
             try:
                 connection.request("GET", "/v1/records/statuses", headers=self._headers())
                 self._accepts_merged[address] = connection.getresponse().headers.get("Fen-Accepts-Merged")
+                self._responded_at[address] = time.monotonic()
             finally:
                 connection.close()
         except (OSError, ValueError, http.client.HTTPException):

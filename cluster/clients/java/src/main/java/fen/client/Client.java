@@ -209,7 +209,7 @@ public final class Client extends Operations implements AutoCloseable {
         query.put("from", position);
         long lastContactNs = System.nanoTime();
         long failures = 0;
-        transport.preferFirstToRespond(new Call());
+        transport.verifyPreferred(new Call());
         Transport.NodePicker picker = transport.newPicker();
         while (true) {
             if (picker.outage == null) {

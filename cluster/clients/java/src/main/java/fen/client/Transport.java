@@ -16,6 +16,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.security.cert.CertificateException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -51,7 +52,7 @@ final class Transport {
     private static final long CONNECT_MS = 2_000;
     /** A node that has not responded for this long is probed, to tell a busy node from a hung one. */
     private static final long PROBE_MS = 2_000;
-    /** Until a node has responded, the delay between the probes of successive nodes. */
+    /** The delay between the probes of successive nodes, in the search for one that responds. */
     private static final long PROBE_STAGGER_MS = 100;
     /** The interval between two probes of a node that {@code Fen-Leader} names. */
     private static final long HINT_NS = 5_000_000_000L;
@@ -146,7 +147,8 @@ final class Transport {
             if (outage == null || isUnreachable) {
                 failOver(address);
             }
-            address = next(address);
+            // A probe may have found a node beyond the next one.
+            address = outage == null && isUnreachable ? preferred : next(address);
         }
 
         /** Prefers a node that reaches the shard which an earlier one did not. */
@@ -246,6 +248,8 @@ final class Transport {
     /** Each node's last {@code Fen-Accepts-Merged}, which is the number of shards; empty if there was none. */
     private final Map<String, String> acceptsMerged = new ConcurrentHashMap<>();
     private final Map<String, Long> probedAtNs = new ConcurrentHashMap<>();
+    /** The time of each node's last response. A preferred node without an entry is probed before a call is sent to it. */
+    private final Map<String, Long> respondedAtNs = new ConcurrentHashMap<>();
     private final LongSupplier pauseClockNs;
     /** Returns a future that completes after a number of milliseconds. */
     private final LongFunction<CompletableFuture<Void>> timer;
@@ -287,7 +291,7 @@ final class Transport {
 
     /** Like {@link #send}, but returns before the first wait if the call has a {@link Call#retryExecutor}. */
     CompletableFuture<byte[]> start(Request request, Call call) {
-        preferFirstToRespond(call);
+        verifyPreferred(call);
         Attempts attempts = new Attempts(request, call);
         attempts.run();
         return attempts.result;
@@ -301,38 +305,49 @@ final class Transport {
         }
     }
 
-    /**
-     * Chooses a new client's node. Probes the nodes in order without waiting for each, because a frozen node accepts connections and never
-     * responds. The attempt that follows reports any error or interrupt.
-     */
-    void preferFirstToRespond(Call call) {
-        if (hasResponded || addresses.size() < 2) {
+    /** Keeps calls away from a frozen node when the client is new or has just failed over. The next attempt reports an interrupt. */
+    void verifyPreferred(Call call) {
+        String address = preferred;
+        if (respondedAtNs.containsKey(address) || addresses.size() < 2) {
             return;
         }
-        long probesEndMs = call.elapsedMs() + PROBE_MS + addresses.size() * PROBE_STAGGER_MS;
-        long deadlineMs = Math.min(probesEndMs, Math.min(call.timeoutMs, timeoutMs) / 2);
+        List<String> candidates = nodesAfter(address);
+        candidates.add(0, address);
+        try {
+            preferFirstToRespond(address, candidates, call, Math.min(call.timeoutMs, timeoutMs) / 2 - call.elapsedMs());
+        } catch (InterruptedException interrupted) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /**
+     * Returns whether a candidate responds within {@code ms}, and prefers it unless the client has already left the replaced node. Probes
+     * the candidates in order without waiting for each, because a frozen node accepts connections and never responds.
+     */
+    private boolean preferFirstToRespond(String replaced, List<String> candidates, Call call, long ms) throws InterruptedException {
+        Call search = new Call();
+        long searchMs = Math.min(ms, PROBE_MS + candidates.size() * PROBE_STAGGER_MS);
         // A failed probe adds an empty address.
         BlockingQueue<String> results = new LinkedBlockingQueue<>();
         int started = 0;
         int failed = 0;
-        try {
-            while (failed < addresses.size() && call.elapsedMs() < deadlineMs && !call.isCancelled) {
-                if (started < addresses.size()) {
-                    String address = addresses.get(started++);
-                    CompletableFuture.completedFuture(address).thenCompose(node -> responds(node, PROBE_MS))
-                            .whenComplete((responds, error) -> results.add(error == null && responds ? address : ""));
-                }
-                String result = results.poll(PROBE_STAGGER_MS, TimeUnit.MILLISECONDS);
-                if ("".equals(result)) {
-                    failed++;
-                } else if (result != null) {
-                    preferred = result;
-                    return;
-                }
+        while (failed < candidates.size() && search.elapsedMs() < searchMs && !call.isCancelled) {
+            if (started < candidates.size()) {
+                String address = candidates.get(started++);
+                CompletableFuture.completedFuture(address).thenCompose(node -> responds(node, PROBE_MS))
+                        .whenComplete((responds, error) -> results.add(error == null && responds ? address : ""));
             }
-        } catch (InterruptedException interrupted) {
-            Thread.currentThread().interrupt();
+            String result = results.poll(Math.min(PROBE_STAGGER_MS, searchMs - search.elapsedMs()), TimeUnit.MILLISECONDS);
+            if ("".equals(result)) {
+                failed++;
+            } else if (result != null) {
+                if (preferred.equals(replaced)) {
+                    preferred = result;
+                }
+                return true;
+            }
         }
+        return false;
     }
 
     /** Makes calls be sent separately for at least this long. */
@@ -452,7 +467,8 @@ final class Transport {
                 } catch (TimeoutException silent) {
                     long probeMs = Math.min(PROBE_MS, (ms - attempt.elapsedMs()) / 2);
                     // If all nodes are slow, a retry would only add load.
-                    if (addresses.size() > 1 && probeMs > 0 && !responds(address, probeMs).get() && responds(next(address), probeMs).get()) {
+                    if (addresses.size() > 1 && probeMs > 0 && !responds(address, probeMs).get()
+                            && preferFirstToRespond(address, nodesAfter(address), call, probeMs)) {
                         throw new HttpTimeoutException("the node hangs");
                     }
                 }
@@ -471,6 +487,7 @@ final class Transport {
 
     private void noteResponse(String address, HttpResponse<?> response) {
         hasResponded = true;
+        respondedAtNs.put(address, System.nanoTime());
         acceptsMerged.put(address, response.headers().firstValue("Fen-Accepts-Merged").orElse(""));
     }
 
@@ -498,8 +515,18 @@ final class Transport {
     private void failOver(String address) {
         acceptsMerged.remove(address);
         if (preferred.equals(address)) {
-            preferred = next(address);
+            String next = next(address);
+            respondedAtNs.computeIfPresent(next, (node, atNs) -> System.nanoTime() - atNs > PROBE_MS * 1_000_000 ? null : atNs);
+            preferred = next;
         }
+    }
+
+    /** The other listed nodes, starting with the next one. */
+    private List<String> nodesAfter(String address) {
+        int index = addresses.indexOf(address);
+        List<String> others = new ArrayList<>(addresses.subList(index + 1, addresses.size()));
+        others.addAll(addresses.subList(0, Math.max(index, 0)));
+        return others;
     }
 
     private String next(String address) {
