@@ -70,7 +70,7 @@ async fn requests_fail_instead_of_omitting_a_shard_that_the_gateway_has_missed()
     );
     assert_eq!(execute_status(&cluster.client, &confirm_receivable(10, staying, supplier)).await, "created");
     let split = SplitCommand::new(2, kept, moved);
-    Box::pin(split_between_check_and_command(&cluster, split, staying, supplier)).await;
+    Box::pin(split_between_check_and_command(&cluster, &split, staying, supplier)).await;
     Box::pin(cross_shard_batch_needs_the_current_slot_count(&cluster, supplier)).await;
 
     Box::pin(bank_wide_requests_fail(&cluster, staying)).await;
@@ -93,7 +93,7 @@ async fn request_from_parent(cluster: &TestCluster, request: PeerRequest) -> Res
 /// only the shard can detect the split.
 async fn split_between_check_and_command(
     cluster: &TestCluster,
-    split: SplitCommand,
+    split: &SplitCommand,
     payer: AccountId,
     payee: AccountId,
 ) {

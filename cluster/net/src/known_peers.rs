@@ -158,24 +158,20 @@ impl KnownPeers {
     }
 
     pub(crate) fn record_connection_result(&mut self, peer: NodeId, error: Option<&NetError>) {
-        match error {
-            Some(error) => {
-                let is_rejection = matches!(error, NetError::Rejected(_));
-                if is_rejection || matches!(error, NetError::SecurityCheckFailed(_)) {
-                    self.failed_handshakes.insert(peer.0);
-                }
-                if !is_rejection {
-                    // A peer that is unresponsive at its address may have restarted.
-                    self.forget_start_id(peer);
-                }
-                self.last_connection_errors
-                    .insert(peer.0, (is_rejection.then(|| error.reason()), error.to_string()));
-            }
-            None => {
-                self.last_connection_errors.remove(&peer.0);
-                self.failed_handshakes.remove(&peer.0);
-            }
+        let Some(error) = error else {
+            self.last_connection_errors.remove(&peer.0);
+            self.failed_handshakes.remove(&peer.0);
+            return;
+        };
+        let is_rejection = matches!(error, NetError::Rejected(_));
+        if is_rejection || matches!(error, NetError::SecurityCheckFailed(_)) {
+            self.failed_handshakes.insert(peer.0);
         }
+        if !is_rejection {
+            // A peer that is unresponsive at its address may have restarted.
+            self.forget_start_id(peer);
+        }
+        self.last_connection_errors.insert(peer.0, (is_rejection.then(|| error.reason()), error.to_string()));
     }
 
     pub(crate) fn has_failed_handshake(&self, peer: NodeId) -> bool {

@@ -102,7 +102,7 @@ mod tests {
     use fen_raft::GroupId;
     use prost::Message as _;
 
-    fn responses(records_by_shard: [Option<Transfer>; 2]) -> ShardResponses {
+    fn responses(records_by_shard: &[Option<Transfer>; 2]) -> ShardResponses {
         let response = |record: Option<Transfer>| {
             let found = wire::FoundTransfer { transfer: record.as_ref().map(records::encode_transfer) };
             Bytes::from(wire::Transfers { found: vec![found] }.encode_to_vec())
@@ -122,7 +122,7 @@ mod tests {
             ([Some(Transfer { user_data_32: 660, ..consumed }), None], consumed),
             ([None, None], Transfer::default()),
         ] {
-            let responses = responses(records_by_shard);
+            let responses = responses(&records_by_shard);
             assert_eq!(merge_records(1, &responses), Ok(vec![expected]));
             assert_eq!(has_all_transfers(1, &responses), expected == posted);
         }
