@@ -41,7 +41,7 @@ use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::watch;
+use tokio::sync::{Mutex, MutexGuard, watch};
 
 /// The retry interval for a due snapshot that is blocked by the previous one.
 const SNAPSHOT_RETRY_INTERVAL: Duration = Duration::from_secs(1);
@@ -61,6 +61,9 @@ pub(crate) struct Replica {
     write_timer: WriteTimer,
     /// The number of requests that this replica has redirected without knowing the leader.
     redirect_count: Arc<AtomicUsize>,
+    /// Held by a proposal while it waits for the log writer or a quorum. The lock is fair, so the proposals of one task
+    /// keep their order. A standby site skips an entry that has overtaken another, and repeats its round.
+    proposal_turn: Arc<Mutex<()>>,
     pub(crate) log: GroupLog,
     pub(crate) leader_contact: LeaderContact,
     /// The source of heartbeats while this replica is the leader.
@@ -135,6 +138,7 @@ impl Replica {
                 disk_space: context.log_writer.disk_space().clone(),
                 write_timer: context.log_writer.write_timer().clone(),
                 redirect_count: Arc::default(),
+                proposal_turn: Arc::default(),
                 log,
                 leader_contact,
                 heartbeat_activity,
@@ -260,22 +264,25 @@ impl Replica {
                 let reason = format!("entry batch of {} bytes is too large", entry_batch.body.len());
                 return Err(GroupError::Rejected(reason));
             }
+            let turn = self.proposal_turn.lock().await;
             if self.is_stalled_follower() {
                 return Err(self.unknown_leader_error());
             }
             self.wait_for_log_writer().await?;
-            let result = self.unless_stalled(self.write(entry_batch, required_term)).await;
+            let result = self.unless_stalled(self.write(entry_batch, required_term, turn)).await;
             result.unwrap_or(Err(GroupError::LeadershipLost))
         })
     }
 
-    fn write(
-        &self,
+    fn write<'a>(
+        &'a self,
         entry_batch: EntryBatch,
         required_term: Option<u64>,
-    ) -> ReplicaFuture<'_, MachineResponse> {
+        turn: MutexGuard<'a, ()>,
+    ) -> ReplicaFuture<'a, MachineResponse> {
         Box::pin(async move {
             self.wake_and_await_quorum().await;
+            drop(turn);
             let Some(term) = required_term else {
                 return Ok(self.raft.client_write(entry_batch).await.map_err(write_error)?.data);
             };
