@@ -410,7 +410,12 @@ impl ShardRouter {
             if proposer.group().pending_log_write_time() >= FOLLOWER_READ_DISK_WAIT_MAX {
                 return Err(ServeError::not_ready("this node's disk does not respond"));
             }
-            self.catch_up_with_leader(group, &proposer).await?;
+            let leader = self.catch_up_with_leader(group, &proposer).await?;
+            // Raft messages are not relayed, so this replica has caught up only because the shard is idle. It would not
+            // receive a leadership transfer.
+            if self.relay_to(leader).is_some() {
+                return Err(ServeError::not_ready("this node is cut off from the shard's leader"));
+            }
             return proposer.serve(PeerRequest::StaleRead(read)).await;
         }
         if !matches!(request, PeerRequest::StaleRead(_)) {

@@ -181,7 +181,7 @@ impl ShardRouter {
         }
         let started = Instant::now();
         match self.catch_up_with_leader(group, proposer).await {
-            Ok(()) => {
+            Ok(_leader) => {
                 self.last_caught_up_at.lock().unwrap_or_else(PoisonError::into_inner).insert(group, started);
                 Ok((started, Duration::ZERO))
             }
@@ -201,15 +201,16 @@ impl ShardRouter {
         }
     }
 
-    /// Waits until this replica has caught up with the leader's current state.
+    /// Waits until this replica has caught up with the leader's current state, and returns that leader.
     pub(super) async fn catch_up_with_leader(
         &self,
         group: GroupId,
         proposer: &Proposer,
-    ) -> Result<(), ServeError> {
+    ) -> Result<NodeId, ServeError> {
         let response =
             self.request_from_leader(group, &PeerRequest::ReadIndex, Instant::now() + SYNC_TIMEOUT).await?;
-        wait_for_read_index(proposer.group(), &response.bytes, SYNC_TIMEOUT).await
+        wait_for_read_index(proposer.group(), &response.bytes, SYNC_TIMEOUT).await?;
+        Ok(response.leader)
     }
 }
 
