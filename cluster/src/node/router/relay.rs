@@ -15,12 +15,14 @@
 //! either has rejected the other's identity or certificate.
 //!
 //! **Limits.** Raft messages and clock probes are not relayed: a follower that is cut off from its leader falls behind. A
-//! request that was sent on the broken link can arrive after its relayed retry, until TCP closes that connection.
+//! request that was sent on the broken link can arrive after its relayed retry, until TCP closes that connection. Requests
+//! whose late copy could [undo a later change](can_undo_later_change) are therefore relayed only after that.
 
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::peer_request::{self, PeerRequest};
+use crate::shard::{kind, slot_check};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::node_reports::EventKind;
 use fen_net::{Link, NetError, NodeId, StreamKind};
@@ -44,6 +46,8 @@ const CANDIDATES_PER_ROUND: usize = 3;
 const CANDIDATE_TIMEOUT: Duration = Duration::from_millis(400);
 /// The longest backoff of a link. Until it has passed, a peer that has just restarted may respond only through another node.
 const RECONNECT_DELAY: Duration = Duration::from_millis(500);
+/// How long one attempt waits for the direct link to drain. It exceeds the timeout of a connection attempt.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The relay of each peer that this node cannot reach directly.
 pub(super) type RelaysByPeer = RwLock<BTreeMap<NodeId, NodeId>>;
@@ -102,6 +106,28 @@ fn candidates_in_round(nodes: &[NodeId], round: usize) -> Vec<NodeId> {
     nodes.iter().cycle().skip(first).take(CANDIDATES_PER_ROUND.min(nodes.len())).copied().collect()
 }
 
+/// Returns whether a request can overwrite a setting without an id by which a late copy would be recognised. Examples are
+/// limits, holds, spending rules and certificate revocation lists.
+fn can_undo_later_change(request: &PeerRequest) -> bool {
+    if let PeerRequest::OnBehalfOf(_, request) = request {
+        return can_undo_later_change(request);
+    }
+    if let PeerRequest::SubmitCommand(command) = request {
+        return matches!(slot_check::unwrap_command(command).0, kind::SET_LIMITS | kind::AGREEMENTS);
+    }
+    matches!(request, PeerRequest::ChangeClusterDirectory(_) | PeerRequest::PaymentFileCommand(_))
+}
+
+/// Waits until the requests that were sent on a link have been delivered or discarded. A probe queues behind them, and fails as
+/// unreachable only once the link has dropped its connection and its queue.
+async fn wait_until_drained(link: &Link) -> Result<(), NetError> {
+    let probe = PeerRequest::GetSupportedVersions.encode();
+    match fen_raft::forward_to_leader(link, GroupId::DIRECTORY, probe, DRAIN_TIMEOUT).await {
+        Ok(_) | Err(NetError::Unreachable { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
 impl ShardRouter {
     /// Returns the node through which requests to a peer are sent, if they are not sent directly.
     pub(crate) fn relay_to(&self, peer: NodeId) -> Option<NodeId> {
@@ -122,6 +148,10 @@ impl ShardRouter {
             match relay {
                 None => fen_raft::forward_to_leader(link, group, request, timeout).await,
                 Some(relay) => {
+                    let (_log_time, encoded) = peer_request::split_log_time(request.clone());
+                    if PeerRequest::decode(encoded).is_ok_and(|decoded| can_undo_later_change(&decoded)) {
+                        Box::pin(wait_until_drained(link)).await?;
+                    }
                     let relayed = RelayedRequest { target, timeout, request };
                     Box::pin(self.send_directly(relay, group, relayed.encode(), timeout)).await
                 }
@@ -293,7 +323,27 @@ impl ShardRouter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::entry_batch::PackedCommand;
+    use crate::peer_request::CallerContext;
     use std::collections::BTreeSet;
+
+    #[test]
+    fn settings_wait_for_the_direct_link_to_drain_and_payments_do_not() {
+        for (kind, waits) in
+            [(kind::SET_LIMITS, true), (kind::AGREEMENTS, true), (kind::CREATE_TRANSFERS, false)]
+        {
+            for slot_count in [None, Some(8)] {
+                let command =
+                    slot_check::wrap_command(PackedCommand { kind, body: Bytes::new() }, slot_count);
+                let request = PeerRequest::SubmitCommand(command);
+                assert_eq!(can_undo_later_change(&request), waits);
+                let caller = CallerContext { caller: "teller".into(), grants_version: 1 };
+                assert_eq!(can_undo_later_change(&PeerRequest::OnBehalfOf(caller, Box::new(request))), waits);
+            }
+        }
+        assert!(can_undo_later_change(&PeerRequest::ChangeClusterDirectory(Bytes::new())));
+        assert!(!can_undo_later_change(&PeerRequest::ReadIndex));
+    }
 
     #[test]
     fn relayed_requests_round_trip_and_differ_from_all_others() {
