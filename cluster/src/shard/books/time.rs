@@ -6,9 +6,11 @@
 //! forever, and statements would show the wrong hour.
 //!
 //! **The choice.** While ledger time is ahead, it advances at half the rate of the leaders' clocks. It
-//! therefore never stops or goes backwards, and an hour of skew is recovered within two hours. A reservation
-//! never expires early and is late by at most its own duration, so funds stay reserved for as long as was
-//! promised.
+//! therefore never stops or goes backwards, and an hour of skew is recovered within two hours. Slewing makes
+//! no reservation expire early, and delays it by at most its own duration while the shard has a leader.
+//!
+//! **Forward steps.** Ledger time is never behind a proposal. If the leaders' time steps past it, open reservations
+//! expire early by that difference. This happens when most clocks jump forward, or are corrected after being behind.
 //!
 //! The last proposed time is part of the ledger's state, because elapsed time is the difference between two
 //! proposals.
