@@ -193,7 +193,7 @@ type Change struct {
 func (client *Client) Feed(ctx context.Context, position string, options Fields, each func(Change) error) error {
 	query := queryOf(withDefaults(options, Fields{"follow": true}))
 	backoff, lastContact, failures := 50*time.Millisecond, client.transport.clock(), 0
-	client.transport.verifyPreferred(ctx)
+	client.transport.verifyPreferred(ctx, lastContact)
 	picker := client.transport.newPicker()
 	for ctx.Err() == nil {
 		query.Set("from", position)

@@ -95,13 +95,21 @@ type transport struct {
 	mergingPausedUntil time.Time
 	// The time of each node's last response. A preferred node without an entry is probed before a call is sent to it.
 	respondedAt map[string]time.Time
+	// The probe in flight to each node.
+	probes map[string]*sharedProbe
+}
+
+// sharedProbe is one probe with any number of waiting calls. Its result is set before done is closed.
+type sharedProbe struct {
+	done        chan struct{}
+	hasResponse bool
 }
 
 func newTransport(addresses string, options Options) (*transport, error) {
 	t := &transport{
 		scheme: "http://", token: options.Token, timeout: options.Timeout, clock: time.Now, backOff: sleep,
 		lastError: "no request was sent", acceptsMerged: map[string]string{}, nextProbe: map[string]time.Time{},
-		respondedAt: map[string]time.Time{},
+		respondedAt: map[string]time.Time{}, probes: map[string]*sharedProbe{},
 	}
 	for _, address := range strings.Split(addresses, ",") {
 		if address = strings.TrimSpace(address); address != "" {
@@ -176,7 +184,7 @@ func tlsConfig(directory string) (*tls.Config, error) {
 
 // send returns the response body, retrying until the timeout.
 func (t *transport) send(ctx context.Context, req request, state *call) ([]byte, error) {
-	t.verifyPreferred(ctx)
+	t.verifyPreferred(ctx, state.started)
 	picker, backoff := t.newPicker(), backoffFirst
 	defer picker.end()
 	for attempts := 0; ctx.Err() == nil; attempts++ {
@@ -239,7 +247,7 @@ func (t *transport) makeContact(ctx context.Context, state *call) (err error) {
 }
 
 // verifyPreferred keeps calls away from a frozen node when the client is new or has just failed over.
-func (t *transport) verifyPreferred(ctx context.Context) {
+func (t *transport) verifyPreferred(ctx context.Context, started time.Time) {
 	t.lock.Lock()
 	preferred := t.preferred
 	_, isVerified := t.respondedAt[preferred]
@@ -247,7 +255,7 @@ func (t *transport) verifyPreferred(ctx context.Context) {
 	if isVerified || len(t.addresses) < 2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, t.timeout/2)
+	ctx, cancel := context.WithTimeout(ctx, started.Add(t.timeout/2).Sub(t.clock()))
 	defer cancel()
 	t.preferFirstToRespond(ctx, preferred, append([]string{preferred}, t.nodesAfter(preferred)...))
 }
@@ -371,15 +379,35 @@ func (t *transport) cancelIfHung(attempt context.Context, address string, cancel
 	}
 }
 
+// responds probes a node. Concurrent calls share a probe, so that their number does not multiply the load on a slow cluster.
 func (t *transport) responds(ctx context.Context, address string) bool {
-	probe, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
-	response, err := t.open(probe, address, statusesRequest)
-	if err != nil {
+	t.lock.Lock()
+	probe := t.probes[address]
+	if probe == nil {
+		probe = &sharedProbe{done: make(chan struct{})}
+		t.probes[address] = probe
+		go t.sendProbe(address, probe)
+	}
+	t.lock.Unlock()
+	select {
+	case <-probe.done:
+		return probe.hasResponse
+	case <-ctx.Done():
 		return false
 	}
-	response.Body.Close()
-	return true
+}
+
+func (t *transport) sendProbe(address string, probe *sharedProbe) {
+	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
+	defer cancel()
+	if response, err := t.open(ctx, address, statusesRequest); err == nil {
+		response.Body.Close()
+		probe.hasResponse = true
+	}
+	t.lock.Lock()
+	defer t.lock.Unlock()
+	delete(t.probes, address)
+	close(probe.done)
 }
 
 // lines passes each line of a streamed response to each. It returns whether the stream began, and nil only if it ended properly.

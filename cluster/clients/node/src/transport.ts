@@ -1,4 +1,3 @@
-import { setMaxListeners } from "node:events";
 import { existsSync, readFileSync } from "node:fs";
 import * as http from "node:http";
 import * as https from "node:https";
@@ -168,6 +167,8 @@ export class Transport {
   private readonly nextProbe = new Map<string, number>();
   /** The time of each node's last response. A preferred node without an entry is probed before a call is sent to it. */
   private readonly respondedAt = new Map<string, number>();
+  /** The probe in flight to each node. */
+  private readonly probes = new Map<string, Promise<boolean>>();
   private mergingPausedUntil = 0;
   private hasResponded = false;
   private lastError = "no request was sent";
@@ -257,39 +258,52 @@ export class Transport {
     }
   }
 
-  /**
-   * Returns whether a candidate responds, and prefers it unless the client has already left the replaced node. Probes the candidates in
-   * order without waiting for each, because a frozen node accepts connections and never responds.
-   */
+  /** Returns whether a candidate responds in half the call's time, and prefers it unless the client has already left the replaced node. */
   private async preferFirstToRespond(replaced: string, candidates: string[], call: Call): Promise<boolean> {
-    const controller = new AbortController();
-    const [{ signal }, abort] = [controller, () => controller.abort()];
-    setMaxListeners(0, signal);
-    const timeout = setTimeout(abort, Math.min(PROBE_MS + candidates.length * PROBE_STAGGER_MS, call.timeoutMs / 2, this.timeoutMs / 2));
-    call.signal?.addEventListener("abort", abort);
-    const probes: Promise<boolean>[] = [];
-    for (const address of candidates) {
-      if (signal.aborted || call.signal?.aborted) {
-        break;
-      }
-      await new Promise<void>((resume) => {
-        const stagger = setTimeout(resume, PROBE_STAGGER_MS);
-        const probe = this.responds(address, signal).then((responds) => {
-          if (responds) {
-            this.preferred = this.preferred === replaced ? address : this.preferred;
-            abort();
-          }
-          clearTimeout(stagger);
-          resume();
-          return responds;
-        });
-        probes.push(probe);
-      });
+    const ms = call.started + Math.min(call.timeoutMs, this.timeoutMs) / 2 - performance.now();
+    if (ms <= 0 || call.signal?.aborted) {
+      return false;
     }
-    const results = await Promise.all(probes);
-    clearTimeout(timeout);
-    call.signal?.removeEventListener("abort", abort);
-    return results.includes(true);
+    const first = await this.firstToRespond(candidates, ms, call.signal);
+    if (first !== undefined && this.preferred === replaced) {
+      this.preferred = first;
+    }
+    return first !== undefined;
+  }
+
+  /** Probes the candidates in order without waiting for each, because a frozen node accepts connections and never responds. */
+  private firstToRespond(candidates: string[], ms: number, signal?: AbortSignal): Promise<string | undefined> {
+    return new Promise((resolve) => {
+      const untried = [...candidates];
+      let pending = candidates.length;
+      let stagger: NodeJS.Timeout | undefined;
+      const end = (address: string | undefined) => {
+        untried.length = 0;
+        clearTimeout(stagger);
+        clearTimeout(timeout);
+        signal?.removeEventListener("abort", abort);
+        resolve(address);
+      };
+      const probeNext = async () => {
+        const address = untried.shift();
+        if (address === undefined) {
+          return;
+        }
+        clearTimeout(stagger);
+        stagger = setTimeout(probeNext, PROBE_STAGGER_MS);
+        const responds = await this.responds(address);
+        pending -= 1;
+        if (responds || pending === 0) {
+          end(responds ? address : undefined);
+        } else {
+          void probeNext();
+        }
+      };
+      const abort = () => end(undefined);
+      const timeout = setTimeout(abort, ms);
+      signal?.addEventListener("abort", abort);
+      void probeNext();
+    });
   }
 
   /** Makes calls be sent separately for at least this long. */
@@ -382,7 +396,11 @@ export class Transport {
     const attempt = new Call(controller.signal);
     const abort = () => controller.abort();
     const timeout = setTimeout(abort, ms);
-    const probe = setInterval(() => void this.hangs(address, attempt).then((hangs) => hangs && abort()), PROBE_MS);
+    let probing: AbortController | undefined;
+    const probe = setInterval(() => {
+      probing ??= new AbortController();
+      void this.hangs(address, probing.signal).then((hangs) => hangs && abort());
+    }, PROBE_MS);
     call.signal?.addEventListener("abort", abort);
     try {
       const response = await this.open(address, request, attempt, ms);
@@ -401,17 +419,26 @@ export class Transport {
     } finally {
       clearTimeout(timeout);
       clearInterval(probe);
+      probing?.abort();
       call.signal?.removeEventListener("abort", abort);
     }
   }
 
   /** Whether a node is silent while another one responds. If all nodes are slow, a retry would only add load. */
-  private async hangs(address: string, attempt: Call): Promise<boolean> {
+  private async hangs(address: string, signal: AbortSignal): Promise<boolean> {
     const isSilent = this.addresses.length > 1 && !(await this.responds(address));
-    return isSilent && this.preferFirstToRespond(address, this.nodesAfter(address), attempt);
+    return isSilent && this.preferFirstToRespond(address, this.nodesAfter(address), new Call(signal));
   }
 
-  private async responds(address: string, signal = AbortSignal.timeout(PROBE_MS)): Promise<boolean> {
+  /** Concurrent calls share a probe, so that their number does not multiply the load on a slow cluster. */
+  private responds(address: string): Promise<boolean> {
+    const probe = this.probes.get(address) ?? this.sendProbe(address).finally(() => this.probes.delete(address));
+    this.probes.set(address, probe);
+    return probe;
+  }
+
+  private async sendProbe(address: string): Promise<boolean> {
+    const signal = AbortSignal.timeout(PROBE_MS);
     try {
       const response = await this.open(address, { method: "GET", path: "/v1/records/statuses" }, new Call(signal), PROBE_MS);
       this.respondedAt.set(address, performance.now());

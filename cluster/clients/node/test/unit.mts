@@ -275,6 +275,25 @@ void test("a new client sends no attempt to a frozen node", { timeout: 60_000 },
   assert.deepEqual([attempts, cluster.visited], [[], "bb"]);
 });
 
+void test("concurrent calls share the probe of a frozen node", { timeout: 60_000 }, async (context) => {
+  const cluster = new MockCluster();
+  cluster.acceptsProbes = true;
+  let probes = 0;
+  const frozen = createServer(() => {
+    probes += 1;
+  });
+  const servers = [frozen, createServer((request, response) => void cluster.serve("b", request, response))];
+  await Promise.all(servers.map((server) => once(server.listen(0, "127.0.0.1"), "listening")));
+  const client = new Client(servers.map((server) => `127.0.0.1:${(server.address() as AddressInfo).port}`));
+  context.after(() => {
+    for (const open of [client, ...servers]) {
+      open.close();
+    }
+  });
+  await Promise.all(Array.from({ length: 8 }, () => client.feed({ follow: false }).next()));
+  assert.ok(probes <= 1, `${probes} probes`);
+});
+
 testWithCluster("cancellation ends a wait at once, and moves the preferred node like a timeout", async (client, cluster) => {
   const controller = new AbortController();
   cluster.errors = [SHARD];

@@ -16,6 +16,7 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterator
+from concurrent.futures import Future, wait
 from dataclasses import dataclass, field, fields
 from pathlib import Path
 from typing import Any, NamedTuple
@@ -170,6 +171,8 @@ class Transport:
         self._next_probe: dict[str, float] = {}
         self._responded_at: dict[str, float] = {}
         """The time of each node's last response. A preferred node without an entry is probed before a call is sent to it."""
+        self._probes: PerProcess[dict[str, Future[bool]]] = PerProcess(dict)
+        """The last probe of each node."""
         self._merging_paused_until = 0.0
         self._pause_lock = PerProcess(threading.Lock)
         self._has_responded = False
@@ -335,11 +338,11 @@ class Transport:
             return
         self._next_probe[leader] = time.monotonic() + HINT_SECONDS
 
-        def probe() -> None:
-            if self._responds(leader, time.monotonic() + PROBE_SECONDS):
+        def prefer(probe: Future[bool]) -> None:
+            if probe.result():
                 self.preferred = leader
 
-        threading.Thread(target=probe, name="fen-client-probe", daemon=True).start()
+        self._probe(leader).add_done_callback(prefer)
 
     def _prefer_first_to_respond(self, replaced: str, candidates: list[str], deadline: float) -> bool:
         """Returns whether a candidate responds, and prefers it unless the client has already left the replaced node.
@@ -348,16 +351,16 @@ class Transport:
         """
         results: queue.SimpleQueue[str | None] = queue.SimpleQueue()
 
-        def probe(address: str) -> None:
-            results.put(address if self._responds(address, deadline) else None)
+        def start(address: str) -> None:
+            self._probe(address).add_done_callback(lambda probe: results.put(address if probe.result() else None))
 
         untried, pending = deque(candidates), len(candidates)
-        while pending:
+        while pending and (seconds := deadline - time.monotonic()) > 0:
             is_last_wait = not untried
             if untried:
-                threading.Thread(target=probe, args=(untried.popleft(),), name="fen-client-probe", daemon=True).start()
+                start(untried.popleft())
             try:
-                if address := results.get(timeout=PROBE_SECONDS if is_last_wait else PROBE_STAGGER_SECONDS):
+                if address := results.get(timeout=min(seconds, PROBE_SECONDS if is_last_wait else PROBE_STAGGER_SECONDS)):
                     if self.preferred == replaced:
                         self.preferred = address
                     return True
@@ -446,13 +449,33 @@ class Transport:
             return
         while not _is_readable(connection, min(PROBE_SECONDS, _remaining(deadline))):
             # If all nodes are slow, a retry would only add load.
-            is_silent = not self._responds(address, deadline)
+            probe = self._probe(address)
+            wait([probe], min(PROBE_SECONDS, _remaining(deadline)))
+            is_silent = not (probe.done() and probe.result())
             if is_silent and self._prefer_first_to_respond(address, self._nodes_after(address), deadline):
                 raise TimeoutError("the node hangs")
 
-    def _responds(self, address: str, deadline: float) -> bool:
+    def _probe(self, address: str) -> Future[bool]:
+        """Concurrent calls share a probe, so that their number does not multiply the load on a slow cluster."""
+        probes = self._probes.get()
+        if (last := probes.get(address)) and not last.done():
+            return last
+        probe: Future[bool] = Future()
+
+        def run() -> None:
+            responds = False
+            try:
+                responds = self._responds(address)
+            finally:
+                probe.set_result(responds)
+
+        threading.Thread(target=run, name="fen-client-probe", daemon=True).start()
+        probes[address] = probe
+        return probe
+
+    def _responds(self, address: str) -> bool:
         try:
-            connection = self._connection(address, min(PROBE_SECONDS, _remaining(deadline)))
+            connection = self._connection(address, PROBE_SECONDS)
             try:
                 connection.request("GET", "/v1/records/statuses", headers=self._headers())
                 self._accepts_merged[address] = connection.getresponse().headers.get("Fen-Accepts-Merged")

@@ -250,6 +250,8 @@ final class Transport {
     private final Map<String, Long> probedAtNs = new ConcurrentHashMap<>();
     /** The time of each node's last response. A preferred node without an entry is probed before a call is sent to it. */
     private final Map<String, Long> respondedAtNs = new ConcurrentHashMap<>();
+    /** The last probe of each node. */
+    private final Map<String, CompletableFuture<Boolean>> probes = new ConcurrentHashMap<>();
     private final LongSupplier pauseClockNs;
     /** Returns a future that completes after a number of milliseconds. */
     private final LongFunction<CompletableFuture<Void>> timer;
@@ -505,10 +507,16 @@ final class Transport {
         });
     }
 
+    /** Concurrent calls share a probe, so that their number does not multiply the load on a slow cluster. */
     private CompletableFuture<Boolean> responds(String address, long ms) {
-        return http.sendAsync(build(address, Request.STATUSES, ms), BodyHandlers.discarding())
+        return probes.compute(address, (node, last) -> last == null || last.isDone() ? sendProbe(node) : last)
+                .copy().completeOnTimeout(false, ms, TimeUnit.MILLISECONDS);
+    }
+
+    private CompletableFuture<Boolean> sendProbe(String address) {
+        return http.sendAsync(build(address, Request.STATUSES, PROBE_MS), BodyHandlers.discarding())
                 .thenAccept(response -> noteResponse(address, response))
-                .orTimeout(ms, TimeUnit.MILLISECONDS).handle((nothing, error) -> error == null);
+                .orTimeout(PROBE_MS, TimeUnit.MILLISECONDS).handle((nothing, error) -> error == null);
     }
 
     /** Prefers the next node if this one was preferred. */
