@@ -393,7 +393,7 @@ impl ShardRouter {
         request: PeerRequest,
     ) -> Result<Bytes, ServeError> {
         let group = proposer.group().id();
-        self.check_writable(&request)?;
+        self.check_writable(&request).inspect_err(|error| self.fence_proposer_if_fenced(&proposer, error))?;
         if let PeerRequest::SubmitCrossShardBatch(batch, priority) = request {
             let batch = self.mark_closed_payees(&proposer, batch).await?;
             return proposer.serve(PeerRequest::SubmitCrossShardBatch(batch, priority)).await;

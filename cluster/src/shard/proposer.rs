@@ -237,6 +237,12 @@ impl Proposer {
         self.state_machine_hints.set_credit_batching_delay_ms(delay_ms);
     }
 
+    /// Permanently rejects every command except clock pulses, including those that were admitted earlier and are not in an
+    /// entry batch yet.
+    pub(crate) fn fence(&self, error: &ServeError) {
+        self.state_machine_hints.set_fence_error(error);
+    }
+
     /// Returns the memory used by pending commands, in KiB.
     pub(crate) fn pending_command_memory_kib(&self) -> u64 {
         let available =

@@ -1,16 +1,19 @@
 //! The values that a shard's proposer reads without waiting for the state machine's thread or another task.
 
+use crate::error::ServeError;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 /// Values that the state machine publishes after each entry, and the cross-shard driver after each round. A stale value
-/// only delays an expiry, compression or a credit.
+/// only delays an expiry, compression or a credit. The router publishes the site's fence, which is never stale.
 #[derive(Debug, Default)]
 pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     allows_compression: AtomicBool,
     credit_batching_delay_ms: AtomicU64,
     exceeds_lending_quota: AtomicBool,
+    fence_error: OnceLock<ServeError>,
 }
 
 impl ProposerHints {
@@ -32,7 +35,16 @@ impl ProposerHints {
         self.credit_batching_delay_ms.store(delay_ms, Ordering::Relaxed);
     }
 
-    /// Returns how long credits from one shard wait for those from others. It is zero unless the nodes are congested.
+    pub(super) fn set_fence_error(&self, error: &ServeError) {
+        self.fence_error.get_or_init(|| error.clone());
+    }
+
+    /// Returns the error for every write, if the site is fenced.
+    pub(super) fn fence_error(&self) -> Option<&ServeError> {
+        self.fence_error.get()
+    }
+
+    /// Returns how long credits from one shard wait for those from others. It is zero unless rounds are paced.
     pub(super) fn credit_batching_delay(&self) -> Duration {
         Duration::from_millis(self.credit_batching_delay_ms.load(Ordering::Relaxed))
     }

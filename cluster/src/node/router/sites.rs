@@ -8,6 +8,7 @@ use crate::join::join_all;
 use crate::node::standby::state::SiteFailoverState;
 use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
+use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_net::NodeId;
@@ -66,6 +67,14 @@ impl ShardRouter {
         self.request_from_leader(group, &pulse, deadline)
             .await
             .is_ok_and(|response| fenced.contains(&response.leader))
+    }
+
+    /// Passes a fence's rejection on to a shard's proposer. A replica that has rejected the empty write of
+    /// [`Self::all_replicas_reject_writes`] therefore logs no command that it admitted before the fence.
+    pub(super) fn fence_proposer_if_fenced(&self, proposer: &Proposer, rejection: &ServeError) {
+        if matches!(rejection, ServeError::Forbidden(_)) && self.site_fence().is_some() {
+            proposer.fence(rejection);
+        }
     }
 
     /// Rejects requests that would change the ledger while writes are disabled. Clock pulses are still

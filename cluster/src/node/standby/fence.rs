@@ -28,8 +28,7 @@ const FENCE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const INITIAL_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for recording the fence in the cluster directory.
 const FENCE_RECORD_TIMEOUT: Duration = Duration::from_secs(3);
-/// This long after the cluster directory records the fence, all requests that were in flight have completed
-/// on every node.
+/// The time for requests in flight to complete after the cluster directory records the fence. The proposers reject slower ones.
 const FENCE_SETTLE_DELAY: Duration = Duration::from_secs(2);
 
 const FENCE_FILE_NAME: &str = "fence";

@@ -13,6 +13,10 @@
 //!
 //! An entry batch with announced ids is proposed only in the term of their announcement. Otherwise all its commands
 //! return `NotLeader`, and the router retries them.
+//!
+//! On a fenced site, only clock pulses are proposed. A command can wait for seconds after its admission, for example for
+//! other shards. It must not be logged after the site has recorded the time of its last write, because the site that
+//! takes over replays nothing later.
 
 use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
@@ -23,6 +27,7 @@ use crate::error::ServeError;
 use crate::shard::ShardMachine;
 use crate::shard::caller::{CALLER_BYTES_MAX, LoggedIdentity};
 use crate::shard::cross_shard_transfer::steps;
+use crate::shard::kind;
 use crate::shard::new_ids::IdAnnouncementGuard;
 use crate::shard::proposer_hints::ProposerHints;
 use bytes::Bytes;
@@ -119,8 +124,12 @@ pub(super) async fn run_batcher(
             carried_over = builder.fill_from_queue(&mut queue);
             None
         };
-        let required_term = builder.required_term;
+        let (required_term, has_writes) = (builder.required_term, builder.has_writes);
         let (body, waiters) = builder.finish(clock.next_log_time());
+        if let Some(error) = hints.fence_error().filter(|_| has_writes) {
+            send_responses(Err(error.clone()), waiters);
+            continue;
+        }
         let entry_batch = EntryBatch { timestamp: clock.now(), body };
         let group = group.clone();
         task::spawn(async move {
@@ -151,6 +160,8 @@ struct BatchBuilder {
     has_only_large_commands: bool,
     /// Whether all commands are incoming legs of cross-shard transfers.
     has_only_credits: bool,
+    /// Whether any command is not a clock pulse.
+    has_writes: bool,
     /// The caller of the last command.
     last_caller: Option<LoggedIdentity>,
     /// The earliest term in which any of the commands announced ids. Terms only increase, so if that is the current
@@ -167,6 +178,7 @@ impl BatchBuilder {
             command_bytes: 0,
             has_only_large_commands: true,
             has_only_credits: true,
+            has_writes: false,
             last_caller: None,
             required_term: None,
         };
@@ -183,6 +195,7 @@ impl BatchBuilder {
         self.has_only_large_commands &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
             && !steps::kind::is_from_another_shard(queued.command.kind);
         self.has_only_credits &= queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET;
+        self.has_writes |= queued.command.kind != kind::PULSE;
         if let Some(term) = queued.waiter.id_announcement.as_ref().map(IdAnnouncementGuard::term) {
             self.required_term = Some(self.required_term.map_or(term, |earliest| earliest.min(term)));
         }
@@ -307,7 +320,6 @@ fn send_responses(result: Result<MachineResponse, ServeError>, waiters: Vec<Opti
 mod tests {
     use super::*;
     use crate::clock::SystemClock;
-    use crate::shard::kind;
     use crate::shard::machine::tests::{customer_account_id, sample_account};
     use crate::shard::new_ids::PendingCreationIds;
     use crate::shard::shard_dir::ShardDir;
@@ -479,6 +491,30 @@ mod tests {
             assert_eq!(run_queued_commands(&group, terms).await, rejected, "{terms:?}");
         }
         assert_eq!(run_queued_commands(&group, &[None, current]).await, [(None, true), (None, true)]);
+        group.stop().await;
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    async fn command_that_was_queued_before_the_fence_is_not_logged() {
+        let (group, _log_writer) = start_single_replica().await;
+        let ((sender, clients), (_step_sender, steps)) = (mpsc::channel(1), mpsc::channel(1));
+        let account = customer_account_id(1);
+        let (mut queued, caller) = queued_command(kind::CREATE_ACCOUNTS, 0);
+        queued.command.body = Bytes::copy_from_slice(sample_account(account).as_bytes());
+        assert!(sender.try_send(queued).is_ok());
+        let hints = Arc::new(ProposerHints::default());
+        let fenced = ServeError::forbidden(fen_api::ErrorCause::ReadOnlySite, "this site is fenced");
+        hints.set_fence_error(&fenced);
+        let queue = CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
+        let (clock, disk) = (Arc::new(SystemClock), DiskSpace::default());
+        tokio::spawn(run_batcher(group.clone(), clock, queue, (disk, NODE), hints));
+        assert_eq!(caller.await.unwrap(), Err(fenced));
+
+        let (pulse, caller) = queued_command(kind::PULSE, 0);
+        assert!(sender.try_send(pulse).is_ok());
+        caller.await.unwrap().unwrap();
+        let exists = group.read_local(move |machine| machine.shard().book().account(account).is_some());
+        assert!(!exists.await.unwrap());
         group.stop().await;
     }
 }
