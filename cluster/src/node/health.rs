@@ -8,6 +8,7 @@
 
 use super::memory::resident_memory_bytes;
 use crate::certificates::write_owner_only_file;
+use crate::clock::ProposalClock as _;
 use crate::compat_0_2_0_3::is_data_dir_mismatch;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
@@ -268,13 +269,13 @@ impl NodeContext {
         )))
     }
 
-    /// Returns how far a shard's ledger time is ahead of this node's clock, or zero if the node has no
-    /// replica of the shard.
+    /// Returns how far a shard's ledger time is ahead of this node's time, or zero if the node has no
+    /// replica of the shard. The system clock is not used directly, because it may be behind the peers'.
     async fn time_ahead_ms(&self, group: GroupId, deadline: Instant) -> u64 {
         let Some(proposer) = self.shard_router.proposer(group) else { return 0 };
         let clock = proposer.group().read_local(|machine| machine.shard().book().clock().get());
         let Ok(Ok(clock)) = tokio::time::timeout_at(deadline, clock).await else { return 0 };
-        clock.saturating_sub(self.shard_router.clocks().system_time()) / 1_000_000
+        clock.saturating_sub(self.shard_router.clocks().now()) / 1_000_000
     }
 
     /// Returns the free and total bytes of the disk that holds the node's data.
