@@ -351,7 +351,7 @@ fn replica_problems(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Ve
     // never meant to survive a node failure.
     if voters > 1 && voters.saturating_sub(lost + 1) <= voters / 2 && status.can_commit(group) {
         let remedy = if lost > 0 {
-            "restore the lost nodes before stopping any other"
+            "restore or reconnect the lost nodes before stopping any other"
         } else {
             "add a node so that one failure can be tolerated: fen cluster add-node"
         };
@@ -437,7 +437,7 @@ fn append_host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis
         Diagnosis::new(
             "node_excluded",
             format!("node {node}: {reason}"),
-            "follow the remedy in the message; until then the node does not participate",
+            "follow the remedy in the message; until then do not rely on the node's replicas",
         )
     };
     problems.extend(health.refusals.iter().map(rejected));

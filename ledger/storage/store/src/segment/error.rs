@@ -78,8 +78,8 @@ pub enum JournalError {
     },
     /// A segment file is missing.
     #[error(
-        "segment {segment_number} is missing from {} and from its archive subdirectory (if that is a link or \
-         a mount, check that it is available); restore it, or fetch it from another replica",
+        "segment {segment_number} is missing from {} and from its archive subdirectory (if that is a link, \
+         a mount or a bucket, check that it is available); restore it, or fetch it from another replica",
         directory.display()
     )]
     Missing {
