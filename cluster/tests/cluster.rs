@@ -10,16 +10,20 @@ use fen_api::{Client, ClientError, ClientOptions, wire};
 use fen_book::{
     AccountFilter, AccountId, CreateTransferStatus, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
-use fen_cluster::NodeResourceLimits;
+use fen_cluster::entry_batch::PackedCommand;
+use fen_cluster::shard::kind;
+use fen_cluster::{Node, NodeResourceLimits, ServeError};
 use fen_net::CertificateAuthority;
+use fen_raft::GroupId;
 use fen_store::disk::MemoryDisk;
 use fen_store::segment::{SegmentHash, parse_file_name};
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
 use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
-use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post, post_all};
+use test_cluster::{BANK, CLIENT_OPTIONS, TestCluster, customer, pay, post, post_all, wait_until};
 use tonic::transport::Endpoint;
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_check_response::ServingStatus;
@@ -237,6 +241,13 @@ async fn checkpoints_purge_the_log_and_lagging_replica_gets_a_snapshot() {
     assert_eq!((test_cluster.balance(anna).await, test_cluster.balance(baker).await), (79_995, 5));
 }
 
+/// Returns whether a node rejects a clock pulse for its shard because its disk is full, which it does without waiting.
+fn has_full_disk(node: &Node) -> bool {
+    let proposer = node.context().shard_router.proposer(GroupId(1)).unwrap();
+    let pulse = PackedCommand { kind: kind::PULSE, body: bytes::Bytes::new() };
+    matches!(proposer.submit(pulse).now_or_never(), Some(Err(ServeError::DiskFull(_))))
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     let limits =
@@ -252,15 +263,18 @@ async fn full_disk_rejects_writes_serves_reads_and_recovers() {
     for disk in &test_cluster.disks {
         disk.set_capacity(Some(disk.used_bytes()));
     }
-    let mut full = 0;
-    let full_error = loop {
-        full += 1;
+    // Two full disks reject a write, but the third node can still take over and fill its preallocated log.
+    let mut full = 1;
+    wait_until("every node should reject writes", async || {
         assert!(full < 40, "the preallocated files and half a checkpoint should have filled up by now");
-        if let Err(error) = test_cluster.client.create_transfers(&batch(full)).await {
-            break error;
-        }
-    };
-    assert!(matches!(&full_error, ClientError::NoRoom(reason) if reason.contains("is full")), "{full_error}");
+        let Err(error) = test_cluster.client.create_transfers(&batch(full)).await else {
+            full += 1;
+            return false;
+        };
+        assert!(matches!(&error, ClientError::NoRoom(reason) if reason.contains("is full")), "{error}");
+        test_cluster.nodes.iter().flatten().all(has_full_disk)
+    })
+    .await;
     let balance = test_cluster.balance(anna).await;
     assert!(balance == full * 8_000 || balance == (full + 1) * 8_000, "{balance} after {full} batches");
     let more =
