@@ -228,7 +228,7 @@ mod tests {
         outages.record_outage(group, ShardOutageKind::Down);
         tokio::time::advance(SLOW_SHARD_RECORD_TTL * 2).await;
         assert_eq!(outages.quorum_check_delay(group), SLOW_SHARD_RESPONSE_GRACE);
-        // The expired mark no longer omits the shard without a check.
+        // A shard whose mark has expired is omitted only after a new check.
         assert!(!outages.has_recent_outage(group, ShardOutageKind::Down));
         assert_eq!(outages.grace_period(group), SHARD_RESPONSE_GRACE);
         outages.record_response(group);
