@@ -30,6 +30,7 @@ use fen_net::NodeId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// Maximum age of a usable sample.
@@ -103,6 +104,7 @@ pub(crate) struct PeerClockMonitor {
     samples: Arc<Mutex<BTreeMap<u64, ClockSample>>>,
     /// The number of consecutive missed responses of each peer.
     missed_responses_by_peer: Arc<Mutex<BTreeMap<u64, u32>>>,
+    probe_missed: Arc<Notify>,
     /// When any peer last responded to a clock request.
     last_response_at: Arc<Mutex<Option<Instant>>>,
     reference_time: Arc<Mutex<ReferenceTime>>,
@@ -140,6 +142,7 @@ impl PeerClockMonitor {
             system_clock,
             samples,
             missed_responses_by_peer,
+            probe_missed: Arc::default(),
             last_response_at: Arc::default(),
             reference_time: Arc::new(Mutex::new(reference_time)),
             log_time,
@@ -212,6 +215,14 @@ impl PeerClockMonitor {
         let mut missed = lock_ignoring_poison(&self.missed_responses_by_peer);
         let missed = missed.entry(node).or_default();
         *missed = if has_responded { 0 } else { missed.saturating_add(1) };
+        if !has_responded {
+            self.probe_missed.notify_one();
+        }
+    }
+
+    /// Waits until a peer misses a clock request, unless one has since the previous call. Only one task may wait.
+    pub(super) async fn wait_for_missed_probe(&self) {
+        self.probe_missed.notified().await;
     }
 
     /// Returns whether a peer did not respond to its latest clock request.
@@ -274,6 +285,7 @@ impl PeerClockMonitor {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use futures_util::FutureExt as _;
     use std::sync::atomic::{AtomicU64, Ordering};
 
     const HOUR_MS: i64 = 3_600_000;
@@ -293,6 +305,15 @@ mod tests {
         assert_eq!(clocks.broadcast_timeout(2, usual), usual);
         clocks.record_probe(2, true);
         assert_eq!(clocks.broadcast_timeout(2, usual), usual);
+    }
+
+    #[tokio::test]
+    async fn missed_probe_ends_one_wait_and_a_response_ends_none() {
+        let clocks = PeerClockMonitor::new(Arc::new(ManualClock(AtomicU64::new(0))));
+        clocks.record_probe(2, false);
+        assert!(clocks.wait_for_missed_probe().now_or_never().is_some());
+        clocks.record_probe(2, true);
+        assert!(clocks.wait_for_missed_probe().now_or_never().is_none());
     }
 
     struct ManualClock(AtomicU64);

@@ -96,7 +96,7 @@ pub struct RouterState {
     site_failover_state: Arc<SiteFailoverState>,
     recent_shard_outages: gather::RecentShardOutages,
     fail_fast_limiter: fail_fast::FailFastLimiter,
-    relays_by_peer: relay::RelaysByPeer,
+    relays: relay::RelayTable,
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
@@ -135,7 +135,7 @@ impl ShardRouter {
             site_failover_state: Arc::default(),
             recent_shard_outages: gather::RecentShardOutages::default(),
             fail_fast_limiter: fail_fast::FailFastLimiter::default(),
-            relays_by_peer: RwLock::default(),
+            relays: relay::RelayTable::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
             quota_correction_deadlines: Mutex::default(),

@@ -14,6 +14,8 @@
 //! which rejects the probe. A relay uses only its direct link, so requests cannot loop. A node uses no relay to a peer after
 //! either has rejected the other's identity or certificate.
 //!
+//! **Cost.** While all peers respond to their clock probes, nothing here sets a timer.
+//!
 //! **Limits.** Raft messages and clock probes are not relayed: a follower that is cut off from its leader falls behind. A
 //! request that was sent on the broken link can arrive after its relayed retry, until TCP closes that connection. Requests
 //! whose late copy could [undo a later change](can_undo_later_change) are therefore relayed only after that.
@@ -30,13 +32,14 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep};
 
 /// The first byte of a request for a relay. No [`PeerRequest`] has this tag.
 const RELAY_TAG: u8 = 200;
 /// The tag, the target's id, and the timeout in milliseconds.
 const RELAY_HEADER_BYTES: usize = 1 + 8 + 4;
-/// The pause between two rounds of probes.
+/// The pause between two rounds of probes, while a peer misses its clock probes.
 const ROUND_INTERVAL: Duration = Duration::from_millis(250);
 /// The longest pause between two searches for a relay to one peer. Every node searches for as long as that peer is down.
 const SEARCH_BACKOFF_MAX: Duration = Duration::from_secs(8);
@@ -50,7 +53,41 @@ const RECONNECT_DELAY: Duration = Duration::from_millis(500);
 const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The relay of each peer that this node cannot reach directly.
-pub(super) type RelaysByPeer = RwLock<BTreeMap<NodeId, NodeId>>;
+#[derive(Default)]
+pub(super) struct RelayTable {
+    relays_by_peer: RwLock<BTreeMap<NodeId, NodeId>>,
+    changed: Notify,
+}
+
+impl RelayTable {
+    fn relay_to(&self, peer: NodeId) -> Option<NodeId> {
+        self.relays_by_peer.read().unwrap_or_else(PoisonError::into_inner).get(&peer).copied()
+    }
+
+    /// Replaces all relays, and returns the previous ones.
+    fn replace(&self, relays: &BTreeMap<NodeId, NodeId>) -> BTreeMap<NodeId, NodeId> {
+        let previous = std::mem::replace(
+            &mut *self.relays_by_peer.write().unwrap_or_else(PoisonError::into_inner),
+            relays.clone(),
+        );
+        if previous != *relays {
+            self.changed.notify_waiters();
+        }
+        previous
+    }
+
+    /// Waits until a peer has a relay.
+    async fn wait_for_relay_to(&self, peer: NodeId) {
+        loop {
+            // Created before the check, so that no change is missed.
+            let changed = self.changed.notified();
+            if self.relay_to(peer).is_some() {
+                return;
+            }
+            changed.await;
+        }
+    }
+}
 
 /// An encoded request that a relay is to forward.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -131,7 +168,7 @@ async fn wait_until_drained(link: &Link) -> Result<(), NetError> {
 impl ShardRouter {
     /// Returns the node through which requests to a peer are sent, if they are not sent directly.
     pub(crate) fn relay_to(&self, peer: NodeId) -> Option<NodeId> {
-        self.relays_by_peer.read().unwrap_or_else(PoisonError::into_inner).get(&peer).copied()
+        self.relays.relay_to(peer)
     }
 
     /// Sends an encoded request to a peer, over `link` or through a relay. Fails as soon as that route is found to be broken,
@@ -157,20 +194,25 @@ impl ShardRouter {
                 }
             }
         };
-        let route_failure = async {
-            loop {
-                sleep(LEADER_POLL_INTERVAL).await;
-                // A relay that is dropped because the direct link is back still returns its responses.
-                if self.relay_to(target) != relay && self.clocks().has_missed_probe(target.0) {
-                    let reason = "the route to it has failed".to_owned();
-                    return NetError::Unreachable { peer: target.to_string(), reason };
-                }
-            }
-        };
         tokio::select! {
             biased;
             response = response => response,
-            error = route_failure => Err(error),
+            () = self.wait_for_route_failure(target, relay) => {
+                let reason = "the route to it has failed".to_owned();
+                Err(NetError::Unreachable { peer: target.to_string(), reason })
+            }
+        }
+    }
+
+    /// Waits until the route to an unresponsive peer is no longer `relay`, where `None` is the direct link.
+    async fn wait_for_route_failure(&self, target: NodeId, relay: Option<NodeId>) {
+        if relay.is_none() {
+            self.relays.wait_for_relay_to(target).await;
+        }
+        // A relay that is dropped because the direct link is back still returns its responses.
+        while self.relay_to(target) == relay || !self.clocks().has_missed_probe(target.0) {
+            // Boxed so that the future of a direct request stays small.
+            Box::pin(sleep(LEADER_POLL_INTERVAL)).await;
         }
     }
 
@@ -209,9 +251,16 @@ impl ShardRouter {
     /// Looks for relays to the peers that miss their clock probes, until the node stops.
     pub(crate) async fn maintain_relays(self) {
         let mut failures_by_peer: BTreeMap<NodeId, FailedSearches> = BTreeMap::new();
+        let mut is_idle = true;
         loop {
-            sleep(ROUND_INTERVAL).await;
+            if is_idle {
+                self.clocks().wait_for_missed_probe().await;
+            } else {
+                sleep(ROUND_INTERVAL).await;
+            }
             let (mut unresponsive, responsive) = self.unresponsive_and_responsive_peers();
+            // A round without unresponsive peers drops all relays, so later ones would have nothing to do.
+            is_idle = unresponsive.is_empty();
             failures_by_peer.retain(|peer, _| unresponsive.contains(peer));
             unresponsive
                 .retain(|peer| failures_by_peer.get(peer).is_none_or(|failures| failures.is_retry_due()));
@@ -233,7 +282,7 @@ impl ShardRouter {
                     failures_by_peer.entry(peer).or_default().record();
                 }
             }
-            self.replace_relays(relays);
+            self.replace_relays(&relays);
         }
     }
 
@@ -300,9 +349,10 @@ impl ShardRouter {
         is_overloaded && (relay.is_none() || relay == self.relay_to(target))
     }
 
-    fn replace_relays(&self, relays: BTreeMap<NodeId, NodeId>) {
-        for (peer, relay) in &relays {
-            if self.relay_to(*peer) != Some(*relay) {
+    fn replace_relays(&self, relays: &BTreeMap<NodeId, NodeId>) {
+        let previous = self.relays.replace(relays);
+        for (peer, relay) in relays {
+            if previous.get(peer) != Some(relay) {
                 tracing::warn!(
                     peer = peer.0,
                     relay = relay.0,
@@ -312,20 +362,40 @@ impl ShardRouter {
                 self.recent_activity().record_event(EventKind::Peer, text);
             }
         }
-        let mut current = self.relays_by_peer.write().unwrap_or_else(PoisonError::into_inner);
-        for peer in current.keys().filter(|peer| !relays.contains_key(*peer)) {
+        for peer in previous.keys().filter(|peer| !relays.contains_key(*peer)) {
             tracing::info!(peer = peer.0, "requests to a peer are no longer relayed");
         }
-        *current = relays;
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::SystemClock;
+    use crate::directory::Directory;
     use crate::entry_batch::PackedCommand;
     use crate::peer_request::CallerContext;
+    use fen_net::{ClusterId, LinkPool, SecurityMode};
+    use futures_util::FutureExt as _;
     use std::collections::BTreeSet;
+    use std::pin::pin;
+    use std::sync::Arc;
+    use tokio::sync::watch;
+
+    #[tokio::test(start_paused = true)]
+    async fn direct_route_fails_without_a_timer_once_its_peer_has_a_relay() {
+        let (_sender, directory) = watch::channel(Arc::new(Directory::default()));
+        let links = LinkPool::new(ClusterId(1), NodeId(1), SecurityMode::Plaintext);
+        let router = ShardRouter::new(NodeId(1), links, directory, Arc::new(SystemClock));
+        let (peer, relay) = (NodeId(2), NodeId(3));
+        let mut failure = pin!(router.wait_for_route_failure(peer, None));
+        router.clocks().record_probe(peer.0, false);
+        assert!(failure.as_mut().now_or_never().is_none());
+        router.relays.replace(&BTreeMap::from([(NodeId(4), relay)]));
+        assert!(failure.as_mut().now_or_never().is_none(), "the relay is for another peer");
+        router.relays.replace(&BTreeMap::from([(peer, relay)]));
+        assert!(failure.now_or_never().is_some());
+    }
 
     #[test]
     fn settings_wait_for_the_direct_link_to_drain_and_payments_do_not() {
