@@ -1,29 +1,41 @@
 //! Times the log write in progress. A latency histogram cannot show a hung disk, because the write never completes.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// The start time while no write is in progress. It is in the future, so the elapsed time is zero.
+const STOPPED: u64 = u64::MAX;
+
 /// The start of the log writer's current write. Clones share it.
-#[derive(Clone, Default)]
-pub(crate) struct WriteTimer(Arc<Mutex<Option<Instant>>>);
+#[derive(Clone)]
+pub(crate) struct WriteTimer {
+    origin: Instant,
+    /// Nanoseconds since `origin`, or [`STOPPED`].
+    started_at_ns: Arc<AtomicU64>,
+}
+
+impl Default for WriteTimer {
+    fn default() -> Self {
+        Self { origin: Instant::now(), started_at_ns: Arc::new(AtomicU64::new(STOPPED)) }
+    }
+}
 
 impl WriteTimer {
     pub(crate) fn start(&self) {
-        *self.started_at() = Some(Instant::now());
+        let now_ns = u64::try_from(self.origin.elapsed().as_nanos()).unwrap_or(STOPPED);
+        self.started_at_ns.store(now_ns, Ordering::Relaxed);
     }
 
     pub(crate) fn stop(&self) {
-        *self.started_at() = None;
+        self.started_at_ns.store(STOPPED, Ordering::Relaxed);
     }
 
     /// Returns the age of the write in progress, or zero if there is none.
     pub(crate) fn elapsed(&self) -> Duration {
-        let started_at = *self.started_at();
-        started_at.map_or(Duration::ZERO, |started_at| started_at.elapsed())
-    }
-
-    fn started_at(&self) -> MutexGuard<'_, Option<Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        // The clock is read first, so that a pause of this thread does not count towards a write that has ended.
+        let now = self.origin.elapsed();
+        now.saturating_sub(Duration::from_nanos(self.started_at_ns.load(Ordering::Relaxed)))
     }
 }
