@@ -145,10 +145,7 @@ impl Client {
     ) -> Result<Vec<Option<Account>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let send = |connection| {
-            let mut request = Request::new(message.clone());
-            request
-                .metadata_mut()
-                .insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static("complete"));
+            let request = lookup_request(&message, "complete");
             async move { new_ledger_client(connection).lookup_accounts(request).await }
         };
         decode_found_accounts(&self.call_with_retry(send).await?)
@@ -169,10 +166,7 @@ impl Client {
     ) -> Result<Vec<TransferIdState>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let send = |connection| {
-            let mut request = Request::new(message.clone());
-            request
-                .metadata_mut()
-                .insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static("id-states"));
+            let request = lookup_request(&message, "id-states");
             async move { new_ledger_client(connection).lookup_transfers(request).await }
         };
         let entries = decode_found_transfers(&self.call_with_retry(send).await?)?;
@@ -196,10 +190,7 @@ impl Client {
     ) -> Result<Vec<Option<Transfer>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let send = |connection| {
-            let mut request = Request::new(message.clone());
-            request
-                .metadata_mut()
-                .insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static("internal"));
+            let request = lookup_request(&message, "internal");
             async move { new_ledger_client(connection).lookup_transfers(request).await }
         };
         decode_found_transfers(&self.call_with_retry(send).await?)
@@ -286,6 +277,13 @@ impl BatchSender for Client {
 
 pub(crate) fn id_to_wire(id: u128) -> wire::Uint128 {
     records::u128_to_wire(id).unwrap_or_default()
+}
+
+/// Builds a lookup request whose `fen-read` header is `read_mode`.
+fn lookup_request(ids: &wire::Ids, read_mode: &'static str) -> Request<wire::Ids> {
+    let mut request = Request::new(ids.clone());
+    request.metadata_mut().insert(READ_CONSISTENCY_METADATA_KEY, MetadataValue::from_static(read_mode));
+    request
 }
 
 fn decode_found_accounts(message: &wire::Accounts) -> Result<Vec<Option<Account>>, ClientError> {
