@@ -49,7 +49,7 @@ impl ArchiveCheck {
         if !self.journal.has_archived_segments() {
             return None;
         }
-        let may_be_archived = |ids: &[TransferId]| self.journal.may_have_archived_ids(ids);
+        let may_be_archived = |ids: &[TransferId]| !ids.is_empty() && self.journal.may_have_archived_ids(ids);
         referenced_keys(command)
             .filter(|keys| may_be_archived(&keys.ids) || may_be_archived(&keys.pending_ids))
     }
