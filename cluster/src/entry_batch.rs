@@ -63,7 +63,8 @@ pub enum EntryBatchError {
 /// A command as stored in the log: its kind number and its records.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PackedCommand {
-    /// The command kind.
+    /// The command kind. A client's command may be wrapped in a slot check, which has a kind of its own. Use
+    /// `shard::slot_check::unwrap_command` before comparing this with the kind of a client's command.
     pub kind: u16,
     /// The concatenated records.
     pub body: Bytes,

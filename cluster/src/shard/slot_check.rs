@@ -9,13 +9,22 @@
 //! body: the wrapped command's body, its kind u16, the expected slot count u32
 //! ```
 //! The check follows the records, so that they stay aligned and compressible.
+//!
+//! **Invariant.** Only clients' commands are wrapped. Code that looks for a command of the cluster itself, such as a step from
+//! another shard, need not call [`unwrap_command`].
+//!
+//! **Cost.** Wrapping copies the body once. A wrapped command shares log entries like any other, but a gateway does not merge it
+//! with other requests, and the leader does not defer its commit notification. Plain transfers are wrapped only on a single
+//! shard, for a user with a daily limit.
 
-use crate::entry_batch::PackedCommand;
+use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE};
+use crate::shard::caller::CALLER_BYTES_MAX;
 use crate::shard::cross_shard_transfer::steps::kind::RESERVE_ON_SOURCE;
 use crate::shard::kind::body_layout;
 use bytes::Bytes;
 use fen_api::records::RECORD_BYTES;
+use fen_book::EVENTS_MAX;
 use std::io;
 
 /// The kind number of a command with a slot check.
@@ -23,6 +32,8 @@ pub(crate) const SLOT_CHECKED_KIND: u16 = 325;
 
 /// The size of the kind and the slot count.
 const TRAILER_BYTES: usize = 6;
+// The largest batch still fits into a log entry with its check and its caller.
+const _: () = assert!(EVENTS_MAX * RECORD_BYTES + TRAILER_BYTES + CALLER_BYTES_MAX <= BODY_BYTES_MAX);
 
 /// The decoded body of a command with a slot check.
 struct SlotCheckedBody<'a> {
