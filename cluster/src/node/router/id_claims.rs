@@ -92,6 +92,11 @@ impl IdClaimPlan {
             needs_slot_check,
         }
     }
+
+    /// Adds a slot check to the command, if it needs one.
+    fn add_slot_check(&self, command: PackedCommand) -> PackedCommand {
+        wrap_command(command, self.needs_slot_check.then_some(self.routing_slot_count))
+    }
 }
 
 impl ShardRouter {
@@ -146,7 +151,7 @@ impl ShardRouter {
         if !status.is_leader || status.term != initial.term {
             return Err(ServeError::NotLeader(status.leader));
         }
-        let command = wrap_command(command, plan.needs_slot_check.then_some(plan.routing_slot_count));
+        let command = plan.add_slot_check(command);
         let response = proposer.submit_with_announced_ids(command, Some(announcement)).await;
         if !claims.is_empty()
             && !response.as_ref().is_err_and(ServeError::is_outcome_unknown)
@@ -258,4 +263,108 @@ impl ShardRouter {
 /// message, because a response to a peer has no field for it.
 fn into_claim_error(error: ServeError) -> ServeError {
     if error.is_outcome_unknown() { error.to_unavailable("cannot claim a new id") } else { error }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::directory::{DirectoryChange, NodeEntry};
+    use crate::shard::books::WRONG_SHARD_RESPONSE;
+    use crate::shard::books::split_command::{SplitCommand, kind as split_kind};
+    use crate::shard::cross_shard_transfer::steps::kind::ACTIVATE_BEHAVIOUR;
+    use crate::shard::cross_shard_transfer::table::CrossShardTable;
+    use crate::shard::kind;
+    use crate::shard::machine::tests::{customer_account_id, sample_account};
+    use fen_book::AccountId;
+    use fen_book::home::{SLOTS, Slots};
+    use fen_book::loan::command::LoanCommand;
+    use fen_json::command::{ExecCommand, parse_command};
+    use fen_json::loans::LoanEventRequest;
+    use fen_ledger::shard::Shard;
+    use fen_store::checkpoint::PageStore;
+    use fen_store::disk::{Disk, MemoryDisk};
+    use fen_store::journal::Journal;
+    use std::path::Path;
+    use std::sync::Arc;
+    use zerocopy::IntoBytes;
+
+    const NOW_NS: u64 = 1_780_000_000_000_000_000;
+
+    /// Applies a command, and returns `false` if its sender has to retry it.
+    fn is_applied(books: &mut ShardLedger, number: u16, body: &[u8]) -> bool {
+        let mut aligned = vec![0_u128; body.len().div_ceil(16)];
+        aligned.as_mut_bytes()[..body.len()].copy_from_slice(body);
+        let response =
+            books.apply_with_slot_check(NOW_NS, number, &aligned.as_bytes()[..body.len()]).unwrap();
+        &response[..] != WRONG_SHARD_RESPONSE
+    }
+
+    /// Returns the ledger and the directory of a cluster with one shard.
+    fn single_shard(version: u16) -> (ShardLedger, Directory) {
+        let disk: Arc<dyn Disk> = Arc::new(MemoryDisk::new());
+        let (checkpoint, journal) = (Path::new("shard/checkpoint"), Path::new("shard/journal"));
+        disk.create_dir(checkpoint).unwrap();
+        disk.create_dir(journal).unwrap();
+        let store = PageStore::open(disk.clone(), checkpoint).unwrap();
+        let shard = Shard::restore(&store, Arc::new(Journal::open(disk, journal).unwrap())).unwrap();
+        let mut books = ShardLedger::new(1, shard, CrossShardTable::default(), None);
+        assert!(is_applied(&mut books, ACTIVATE_BEHAVIOUR, &version.to_le_bytes()));
+
+        let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
+        let found = DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 1, replicas: 0 };
+        let mut directory = Directory::default();
+        directory.apply_change(found).unwrap();
+        directory.behaviour_version = version;
+        (books, directory)
+    }
+
+    fn disbursement(loan_id: u128, borrower: AccountId) -> PackedCommand {
+        let json = format!(
+            r#"{{"op":"disburse","id":"1","loan_id":"{loan_id}","product_id":"7","account_id":"{borrower}",
+            "amount":"5000","effective_on":"2026-01-05"}}"#
+        );
+        let command = parse_command(&fen_json::parse(&json).unwrap()).unwrap();
+        let ExecCommand::LoanEvents(_, events) = command else { panic!("not a loan event: {json}") };
+        let events = events.into_iter().map(LoanEventRequest::into_command).collect();
+        PackedCommand { kind: kind::LOANS, body: Bytes::from(LoanCommand::Orders(events).encode()) }
+    }
+
+    #[test]
+    fn unclaimed_id_is_retried_if_a_split_moves_its_home_before_the_command_is_logged() {
+        let (mut kept, mut moved) = (Slots::NONE, Slots::NONE);
+        for slot in 0..SLOTS / 2 {
+            kept.add(slot);
+            moved.add(slot + SLOTS / 2);
+        }
+        let split = SplitCommand::new(2, kept, moved);
+        let customer_in =
+            |slots: &Slots| (1..100).map(customer_account_id).find(|id| slots.contains_account(*id)).unwrap();
+        let borrower = customer_in(&kept);
+        let (own_id, foreign_id) = (borrower.get(), customer_in(&moved).get());
+        // Replicas of earlier releases cannot decode a slot check.
+        for (version, loan_id, is_retried) in
+            [(6, foreign_id, true), (6, own_id, false), (5, foreign_id, false)]
+        {
+            let (mut books, directory) = single_shard(version);
+            assert!(is_applied(&mut books, kind::CREATE_ACCOUNTS, sample_account(borrower).as_bytes()));
+            let command = disbursement(loan_id, borrower);
+            let created = new_ids::ids_created_by_command(command.kind, &command.body);
+            let plan = IdClaimPlan::new(&books, &directory, created);
+            assert_eq!(plan.new_ids.len(), 1);
+            assert!(plan.ids_needing_forwarding.is_empty());
+            let command = plan.add_slot_check(command);
+            // The product does not exist, so the id stays unused.
+            assert!(is_applied(&mut books, command.kind, &command.body));
+
+            for step in [
+                split_kind::SPLIT_RELEASE_SLOTS_KIND,
+                split_kind::SPLIT_STOP_SERVING_KIND,
+                split_kind::SPLIT_RESUME_KIND,
+            ] {
+                assert!(is_applied(&mut books, step, split.as_bytes()));
+            }
+            let was_applied = is_applied(&mut books, command.kind, &command.body);
+            assert_eq!(was_applied, !is_retried, "loan {loan_id} at behaviour version {version}");
+        }
+    }
 }
