@@ -3,7 +3,9 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use fen_book::{Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    CreateTransferStatus, Reply, Timestamp, TimestampedStatus, Transfer, TransferFlags, TransferId,
+};
 use fen_connection::{Connection, ConnectionError, PendingReply, Query, QueryResponse, TransferIdState};
 use fen_import::{CheckedImport, ImportProgress, ImportTarget, PostingCounts, PostingOptions};
 use fen_ledger::{Body, Ledger};
@@ -104,6 +106,41 @@ impl Connection for CountingConnection {
     }
 }
 
+/// A connection that reports the ids of the first `consumed_id_count` transfers as consumed.
+struct ConsumedIdsConnection {
+    ledger: Ledger,
+    consumed_id_count: usize,
+    attempt_count: AtomicUsize,
+}
+
+impl Connection for ConsumedIdsConnection {
+    fn submit(&self, command: Body) -> Result<PendingReply, ConnectionError> {
+        Connection::submit(&self.ledger, command)
+    }
+
+    fn execute(&self, command: Body) -> Result<Reply, ConnectionError> {
+        if let Body::Transfers(transfers) = &command
+            && self.attempt_count.fetch_add(transfers.len(), Ordering::Relaxed) < self.consumed_id_count
+        {
+            let outcome = TimestampedStatus { timestamp: NOW, status: CreateTransferStatus::IdAlreadyFailed };
+            return Ok(Reply::Transfers(vec![outcome; transfers.len()]));
+        }
+        Connection::execute(&self.ledger, command)
+    }
+
+    fn read(&self, query: Query) -> Result<QueryResponse, ConnectionError> {
+        Connection::read(&self.ledger, query)
+    }
+
+    fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
+        Connection::execute_line(&self.ledger, line)
+    }
+
+    fn shard_count(&self) -> Option<usize> {
+        None
+    }
+}
+
 fn import_row(target: &ImportTarget, row: &str) -> PostingCounts {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("bank.csv");
@@ -151,5 +188,20 @@ fn new_row_costs_five_lookups() {
         connection.lookup_count.store(0, Ordering::Relaxed);
         assert_eq!(import_row(&target, "2,2024-01-06,A,1.00").created, 1);
         assert_eq!(connection.lookup_count.load(Ordering::Relaxed), 5);
+    }
+}
+
+#[test]
+fn row_is_retried_at_most_10_000_times() {
+    for (consumed_id_count, created, rejections) in
+        [(10_000, 1, vec![]), (10_001, 0, vec!["id_already_failed"])]
+    {
+        let (ledger, attempt_count) = (Ledger::in_memory(NOW), AtomicUsize::new(0));
+        let connection = Arc::new(ConsumedIdsConnection { ledger, consumed_id_count, attempt_count });
+        let target = ImportTarget(Arc::<ConsumedIdsConnection>::clone(&connection));
+        let counts = import_row(&target, "1,2024-01-05,A,1.00");
+        assert_eq!(counts.created, created);
+        assert_eq!(counts.unposted_samples.iter().map(|row| row.status).collect::<Vec<_>>(), rejections);
+        assert_eq!(connection.attempt_count.load(Ordering::Relaxed), 10_001);
     }
 }
