@@ -18,7 +18,7 @@
 
 use crate::adapter::StateMachineAdapter;
 use crate::context::RaftTiming;
-use crate::durability_lag::{DURABILITY_LAG_MAX, DurabilityLag};
+use crate::durability_lag::{DURABILITY_LAG_MAX, DurabilityLag, LastSlowDiskTransfer};
 use crate::idle::{self, FollowerEndpoint, HeartbeatActivity, HeartbeatSchedule, IdleGroups};
 use crate::lease::{self, LeaderContact};
 use crate::tail::SharedLogTail;
@@ -54,6 +54,7 @@ pub(crate) struct HeartbeatTimer {
     pub(crate) durability_lag: DurabilityLag,
     /// The last term whose leadership this replica transferred because of its disk.
     pub(crate) yielded_term: Option<u64>,
+    pub(crate) last_slow_disk_transfer: LastSlowDiskTransfer,
 }
 
 impl HeartbeatTimer {
@@ -164,6 +165,7 @@ impl HeartbeatTimer {
             && self.yielded_term != Some(term)
         {
             self.yielded_term = Some(term);
+            self.last_slow_disk_transfer.record();
             tracing::warn!(group = self.group.0, to, "slow disk: transferring leadership to another replica");
             // If Raft has stopped, the caller's loop ends.
             let _stopped = self.raft.trigger().transfer_leader(to).await;

@@ -4,6 +4,7 @@
 //! only once the entry is on its own disk, so no other replica applies anything. A committed entry that the leader has
 //! not written shows that a quorum of other disks is faster. If all disks hang, nothing commits and there is no lag.
 
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -42,6 +43,21 @@ impl DurabilityLag {
             }),
         };
         self.missing.map(|entry| entry.lag)
+    }
+}
+
+/// The time at which a replica last transferred its leadership because of its disk. Clones share it.
+#[derive(Clone, Default)]
+pub(crate) struct LastSlowDiskTransfer(Arc<Mutex<Option<Instant>>>);
+
+impl LastSlowDiskTransfer {
+    pub(crate) fn record(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
+    }
+
+    pub(crate) fn elapsed(&self) -> Option<Duration> {
+        let transferred_at = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        transferred_at.map(|at| at.elapsed())
     }
 }
 

@@ -10,7 +10,7 @@ use crate::any_result::AnyResult;
 use crate::clock::{self, HeartbeatTimer};
 use crate::codec::membership_limit_violation;
 use crate::context::{GroupContext, RaftTiming};
-use crate::durability_lag::DurabilityLag;
+use crate::durability_lag::{DurabilityLag, LastSlowDiskTransfer};
 use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
 use crate::lease::LeaderContact;
@@ -59,6 +59,7 @@ pub(crate) struct Replica {
     pub(crate) disk_stalled: watch::Receiver<bool>,
     disk_space: DiskSpace,
     write_timer: WriteTimer,
+    pub(crate) last_slow_disk_transfer: LastSlowDiskTransfer,
     /// The number of requests that this replica has redirected without knowing the leader.
     redirect_count: Arc<AtomicUsize>,
     /// Held by a proposal while it waits for the log writer or a quorum. The lock is fair, so the proposals of one task
@@ -114,6 +115,7 @@ impl Replica {
             });
             let lease = Duration::from_millis(context.timing.election_timeout_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
+            let last_slow_disk_transfer = LastSlowDiskTransfer::default();
             let clock = HeartbeatTimer {
                 group: group_id,
                 raft: raft.clone(),
@@ -127,6 +129,7 @@ impl Replica {
                 log_tail: log.tail(),
                 durability_lag: DurabilityLag::default(),
                 yielded_term: None,
+                last_slow_disk_transfer: last_slow_disk_transfer.clone(),
             };
             task::spawn(clock.run_until_stopped());
             let replica = Self {
@@ -137,6 +140,7 @@ impl Replica {
                 disk_stalled: stalled,
                 disk_space: context.log_writer.disk_space().clone(),
                 write_timer: context.log_writer.write_timer().clone(),
+                last_slow_disk_transfer,
                 redirect_count: Arc::default(),
                 proposal_turn: Arc::default(),
                 log,
