@@ -18,6 +18,7 @@ use crate::gateway::listener::GatewayListener;
 use crate::gateway::{CallContext, Gateway};
 use crate::node::access::NodeAccess;
 use crate::node::backup::{is_partially_restored, read_restore_origin};
+use crate::node::disk_reports::PeerDiskReports;
 use crate::node::health::{HealthProbeState, HostResources};
 use crate::node::identity::DataDirectoryIdentity;
 use crate::node::log_archive::LogArchiver;
@@ -353,13 +354,21 @@ fn periodic_tasks(
         let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
         async move { gateway.pay_for_receivables_of_shard(group, &call).await }.boxed()
     });
+    let disk_reports = PeerDiskReports::default();
     let mut loops = vec![
-        reconciler::run(router.clone(), router.plan(), config.balancer, pay_for_receivables).boxed(),
+        reconciler::run(
+            router.clone(),
+            router.plan(),
+            config.balancer,
+            disk_reports.clone(),
+            pay_for_receivables,
+        )
+        .boxed(),
         zone::report_node_zone(router.clone(), config.zone).boxed(),
         security_courier::run_outbox_delivery(router.clone()).boxed(),
         router.clone().run_quota_corrections().boxed(),
         router.clone().maintain_relays().boxed(),
-        clock_monitor::monitor_clock_skew(router.clone()).boxed(),
+        clock_monitor::monitor_clock_skew(router.clone(), disk_reports).boxed(),
         log_notices::log_leader_and_peer_changes(router.clone()).boxed(),
         catch_up::sync_remittance_texts(router).boxed(),
     ];

@@ -37,6 +37,8 @@ pub(crate) struct ClusterPlacement {
 pub(crate) struct PlacedNode {
     pub(crate) zone: Option<String>,
     pub(crate) availability: NodeState,
+    /// Whether the node has recently transferred a leadership because of its disk. It receives none, but can take replicas.
+    pub(crate) is_in_leadership_cooldown: bool,
 }
 
 /// A node's fitness for replicas and leaderships.
@@ -46,9 +48,11 @@ pub(crate) enum NodeState {
     Up,
     /// The node responds and keeps its replicas and leaderships, but is assigned no new ones.
     Unschedulable,
-    /// The node does not respond, and may come back.
+    /// The node responds only through a relay. Raft messages are not relayed, so plans do not rely on its votes.
+    Relayed,
+    /// The node does not respond or its disk has stalled, and it may come back.
     Down,
-    /// The node has not responded for so long that its replicas are replaced.
+    /// The node has been down for so long that its replicas are replaced.
     Lost,
 }
 
@@ -91,7 +95,7 @@ impl NodeState {
     pub(crate) fn name(self) -> &'static str {
         match self {
             Self::Up => "up",
-            Self::Unschedulable => "unfit",
+            Self::Unschedulable | Self::Relayed => "unfit",
             Self::Down => "down",
             Self::Lost => "lost",
         }
@@ -226,6 +230,12 @@ impl ClusterPlacement {
         self.nodes.get(&node).map_or(NodeState::Down, |node| node.availability)
     }
 
+    fn can_take_leadership(&self, node: u64) -> bool {
+        self.nodes
+            .get(&node)
+            .is_some_and(|node| node.availability == NodeState::Up && !node.is_in_leadership_cooldown)
+    }
+
     fn node_zone(&self, node: u64) -> Option<&str> {
         self.nodes.get(&node)?.zone.as_deref()
     }
@@ -309,10 +319,8 @@ impl ClusterPlacement {
         let mut transfers: BTreeMap<u64, Vec<PlannedMove>> = BTreeMap::new();
         for shard in self.shards.iter().filter(|shard| !shard.is_pinned) {
             let Some(source_node) = shard.leader else { continue };
-            let targets = shard
-                .replica_nodes
-                .iter()
-                .filter(|to| **to != source_node && self.node_state(**to) == NodeState::Up);
+            let targets =
+                shard.replica_nodes.iter().filter(|to| **to != source_node && self.can_take_leadership(**to));
             let transfer = |to: &u64| PlannedMove {
                 group: shard.group,
                 source_node,

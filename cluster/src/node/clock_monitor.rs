@@ -1,5 +1,5 @@
 //! Compares this node's clock with its peers' every second, and prevents the node from leading while its
-//! clock is skewed (`clocks.rs`). The same probes detect unresponsive peers.
+//! clock is skewed (`clocks.rs`). The same probes detect unresponsive peers and collect their disk reports.
 //!
 //! A node probes the nodes that share a shard with it in every round, and the others in rotation, so its cost does not
 //! grow with the cluster. The directory's voters, which may have to run the balancer, rotate faster, so that they always
@@ -7,6 +7,7 @@
 //! accept a jump of their own clock.
 
 use super::clocks::{CLOCK_SKEW_MAX_NS, ClockSample, PeerClockMonitor, to_nanoseconds};
+use super::disk_reports::PeerDiskReports;
 use super::router::ShardRouter;
 use crate::join::join_all;
 use fen_net::NodeId;
@@ -75,11 +76,16 @@ fn clock_sample(
 
 /// Compares this node's clock with its peers' before it serves any request, because it may have started with a wrong one.
 pub(crate) async fn compare_clocks_at_startup(router: &ShardRouter) {
-    compare_peer_clocks(router.clocks(), router, 0).await;
+    compare_peer_clocks(router.clocks(), router, &PeerDiskReports::default(), 0).await;
 }
 
 /// Compares this node's clock with those of this round's peers, and updates its reference time.
-async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, round: usize) {
+async fn compare_peer_clocks(
+    clocks: &PeerClockMonitor,
+    router: &ShardRouter,
+    disk_reports: &PeerDiskReports,
+    round: usize,
+) {
     let (directory, local) = (router.directory(), router.node());
     let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
     let is_directory_voter = watched.is_empty() || watched.contains(&local);
@@ -98,11 +104,12 @@ async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, ro
     let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
     let request = peers.map(|(id, entry)| async {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());
-        let request = router.fetch_node_release(NodeId(*id), &entry.peer_address);
+        let request = router.probe_node(NodeId(*id), &entry.peer_address);
         // Do not wait for an unresponsive peer: the others must be sampled every second.
         let response = tokio::time::timeout(PEER_CLOCK_TIMEOUT, request).await.ok().and_then(Result::ok);
         clocks.record_probe(*id, response.is_some());
-        let response = response?;
+        let (response, disk) = response?;
+        disk_reports.record(*id, disk);
         Some((*id, clock_sample(local_time, sent_at.elapsed(), response.clock, response.folder)?))
     });
     let samples = join_all(request).await;
@@ -111,13 +118,13 @@ async fn compare_peer_clocks(clocks: &PeerClockMonitor, router: &ShardRouter, ro
 }
 
 /// Compares clocks until the node stops, and prevents it from leading while its clock is skewed.
-pub(crate) async fn monitor_clock_skew(router: ShardRouter) {
+pub(crate) async fn monitor_clock_skew(router: ShardRouter, disk_reports: PeerDiskReports) {
     let clocks = router.clocks().clone();
     let mut was_skewed = false;
     // Nodes start at different positions of the rotation, so that they do not all probe the same peer at once.
     let mut round = usize::try_from(router.node().0).unwrap_or(0);
     loop {
-        compare_peer_clocks(&clocks, &router, round).await;
+        compare_peer_clocks(&clocks, &router, &disk_reports, round).await;
         round = round.wrapping_add(1);
         let mut is_skewed = false;
         if let Some(group) = router.directory_group() {

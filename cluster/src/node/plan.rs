@@ -25,6 +25,8 @@ pub(crate) struct BalancerView {
     pub(crate) placement: ClusterPlacement,
     /// The reason why the balancer is postponing moves, if it is.
     pub(crate) postponement_reason: Option<String>,
+    /// Explanations of the nodes that respond, but are relayed or have a slow disk.
+    pub(crate) node_notes: Vec<String>,
 }
 
 impl ReconcilerPlan {
@@ -49,7 +51,7 @@ impl ReconcilerPlan {
 impl BalancerView {
     /// Returns the current placement, and the moves that a rebalance would make if an operator requested one now.
     pub(crate) fn into_rebalance_plan(self, is_automatic: bool) -> wire::RebalancePlan {
-        let Self { mut placement, postponement_reason } = self;
+        let Self { mut placement, postponement_reason, node_notes } = self;
         let (replicas, leaders) = (placement.replica_counts(), placement.leader_counts());
         let nodes = placement.nodes.iter().map(|(id, node)| wire::NodePlacement {
             node: *id,
@@ -89,6 +91,7 @@ impl BalancerView {
                 .filter(|_| !planned.is_empty())
                 .into_iter()
                 .chain(without_zone)
+                .chain(node_notes)
                 .collect(),
         }
     }

@@ -13,6 +13,7 @@ use crate::config::BalancerConfig;
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::node::disk_reports::PeerDiskReports;
 use crate::node::plan::{BalancerView, ReconcilerPlan};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
@@ -57,6 +58,7 @@ pub(crate) async fn run(
     router: ShardRouter,
     plan: Arc<Mutex<ReconcilerPlan>>,
     config: BalancerConfig,
+    disk_reports: PeerDiskReports,
     pay_for_receivables: PayForReceivables,
 ) {
     let mut changes = router.subscribe_to_directory();
@@ -66,13 +68,14 @@ pub(crate) async fn run(
         let is_leader = is_confirmed_leader(&router).await;
         let directory = changes.borrow_and_update().clone();
         let outcome = if is_leader && directory.is_initialised() {
-            balancer_timers.update_for_round(&router, &directory);
+            balancer_timers.update_for_round(&router, &directory, &disk_reports);
             let (day_end_progress_by_shard, balancer_timers, leaders_by_group) =
                 (&mut day_end_progress_by_shard, &mut balancer_timers, BTreeMap::new());
             ReconcilerRound {
                 router: &router,
                 pay_for_receivables: &pay_for_receivables,
                 cluster_directory: &directory,
+                disk_reports: &disk_reports,
                 day_end_progress_by_shard,
                 balancer_timers,
                 leaders_by_group,
@@ -159,6 +162,7 @@ struct ReconcilerRound<'a> {
     router: &'a ShardRouter,
     pay_for_receivables: &'a PayForReceivables,
     cluster_directory: &'a Directory,
+    disk_reports: &'a PeerDiskReports,
     day_end_progress_by_shard: &'a mut DayEndProgressByShard,
     balancer_timers: &'a mut BalancerTimers,
     /// The leader of each group that has responded in this round.
@@ -355,10 +359,11 @@ impl ReconcilerRound<'_> {
     /// Returns the replica to which a departing leader hands over: the preferred one, unless only another has
     /// applied the log. A new replica can have every entry and still need seconds to apply them, during which it
     /// would acknowledge nothing. Returns `None` if no candidate responds, because a transfer to an unresponsive node
-    /// stops the group until the next election.
+    /// stops the group until the next election. Nodes in a leadership cooldown are tried last.
     async fn choose_leader_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> Option<u64> {
         let mut candidates = desired.to_vec();
-        candidates.sort_by_key(|node| *node != preferred);
+        candidates
+            .sort_by_key(|node| (self.balancer_timers.is_in_leadership_cooldown(*node), *node != preferred));
         let mut first_responsive = None;
         for node in candidates {
             if self.balancer_timers.is_down(node) || !self.is_responsive(node).await {
@@ -372,9 +377,10 @@ impl ReconcilerRound<'_> {
         first_responsive
     }
 
+    /// Returns whether a node responds, and its disk has not stalled. It could otherwise neither vote nor acknowledge entries.
     async fn is_responsive(&self, node: u64) -> bool {
         let address = self.cluster_directory.nodes.get(&node).map_or("", |entry| &entry.peer_address);
-        self.router.fetch_node_release(NodeId(node), address).await.is_ok()
+        self.router.probe_node(NodeId(node), address).await.is_ok_and(|(_, disk)| !disk.is_stalled())
     }
 
     /// Returns an unresponsive node for which a change of voters must wait: one that would be promoted, or one without

@@ -15,21 +15,27 @@ fn sample_shard(group: u32, replicas: &[u64]) -> PlacedShard {
 }
 
 fn healthy_placement(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> ClusterPlacement {
-    let node = |zone: Option<&str>| PlacedNode { zone: zone.map(str::to_owned), availability: NodeState::Up };
+    let node = |zone: Option<&str>| PlacedNode {
+        zone: zone.map(str::to_owned),
+        availability: NodeState::Up,
+        is_in_leadership_cooldown: false,
+    };
     ClusterPlacement { nodes: (1..).zip(zones.iter().copied().map(node)).collect(), shards }
 }
 
 /// Generates clusters whose replicas are crowded onto the first nodes, as after nodes have joined.
 fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacement> {
-    use NodeState::{Down, Lost, Unschedulable, Up};
-    let states = if is_healthy { vec![Up] } else { vec![Up, Up, Up, Up, Up, Unschedulable, Down, Lost] };
-    let nodes = prop::collection::vec((select(states), any::<Index>()), 1..12);
+    use NodeState::{Down, Lost, Relayed, Unschedulable, Up};
+    let states =
+        if is_healthy { vec![Up] } else { vec![Up, Up, Up, Up, Up, Up, Unschedulable, Relayed, Down, Lost] };
+    let nodes = prop::collection::vec((select(states), any::<Index>(), 0..5_u8), 1..12);
     let shards = prop::collection::vec((any::<[Index; 5]>(), 0..12_u8), 1..20);
     (nodes, shards, 0..5_usize, select(vec![3_usize, 5]), 3..12_usize).prop_map(
         move |(nodes, shards, zones, replica_nodes, used)| {
-            let node = |(availability, zone): (NodeState, Index)| PlacedNode {
+            let node = |(availability, zone, flaw): (NodeState, Index, u8)| PlacedNode {
                 zone: (zones > 0).then(|| zone.index(zones).to_string()),
                 availability,
+                is_in_leadership_cooldown: !is_healthy && flaw == 0,
             };
             let nodes: BTreeMap<u64, PlacedNode> = (1..).zip(nodes.into_iter().map(node)).collect();
             let place = |(group, (picks, flaw)): (u32, ([Index; 5], u8))| {
@@ -74,6 +80,8 @@ fn run_planner_to_completion(mut placement: ClusterPlacement, successor: usize) 
         placement.apply(&planned);
         let after = placement.shards[index].clone();
         assert_eq!(placement.nodes[&planned.target_node].availability, NodeState::Up);
+        let is_transfer = planned.reason == MovePurpose::BalanceLeaderCounts;
+        assert!(!is_transfer || !placement.nodes[&planned.target_node].is_in_leadership_cooldown);
         assert!(before.leader.is_some() && before.replica_nodes.contains(&planned.source_node));
         assert!(after.replica_nodes.contains(&after.leader.unwrap()));
         assert_eq!(after.replica_nodes.iter().collect::<BTreeSet<_>>().len(), before.replica_nodes.len());
@@ -147,6 +155,18 @@ fn lost_replica_is_replaced_in_its_zone_only() {
         PlannedMove { group: 1, source_node: 3, target_node: 5, reason: MovePurpose::ReplaceLostNode };
     assert_eq!(next_with(3, NodeState::Lost), Some(repair));
     assert_eq!(next_with(5, NodeState::Lost), None, "zone a must not get a quorum of the replicas");
+}
+
+#[test]
+fn node_in_cooldown_takes_lost_replicas_but_no_leadership() {
+    let shards = (1..=4).map(|group| sample_shard(group, &[1, 2, 3])).collect();
+    let mut placement = healthy_placement(&[None; 4], shards);
+    placement.nodes.get_mut(&4).unwrap().is_in_leadership_cooldown = true;
+    mark_lost(&mut placement, 3);
+    let mut end = run_planner_to_completion(placement, 0);
+    assert_eq!((end.replica_counts()[&4], end.leader_counts()[&4]), (4, 0));
+    end.nodes.get_mut(&4).unwrap().is_in_leadership_cooldown = false;
+    assert_eq!(run_planner_to_completion(end, 0).leader_counts()[&4], 1);
 }
 
 fn mark_lost(placement: &mut ClusterPlacement, node: u64) {

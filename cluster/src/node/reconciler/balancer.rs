@@ -4,9 +4,13 @@
 //! else to do. The exception is the replacement of a lost replica, which waits only for other replica moves, and
 //! for each at most `lost_seconds`. A replica moves by a change of the desired state, so the next leader finishes
 //! it. The timers are local to the directory's leader and restart after a failover, which can only delay a move.
+//! A node whose disk has stalled counts as down, from the time that it reports.
 //!
 //! **Limits.** The progress of a snapshot transfer is not visible here. A move is therefore reverted only if its
 //! target cannot start the replica, and only by the leader that started the move.
+
+#[cfg(test)]
+mod tests;
 
 use super::{ReconcilerRound, sorted_ids};
 use crate::config::BalancerConfig;
@@ -15,6 +19,7 @@ use crate::directory::placement::{
 };
 use crate::directory::{BalancerChange, Directory, DirectoryChange, ShardEntry};
 use crate::node::clocks::CLOCK_SKEW_MAX_NS;
+use crate::node::disk_reports::{DiskReport, PeerDiskReports};
 use crate::node::plan::BalancerView;
 use crate::node::router::ShardRouter;
 use crate::peer_request::MembershipRequest;
@@ -34,14 +39,74 @@ const MOVE_ATTEMPTS_MAX: u32 = 3;
 const MOVE_ATTEMPT_TTL: Duration = Duration::from_mins(10);
 /// The minimum time that a move's target gets to start the replica, however low `lost_seconds` is.
 const REPLICA_START_TIMEOUT_MIN: Duration = Duration::from_secs(15);
+/// How long a voter on a relayed node may fail every check before it is replaced, unless `lost_seconds` is shorter. An
+/// election or a restart also fails a few.
+const RELAYED_VOTER_LAG_MAX: Duration = Duration::from_mins(1);
+
+/// What the directory's leader observes of a node in one round.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum NodeHealth {
+    /// The node responds directly.
+    Responsive(DiskReport),
+    /// The node responds only through a relay.
+    Relayed,
+    Unresponsive,
+}
+
+impl NodeHealth {
+    fn observe(node: u64, router: &ShardRouter, disk_reports: &PeerDiskReports) -> Self {
+        if node == router.node().0 {
+            Self::Responsive(router.disk_report())
+        } else if !router.clocks().is_unresponsive(node) {
+            Self::Responsive(disk_reports.latest(node))
+        } else if router.relay_to(NodeId(node)).is_some() {
+            Self::Relayed
+        } else {
+            Self::Unresponsive
+        }
+    }
+
+    /// If the node counts as down, returns how long it is known to have been so beyond [`UNRESPONSIVE_AFTER`].
+    fn known_downtime(self) -> Option<Duration> {
+        match self {
+            Self::Responsive(disk) => disk
+                .is_stalled()
+                .then(|| Duration::from_secs(disk.pending_write_seconds).saturating_sub(UNRESPONSIVE_AFTER)),
+            Self::Relayed | Self::Unresponsive => Some(Duration::ZERO),
+        }
+    }
+
+    /// Returns the explanation that the balancer's plan adds to the node's state, if it needs one.
+    fn note(self, node: u64) -> Option<String> {
+        match self {
+            Self::Responsive(disk) if disk.is_stalled() => Some(format!(
+                "node {node} responds, but its disk has been stalled for {} s",
+                disk.pending_write_seconds
+            )),
+            Self::Responsive(disk) => disk.is_in_leadership_cooldown().then(|| {
+                let seconds = disk.leadership_cooldown_seconds;
+                format!(
+                    "node {node} receives no leadership for another {seconds} s, because its disk was slow"
+                )
+            }),
+            Self::Relayed => Some(format!(
+                "the directory's leader reaches node {node} only through a relay; it keeps the voters that keep up with their leader"
+            )),
+            Self::Unresponsive => None,
+        }
+    }
+}
 
 /// The balancer's timers, which the directory's leader keeps between rounds.
 pub(super) struct BalancerTimers {
     config: BalancerConfig,
-    /// The time since which each unresponsive node has been so.
+    health_by_node: BTreeMap<u64, NodeHealth>,
+    /// The time since which each node has not responded directly, or has had a stalled disk.
     down_since: BTreeMap<u64, Instant>,
     /// The last time at which each of those nodes was known to respond through a relay.
     last_relayed_at: BTreeMap<u64, Instant>,
+    /// The time since which a voter on a relayed node has not caught up with its leader, by shard and node.
+    relayed_voter_lagging_since: BTreeMap<(u32, u64), Instant>,
     /// The conditions that must stay unchanged for the settling period before the balancer acts, and the time of
     /// their last change.
     last_seen_conditions: Option<(BalancerConditions, Instant)>,
@@ -60,7 +125,7 @@ pub(super) struct BalancerTimers {
 
 #[derive(PartialEq)]
 struct BalancerConditions {
-    /// Whether each node is unresponsive, and its zone.
+    /// Whether each node is down, and its zone.
     node_health_and_zones: Vec<(u64, bool, Option<String>)>,
     is_automatic: bool,
     is_run_requested: bool,
@@ -70,8 +135,10 @@ impl BalancerTimers {
     pub(super) fn new(config: BalancerConfig) -> Self {
         Self {
             config,
+            health_by_node: BTreeMap::new(),
             down_since: BTreeMap::new(),
             last_relayed_at: BTreeMap::new(),
+            relayed_voter_lagging_since: BTreeMap::new(),
             last_seen_conditions: None,
             manual_placement_hold: None,
             replica_move_attempts: BTreeMap::new(),
@@ -82,14 +149,15 @@ impl BalancerTimers {
     }
 
     /// Updates the timers at the start of a round.
-    pub(super) fn update_for_round(&mut self, router: &ShardRouter, directory: &Directory) {
+    pub(super) fn update_for_round(
+        &mut self,
+        router: &ShardRouter,
+        directory: &Directory,
+        disk_reports: &PeerDiskReports,
+    ) {
         let (now, state) = (Instant::now(), &directory.balancer);
-        let is_down = |node: &u64| *node != router.node().0 && router.clocks().is_unresponsive(*node);
-        let since = |node: u64| (node, self.down_since.get(&node).copied().unwrap_or(now));
-        self.down_since = directory.nodes.keys().copied().filter(is_down).map(since).collect();
-        self.last_relayed_at.retain(|node, _| self.down_since.contains_key(node));
-        let relayed = self.down_since.keys().filter(|node| router.relay_to(NodeId(**node)).is_some());
-        self.last_relayed_at.extend(relayed.map(|node| (*node, now)));
+        let observe = |node: &u64| (*node, NodeHealth::observe(*node, router, disk_reports));
+        self.update_node_health(directory.nodes.keys().map(observe).collect(), now);
         let node = |node: &u64| (*node, self.is_down(*node), state.zones_by_node.get(node).cloned());
         let conditions = BalancerConditions {
             node_health_and_zones: directory.nodes.keys().map(node).collect(),
@@ -106,6 +174,32 @@ impl BalancerTimers {
             earlier.filter(|(revision, _)| *revision == hold.revision).unwrap_or((hold.revision, now))
         });
         self.update_replica_changes(directory, now);
+    }
+
+    fn update_node_health(&mut self, health_by_node: BTreeMap<u64, NodeHealth>, now: Instant) {
+        let previous = std::mem::take(&mut self.down_since);
+        for (node, health) in &health_by_node {
+            let Some(downtime) = health.known_downtime() else { continue };
+            let reported = now.checked_sub(downtime).unwrap_or(now);
+            self.down_since.insert(*node, previous.get(node).copied().unwrap_or(reported));
+            if *health == NodeHealth::Relayed {
+                self.last_relayed_at.insert(*node, now);
+            }
+        }
+        self.last_relayed_at.retain(|node, _| self.down_since.contains_key(node));
+        self.relayed_voter_lagging_since.retain(|(_, node), _| self.last_relayed_at.contains_key(node));
+        self.health_by_node = health_by_node;
+    }
+
+    /// Records whether a voter on a relayed node has caught up with its leader. Returns whether it is to be replaced.
+    fn record_relayed_voter_check(&mut self, group: u32, node: u64, is_caught_up: bool) -> bool {
+        if is_caught_up {
+            self.relayed_voter_lagging_since.remove(&(group, node));
+            return false;
+        }
+        let lag_max = Duration::from_secs(self.config.node_lost_after_seconds).min(RELAYED_VOTER_LAG_MAX);
+        self.relayed_voter_lagging_since.entry((group, node)).or_insert_with(Instant::now).elapsed()
+            >= lag_max
     }
 
     fn update_replica_changes(&mut self, directory: &Directory, now: Instant) {
@@ -129,6 +223,12 @@ impl BalancerTimers {
         self.replica_changes.get(&group).is_some_and(|(_, since)| since.elapsed() >= timeout)
     }
 
+    pub(super) fn is_in_leadership_cooldown(&self, node: u64) -> bool {
+        let health = self.health_by_node.get(&node);
+        matches!(health, Some(NodeHealth::Responsive(disk)) if disk.is_in_leadership_cooldown())
+    }
+
+    /// Returns whether a node does not respond directly, or has a stalled disk.
     pub(super) fn is_down(&self, node: u64) -> bool {
         self.down_since.contains_key(&node)
     }
@@ -160,6 +260,8 @@ impl BalancerTimers {
         let mut attempts = self.replica_move_attempts.iter().filter(|((_, to), _)| *to == node);
         if self.is_lost(node) {
             NodeState::Lost
+        } else if self.health_by_node.get(&node) == Some(&NodeHealth::Relayed) {
+            NodeState::Relayed
         } else if self.is_down(node) {
             NodeState::Down
         } else if is_skewed || attempts.any(|(_, (count, _))| *count >= MOVE_ATTEMPTS_MAX) {
@@ -213,7 +315,13 @@ impl ReconcilerRound<'_> {
         let held = self.balancer_timers.placement_hold_remaining_seconds().map(|seconds| {
             format!("shards that an operator placed stay where they are for another {seconds} s")
         });
-        BalancerView { placement, postponement_reason: waiting.or(held) }
+        let node_notes = self
+            .balancer_timers
+            .health_by_node
+            .iter()
+            .filter_map(|(node, health)| health.note(*node))
+            .collect();
+        BalancerView { placement, postponement_reason: waiting.or(held), node_notes }
     }
 
     /// Returns the reason why no optional move may start now.
@@ -274,10 +382,11 @@ impl ReconcilerRound<'_> {
 
     /// Returns the replacement of a replica on a node that has responded only through a relay for `lost_seconds`. A voter that
     /// keeps up with its leader stays. Any other replica would stay behind, or wait for its promotion, until the link is repaired.
-    async fn next_repair_on_relayed_node(&self, placement: &ClusterPlacement) -> Option<PlannedMove> {
-        let timers = &*self.balancer_timers;
-        for node in timers.last_relayed_at.keys() {
-            if !timers.is_down_for(*node, timers.config.node_lost_after_seconds) {
+    async fn next_repair_on_relayed_node(&mut self, placement: &ClusterPlacement) -> Option<PlannedMove> {
+        let lost_seconds = self.balancer_timers.config.node_lost_after_seconds;
+        let relayed_nodes: Vec<u64> = self.balancer_timers.last_relayed_at.keys().copied().collect();
+        for node in &relayed_nodes {
+            if !self.balancer_timers.is_down_for(*node, lost_seconds) {
                 continue;
             }
             let mut assumed = placement.clone();
@@ -286,7 +395,11 @@ impl ReconcilerRound<'_> {
                 let PlannedMove { group, source_node, .. } = planned;
                 let is_voter =
                     self.voters_by_group.get(&group).is_some_and(|voters| voters.contains(&source_node));
-                if !is_voter || !self.router.is_caught_up(NodeId(source_node), GroupId(group)).await {
+                if !is_voter {
+                    return Some(planned);
+                }
+                let is_caught_up = self.router.is_caught_up(NodeId(source_node), GroupId(group)).await;
+                if self.balancer_timers.record_relayed_voter_check(group, source_node, is_caught_up) {
                     return Some(planned);
                 }
                 assumed.shards.retain(|shard| shard.group != group);
@@ -344,10 +457,9 @@ impl ReconcilerRound<'_> {
             let state = self.balancer_timers.node_state(*id, &offsets);
             let is_leaving = state == NodeState::Up && directory.departing_nodes.contains(id);
             let zone = directory.zone_of(*id).map(str::to_owned);
-            (
-                *id,
-                PlacedNode { zone, availability: if is_leaving { NodeState::Unschedulable } else { state } },
-            )
+            let availability = if is_leaving { NodeState::Unschedulable } else { state };
+            let is_in_leadership_cooldown = self.balancer_timers.is_in_leadership_cooldown(*id);
+            (*id, PlacedNode { zone, availability, is_in_leadership_cooldown })
         };
         let hold = directory.balancer.manual_placement_hold.as_ref();
         let shards = directory.shards.iter().map(|shard| PlacedShard {
@@ -393,10 +505,17 @@ impl ReconcilerRound<'_> {
     async fn is_move_target_ready(&self, planned: &PlannedMove) -> bool {
         let to = NodeId(planned.target_node);
         let Some(entry) = self.cluster_directory.node_entry(to) else { return false };
-        self.router.fetch_node_release(to, &entry.peer_address).await.is_ok()
-            && self.router.has_disk_space(to).await
-            && (planned.reason != MovePurpose::BalanceLeaderCounts
-                || self.router.is_caught_up(to, GroupId(planned.group)).await)
+        let Ok((_release, disk)) = self.router.probe_node(to, &entry.peer_address).await else {
+            return false;
+        };
+        // The report on which the move was planned can be a few seconds old.
+        self.disk_reports.record(to.0, disk);
+        let is_transfer = planned.reason == MovePurpose::BalanceLeaderCounts;
+        if disk.is_stalled() || (is_transfer && disk.is_in_leadership_cooldown()) {
+            return false;
+        }
+        self.router.has_disk_space(to).await
+            && (!is_transfer || self.router.is_caught_up(to, GroupId(planned.group)).await)
             // An operator may have acted during this round.
             && self.router.directory().balancer.revision == self.cluster_directory.balancer.revision
     }

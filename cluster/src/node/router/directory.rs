@@ -6,6 +6,7 @@ use crate::directory::{
     DirectoryChange, registry_batch_with_log_time, registry_batch_with_requester, registry_entry_batch,
 };
 use crate::error::ServeError;
+use crate::node::disk_reports::DiskReport;
 use crate::peer_request::{MembershipRequest, PeerRequest};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
@@ -18,11 +19,12 @@ use fen_api::{ErrorCause, records, wire};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchOperation, Batches, InstructionFilter};
 use fen_net::NodeId;
-use fen_raft::{EntryBatch, GroupError};
+use fen_raft::{EntryBatch, GroupError, ReplicationGroup};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
 use std::sync::PoisonError;
+use std::time::Duration;
 
 /// The reason why this node did not serve a request to the cluster directory.
 pub(super) enum DirectoryRequestError {
@@ -85,11 +87,27 @@ impl ShardRouter {
         }
     }
 
-    fn encode_release_and_address(&self) -> Bytes {
+    /// Returns the condition of this node's disk.
+    pub(crate) fn disk_report(&self) -> DiskReport {
+        let (directory, proposers) = (self.directory_group(), self.proposers());
+        let pending_write =
+            directory.as_ref().map_or(Duration::ZERO, ReplicationGroup::pending_log_write_time);
+        let transfers =
+            proposers.iter().filter_map(|proposer| proposer.group().time_since_slow_disk_transfer());
+        let directory_transfer = directory.as_ref().and_then(ReplicationGroup::time_since_slow_disk_transfer);
+        DiskReport::new(pending_write, transfers.chain(directory_transfer).min())
+    }
+
+    fn encode_probe_response(&self) -> Bytes {
         let addresses =
             self.recent_activity.node_context().and_then(|context| context.advertised_addresses.clone());
         let address = AdvertisedAddress { client_address: addresses.unwrap_or_default().client_address };
-        Bytes::from([self.node_release().encode_to_vec(), address.encode_to_vec()].concat())
+        let parts = [
+            self.node_release().encode_to_vec(),
+            address.encode_to_vec(),
+            self.disk_report().encode_to_vec(),
+        ];
+        Bytes::from(parts.concat())
     }
 
     async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, DirectoryRequestError> {
@@ -141,7 +159,7 @@ impl ShardRouter {
                 let chunk = wire::BackupChunk { content, size: snapshot.len() as u64 };
                 Ok(Bytes::from(chunk.encode_to_vec()))
             }
-            PeerRequest::GetSupportedVersions => Ok(self.encode_release_and_address()),
+            PeerRequest::GetSupportedVersions => Ok(self.encode_probe_response()),
             PeerRequest::GetNodeReport => {
                 let reply = self.recent_activity.build_node_report().await;
                 let reply = reply

@@ -7,6 +7,7 @@ use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
 use crate::error::ServeError;
 use crate::node::access::attach_requester_to_change;
+use crate::node::disk_reports::DiskReport;
 use crate::peer_request::{self, PeerRequest};
 use crate::traces;
 use bytes::Bytes;
@@ -95,6 +96,15 @@ impl ShardRouter {
         node: NodeId,
         address: &str,
     ) -> Result<wire::NodeVersionInfo, ServeError> {
+        self.probe_node(node, address).await.map(|(release, _disk)| release)
+    }
+
+    /// Fetches a node's version information together with the condition of its disk.
+    pub(crate) async fn probe_node(
+        &self,
+        node: NodeId,
+        address: &str,
+    ) -> Result<(wire::NodeVersionInfo, DiskReport), ServeError> {
         let response = if node == self.node {
             self.serve_directory_request(PeerRequest::GetSupportedVersions).await?
         } else {
@@ -108,11 +118,12 @@ impl ShardRouter {
             .await;
             peer_request::decode_response(result.map_err(ServeError::peer_unreachable)?)?
         };
+        let disk: DiskReport = peer_request::decode_message(response.clone())?;
         let release: wire::NodeVersionInfo = peer_request::decode_message(response)?;
         self.peer_connections
             .handshake_context()
             .record_response(node, Incarnation { data_dir_id: release.folder, start_id: release.start });
-        Ok(release)
+        Ok((release, disk))
     }
 
     /// Fetches the version information of the node at exactly this address, ignoring the cluster directory.

@@ -115,6 +115,11 @@ async fn cut_link_to_directory_leader(seed: u64) -> Result<(), String> {
             ));
         }
     }
+    let plan = Cluster::get_rebalance_plan(&gateway, Request::new(wire::RebalancePlanRequest {})).await;
+    let nodes = plan.map_err(|status| status.to_string())?.into_inner().nodes;
+    if !nodes.iter().any(|node| node.node == cut_off && node.state == "unfit") {
+        return Err(format!("the plan does not show the relayed node {cut_off} as unfit: {nodes:?}"));
+    }
     let (_, gateway) = node_of(&cluster, cut_off)?;
     if reports_problem(&gateway, GroupId::DIRECTORY).await? {
         return Err("the node cannot send requests to the cluster directory".to_owned());

@@ -3,7 +3,8 @@
 //!
 //! In a second scenario, all disks stall for longer than the election timeout. No election must follow, because no
 //! other leader would be faster. In a third, only the leader's disk hangs. It must transfer its leadership, and its node
-//! must keep forwarding payments and report the disk until it recovers.
+//! must keep forwarding payments and report the disk until it recovers. Two more check that the balancer replaces the
+//! replica of such a node, and returns no leadership to a node whose disk was briefly slow.
 
 use crate::payments::{PaymentCluster, SingleShardPaymentClient, run_scenario};
 use crate::rng::Rng;
@@ -12,6 +13,7 @@ use fen_api::findings::FINDINGS_METADATA_KEY;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
 use fen_cluster::Node;
+use fen_cluster::config::BalancerConfig;
 use fen_raft::GroupId;
 use std::process::ExitCode;
 use std::time::Duration;
@@ -33,6 +35,9 @@ const EXTRA_BYTES_MAX: u64 = BATCH_TRANSFERS * 64;
 const DISK_STALL: Duration = Duration::from_millis(800);
 /// Longer than a client retries.
 const DISK_HANG: Duration = Duration::from_mins(1);
+/// Long enough that a leader steps down, and too short to be reported as a stall.
+const SLOW_WRITE: Duration = Duration::from_secs(3);
+const NODE_LOST_AFTER_SECONDS: u64 = 20;
 
 fn leads(node: &Node, shard: u32) -> bool {
     let replica = node.context().shard_router.proposer(GroupId(shard));
@@ -173,6 +178,73 @@ async fn pay_through_node_with_hung_disk(seed: u64) -> Result<(), String> {
     check_findings(&cluster, &[]).await
 }
 
+/// Stalls the disk of the shard's leader, and pays through another node for [`MEASUREMENT_TIME`]. Returns the id of that leader.
+async fn pay_while_leader_disk_stalls(
+    cluster: &PaymentCluster,
+    seed: u64,
+    stall: Duration,
+) -> Result<u64, String> {
+    tokio::time::sleep(MEASUREMENT_TIME).await;
+    let hosts = &cluster.sim_cluster.hosts;
+    let leader = hosts
+        .iter()
+        .find(|host| host.running_node.as_ref().is_some_and(|(node, _)| leads(node, STALLED_SHARD)))
+        .ok_or("the shard has no leader")?;
+    let mut others = hosts.iter().filter(|host| host.node_id != leader.node_id);
+    let (other, _) = others.find_map(|host| host.running_node.as_ref()).ok_or("no other node is running")?;
+    let mut payer = SingleShardPaymentClient {
+        gateway: other.gateway().clone(),
+        accounts_by_shard: cluster.accounts_by_shard.clone(),
+        payer_shard_index: 0,
+        rng: Rng::new(seed, "payer"),
+    };
+    leader.job_latency.stall_log_writer(stall);
+    let started = Instant::now();
+    while started.elapsed() < MEASUREMENT_TIME {
+        payer.submit_payment_batch(1, 0).await?;
+        tokio::time::sleep(Duration::from_millis(100)).await;
+    }
+    Ok(leader.node_id)
+}
+
+/// Returns the voters of the stalled shard, according to its leader on a node other than `excluded`.
+fn voters_under_other_leader(cluster: &PaymentCluster, excluded: u64) -> Result<Vec<u64>, String> {
+    let hosts = cluster.sim_cluster.hosts.iter().filter(|host| host.node_id != excluded);
+    let nodes = hosts.filter_map(|host| host.running_node.as_ref());
+    let replicas = nodes.filter_map(|(node, _)| node.context().shard_router.proposer(GroupId(STALLED_SHARD)));
+    let status = replicas.map(|replica| replica.group().status()).find(|status| status.is_leader);
+    Ok(status.ok_or("no other node leads the shard")?.voters.iter().map(|voter| voter.0).collect())
+}
+
+async fn replace_replica_on_hung_disk(seed: u64) -> Result<(), String> {
+    let balancer =
+        BalancerConfig { node_lost_after_seconds: NODE_LOST_AFTER_SECONDS, ..DISABLED_BALANCER_CONFIG };
+    let cluster = PaymentCluster::start(seed, (4, 1), balancer).await?;
+    let hung = pay_while_leader_disk_stalls(&cluster, seed, DISK_HANG).await?;
+    if !voters_under_other_leader(&cluster, hung)?.contains(&hung) {
+        return Err("the replica on the hung disk was replaced too early".to_owned());
+    }
+    tokio::time::sleep(Duration::from_secs(2 * NODE_LOST_AFTER_SECONDS)).await;
+    let voters = voters_under_other_leader(&cluster, hung)?;
+    if voters.len() != 3 || voters.contains(&hung) {
+        return Err(format!("the voters are {voters:?}, although the disk of node {hung} hangs"));
+    }
+    Ok(())
+}
+
+async fn keep_leadership_off_slow_disk(seed: u64) -> Result<(), String> {
+    let balancer = BalancerConfig { stability_wait_seconds: 1, ..DISABLED_BALANCER_CONFIG };
+    let cluster = PaymentCluster::start(seed, (3, 3), balancer).await?;
+    let slow = pay_while_leader_disk_stalls(&cluster, seed, SLOW_WRITE).await?;
+    tokio::time::sleep(MEASUREMENT_TIME).await;
+    let hosts = cluster.sim_cluster.hosts.iter().filter(|host| host.node_id == slow);
+    let mut nodes = hosts.filter_map(|host| host.running_node.as_ref());
+    if nodes.any(|(node, _)| (1..=3).any(|shard| leads(node, shard))) {
+        return Err(format!("node {slow} leads a shard during its cooldown"));
+    }
+    Ok(())
+}
+
 /// Runs the scenarios and reports whether they passed.
 pub fn run(seed: u64) -> ExitCode {
     let results = [
@@ -180,6 +252,8 @@ pub fn run(seed: u64) -> ExitCode {
         run_scenario(compare_with_and_without_stall(seed, true)),
         run_scenario(pay_on_slow_disks(seed)),
         run_scenario(pay_through_node_with_hung_disk(seed)),
+        run_scenario(replace_replica_on_hung_disk(seed)),
+        run_scenario(keep_leadership_off_slow_disk(seed)),
     ];
     results.into_iter().find(|result| *result != ExitCode::SUCCESS).unwrap_or(ExitCode::SUCCESS)
 }

@@ -1,0 +1,60 @@
+//! The states that the balancer derives from the nodes' health over time.
+
+use super::*;
+use tokio::time::advance;
+
+const NODE: u64 = 2;
+const SECOND: Duration = Duration::from_secs(1);
+
+/// Records the health of [`NODE`] in a round, and returns its state.
+fn observe(timers: &mut BalancerTimers, health: NodeHealth) -> NodeState {
+    timers.update_node_health([(NODE, health)].into(), Instant::now());
+    timers.node_state(NODE, &BTreeMap::new())
+}
+
+fn writing_for(seconds: u64) -> NodeHealth {
+    NodeHealth::Responsive(DiskReport::new(Duration::from_secs(seconds), None))
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_with_a_stalled_disk_is_down_and_then_lost() {
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    assert_eq!(observe(&mut timers, writing_for(4)), NodeState::Up);
+    assert_eq!(observe(&mut timers, writing_for(5)), NodeState::Down);
+    advance(SECOND * 894).await;
+    assert_eq!(observe(&mut timers, writing_for(899)), NodeState::Down);
+    advance(SECOND).await;
+    assert_eq!(observe(&mut timers, writing_for(900)), NodeState::Lost);
+    let mut next_leader = BalancerTimers::new(BalancerConfig::default());
+    assert_eq!(observe(&mut next_leader, writing_for(900)), NodeState::Lost);
+    assert_eq!(
+        observe(&mut timers, NodeHealth::Unresponsive),
+        NodeState::Lost,
+        "stopping the node restarts no period"
+    );
+    assert_eq!(observe(&mut timers, writing_for(0)), NodeState::Up);
+    assert_eq!(observe(&mut timers, writing_for(5)), NodeState::Down);
+}
+
+#[tokio::test(start_paused = true)]
+async fn relayed_node_is_neither_down_nor_lost() {
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    assert_eq!(observe(&mut timers, NodeHealth::Relayed), NodeState::Relayed);
+    advance(SECOND * 2_000).await;
+    assert_eq!(observe(&mut timers, NodeHealth::Relayed), NodeState::Relayed);
+    assert_eq!(observe(&mut timers, NodeHealth::Unresponsive), NodeState::Down);
+    advance(SECOND * 900).await;
+    assert_eq!(observe(&mut timers, NodeHealth::Unresponsive), NodeState::Lost);
+}
+
+#[tokio::test(start_paused = true)]
+async fn relayed_voter_is_replaced_only_after_a_continuous_lag() {
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    assert!(!timers.record_relayed_voter_check(1, NODE, false));
+    advance(RELAYED_VOTER_LAG_MAX).await;
+    assert!(!timers.record_relayed_voter_check(1, NODE, true));
+    assert!(!timers.record_relayed_voter_check(1, NODE, false));
+    advance(RELAYED_VOTER_LAG_MAX).await;
+    assert!(!timers.record_relayed_voter_check(2, NODE, false));
+    assert!(timers.record_relayed_voter_check(1, NODE, false));
+}
