@@ -70,6 +70,7 @@ pub(crate) use execute::ExecuteError;
 
 use crate::error::{ServeError, client_message, error_code_headers, malformed_response};
 use crate::node::NodeContext;
+use crate::pause_detector::PauseDetector;
 use crate::peer_request::Priority;
 use crate::shard::caller::Caller;
 use fen_api::{
@@ -99,6 +100,7 @@ pub struct Gateway {
     day_end_status_cache: day_end_status::DayEndStatusCache,
     transfer_merger: submit::TransferMerger,
     batching_rounds: submit::BatchRounds,
+    pause_detector: PauseDetector,
 }
 
 /// The context of one call: its deadline, and which replicas may serve its reads.
@@ -214,6 +216,7 @@ impl Gateway {
             day_end_status_cache: day_end_status::DayEndStatusCache::default(),
             transfer_merger: submit::TransferMerger::default(),
             batching_rounds: submit::BatchRounds::default(),
+            pause_detector: PauseDetector::default(),
         }
     }
 

@@ -35,6 +35,7 @@ mod join;
 pub mod local;
 pub mod log_time;
 pub mod node;
+mod pause_detector;
 pub mod peer_request;
 mod server;
 pub mod shard;

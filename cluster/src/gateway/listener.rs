@@ -18,6 +18,7 @@ use crate::error::NodeError;
 use crate::gateway::console::{ListenerKind, NodeConsoleHost};
 use crate::gateway::{Gateway, admission, metrics_page, rest};
 use crate::node::{NodeContext, readiness};
+use crate::pause_detector::PauseDetector;
 use crate::traces;
 use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
@@ -127,6 +128,7 @@ impl GatewayListener {
         let retained_limiter = limiter.clone();
         let runtime = ClientRuntime::start()?;
         let mut tasks = vec![runtime.spawn(acceptor.serve(shutdown.clone()))];
+        tasks.push(task::spawn(detect_pauses(gateway.pause_detector.clone(), shutdown.clone())));
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
         let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
         if let Some(address) = config.client_limits.console_address {
@@ -280,6 +282,14 @@ fn add_default_error_code(mut response: Response) -> Response {
             .extend(crate::error::error_code_headers(fen_api::error::error_code_for_grpc_code(status), None));
     }
     response
+}
+
+/// Runs the pause detector until the listener is closed.
+async fn detect_pauses(detector: PauseDetector, shutdown: watch::Receiver<()>) {
+    tokio::select! {
+        () = detector.run() => {}
+        () = wait_for_shutdown(shutdown) => {}
+    }
 }
 
 /// Completes when the listener is closed. No value is ever sent on the channel.

@@ -37,6 +37,7 @@ use fen_raft::GroupId;
 use fen_raft::task;
 use futures_util::future::BoxFuture;
 use prost::Message;
+use tokio::task::AbortHandle;
 
 /// A request with at least this many operations is taken to be part of a batch job, which prefers a low cost to a low
 /// latency.
@@ -167,7 +168,7 @@ impl Gateway {
     ) -> Result<Vec<(Vec<usize>, Bytes)>, ServeError> {
         let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
         self.authorise_sub_batches(kind_number, bodies, call).await?;
-        let mut tasks = Vec::new();
+        let (mut tasks, mut abort_guards) = (Vec::new(), Vec::new());
         for (group, part) in parts {
             let (router, merger, deadline) =
                 (self.node_context.shard_router.clone(), self.transfer_merger.clone(), call.deadline);
@@ -190,6 +191,10 @@ impl Gateway {
                     None => work.await,
                 }
             });
+            // A limit change has no id. If it were retried after its client has left, it could undo a later one.
+            if kind_number == kind::SET_LIMITS {
+                abort_guards.push(AbortOnDrop(task.abort_handle()));
+            }
             tasks.push((part.original_event_indexes, task));
         }
         let mut responses = Vec::new();
@@ -198,6 +203,7 @@ impl Gateway {
             record_possible_execution(&response);
             responses.push(response.map(|response| (events, response)));
         }
+        drop(abort_guards);
         responses.into_iter().collect::<Result<Vec<_>, _>>().inspect_err(record_rejection)
     }
 
@@ -379,6 +385,15 @@ impl Gateway {
         let responses: Vec<(Vec<usize>, Bytes)> =
             join_all(tasks).await.into_iter().collect::<Result<_, ServeError>>()?;
         merge_loan_results(count, &responses)
+    }
+}
+
+/// Cancels a task when the call that started it is cancelled.
+struct AbortOnDrop(AbortHandle);
+
+impl Drop for AbortOnDrop {
+    fn drop(&mut self) {
+        self.0.abort();
     }
 }
 

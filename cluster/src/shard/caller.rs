@@ -52,6 +52,7 @@ pub(crate) struct CommandDailyLimitShare {
 
 /// The caller of a request.
 #[derive(Debug)]
+#[allow(clippy::struct_excessive_bools, reason = "independent properties of a request")]
 pub(crate) struct Caller {
     /// The authenticated principal, or `None` for an anonymous caller.
     pub(crate) principal: Option<Principal>,
@@ -68,6 +69,8 @@ pub(crate) struct Caller {
     pub(crate) is_merged_batch: bool,
     /// Whether the client prefers an error to waiting for a lost shard. See `node/router/fail_fast.rs`.
     fails_fast: bool,
+    /// Whether the request may have waited through a pause of this node. See `pause_detector.rs`.
+    follows_pause: bool,
     /// Whether a command of this request was sent to its shard more than once.
     was_retried: AtomicBool,
     /// Whether a shard has executed a part of this request, or may have.
@@ -146,6 +149,7 @@ impl Caller {
             reason_for_approver,
             is_merged_batch,
             fails_fast: false,
+            follows_pause: false,
             was_retried,
             has_executed: AtomicBool::new(false),
             daily_allowance,
@@ -190,6 +194,16 @@ impl Caller {
     /// Returns whether the client of the current request prefers an error to waiting for a lost shard.
     pub(crate) fn current_fails_fast() -> bool {
         CALLER.try_with(|caller| caller.fails_fast).unwrap_or(false)
+    }
+
+    /// Sets whether the request may have waited through a pause of this node.
+    pub(crate) fn with_follows_pause(self, follows_pause: bool) -> Self {
+        Self { follows_pause, ..self }
+    }
+
+    /// Returns whether the current request may have waited through a pause of this node.
+    pub(crate) fn current_follows_pause() -> bool {
+        CALLER.try_with(|caller| caller.follows_pause).unwrap_or(false)
     }
 
     /// Records that the current request's command is sent again after an attempt that may have applied it.

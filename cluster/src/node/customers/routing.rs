@@ -14,6 +14,7 @@ use crate::join::{join_all, try_join_all};
 use crate::node::NodeContext;
 use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::PeerRequest;
+use crate::shard::caller::Caller;
 use crate::shard::customer_records::{all_slots, slot_of_customer};
 use fen_api::ErrorCause;
 use fen_book::home::Slot;
@@ -121,6 +122,10 @@ impl NodeContext {
         );
         if is_change {
             self.check_site_is_writable()?;
+            // The client may have made later changes through another node.
+            if Caller::current_follows_pause() {
+                return Err(ServeError::Busy);
+            }
         }
         let clock = || self.shard_router.clocks().now();
         if let Some(now) = local_file_time_us(clock, self.are_customers_stored_in_shards(deadline)).await? {

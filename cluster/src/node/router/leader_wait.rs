@@ -5,6 +5,7 @@
 //! again only on evidence that no response will come: the shard's replicas no longer follow that leader, or it does not
 //! respond to a probe on the same connection.
 
+use super::peers::late_commands::check_not_delayed_by_pause;
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, SLOW_QUERY_TIMEOUT, ShardRouter, peer_timeout};
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, Priority};
@@ -29,6 +30,7 @@ impl ShardRouter {
         group: GroupId,
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
+        check_not_delayed_by_pause(request)?;
         // A replica that has not joined its group yet would never learn of a leader.
         let replica = self.proposer(group).map(|proposer| (proposer.group().status().term, proposer));
         let replica = replica.filter(|(term, _)| *term > 0);
@@ -54,8 +56,8 @@ impl ShardRouter {
         }
     }
 
-    /// Waits until this node's replica follows another leader in a term after `term`. With `sends_probes`, also
-    /// returns if `target` fails a probe or is not that replica's leader at the time of one.
+    /// Waits until this node's replica follows another leader in a term after `term`, or the node is isolated. With
+    /// `sends_probes`, also returns if `target` fails a probe or is not that replica's leader at the time of one.
     async fn wait_until_local_replica_loses_leader(
         &self,
         target: NodeId,
@@ -69,6 +71,9 @@ impl ShardRouter {
                 let status = proposer.group().status();
                 if let Some(leader) = status.leader.filter(|leader| *leader != target && status.term > term) {
                     return ServeError::NotLeader(Some(leader));
+                }
+                if let Some(error) = self.isolation_error(proposer.group().id()) {
+                    return error;
                 }
             }
         };

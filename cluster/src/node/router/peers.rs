@@ -1,9 +1,12 @@
 //! Requests and responses between this node and its peers. Each carries the latest log time known to its
 //! sender.
 
+pub(super) mod late_commands;
+
 use super::ShardRouter;
 use super::read_authorisation::{AuthorisedRead, can_return_customer_data};
 use super::relay::RelayedRequest;
+use crate::clock::ProposalClock as _;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
@@ -17,6 +20,7 @@ use fen_api::node_reports::NodeReport;
 use fen_book::behaviour::Behaviour;
 use fen_net::{NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};
+use late_commands::{SEND_TIME_BEHAVIOUR_MIN, can_undo_later_change, has_expired_in_transit};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -48,7 +52,7 @@ impl ShardRouter {
     }
 
     /// Returns an error if so many of a group's replicas reject this node that the rest cannot form a quorum,
-    /// so that retrying is pointless.
+    /// or if this node is [isolated](Self::isolation_error), so that retrying is pointless.
     pub(super) fn quorum_rejection_error(&self, group: GroupId) -> Option<ServeError> {
         let directory = self.directory();
         let replicas = if group == GroupId::DIRECTORY {
@@ -56,7 +60,28 @@ impl ShardRouter {
         } else {
             &directory.shard_entry(group)?.replica_nodes
         };
-        no_quorum_message(replicas, &self.rejections_by_peers()).map(ServeError::no_quorum)
+        no_quorum_message(replicas, &self.rejections_by_peers())
+            .map(ServeError::no_quorum)
+            .or_else(|| self.isolation_error(group))
+    }
+
+    /// Returns an error if the current client fails fast and should try another node. Missed clock probes alone could be due to
+    /// this node's load, so the shard must also have an outage (`fail_fast.rs`), which an election does not cause.
+    pub(super) fn isolation_error(&self, group: GroupId) -> Option<ServeError> {
+        let is_isolated = Caller::current_fails_fast()
+            && self.fail_fast_limiter().has_outage(group)
+            && self.is_isolated_from_shard(group);
+        is_isolated
+            .then(|| ServeError::no_quorum(format!("{} gets no response from any other node", self.node)))
+    }
+
+    /// Returns whether all other replicas of a shard have been unresponsive for several seconds, and no other peer responds.
+    fn is_isolated_from_shard(&self, group: GroupId) -> bool {
+        let (directory, clocks) = (self.directory(), self.clocks());
+        let replicas = directory.shard_entry(group).map_or(&[][..], |shard| &shard.replica_nodes);
+        let mut others = replicas.iter().copied().filter(|node| *node != self.node.0).peekable();
+        // An unresponsive peer counts as frozen if another one responds.
+        others.peek().is_some() && others.all(|node| clocks.is_unresponsive(node) && !clocks.is_frozen(node))
     }
 
     /// Attributes the last error of a request to its shard, and names the replicas that do not respond to this node.
@@ -99,10 +124,24 @@ impl ShardRouter {
 
     /// Encodes a request in the same way for a peer that uses `protocol`.
     pub(super) fn encode_request_for_protocol(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
-        peer_request.encode_for_protocol(
-            protocol,
-            self.uses_log_time().then(|| self.peer_clock_monitor.log_time().latest()),
-        )
+        let clocks = self.clocks();
+        let log_time = self.uses_log_time().then(|| {
+            if can_undo_later_change(peer_request) {
+                clocks.next_log_time()
+            } else {
+                clocks.log_time().latest()
+            }
+        });
+        peer_request.encode_for_protocol(protocol, log_time)
+    }
+
+    /// Returns whether a peer's request is a delayed command that could undo a later change; see `peers/late_commands.rs`.
+    fn is_late_command(&self, peer_request: &PeerRequest, log_time: Option<u64>) -> bool {
+        let clocks = self.clocks();
+        can_undo_later_change(peer_request)
+            && self.directory().behaviour_version >= SEND_TIME_BEHAVIOUR_MIN
+            && log_time
+                .is_some_and(|sent_at| has_expired_in_transit(sent_at, clocks.now(), clocks.log_time()))
     }
 
     async fn serve_peer_request(
@@ -223,6 +262,9 @@ impl ForwardHandler for ShardRouter {
                 {
                     Err(ServeError::Busy)
                 }
+                Ok(peer_request) if router.is_late_command(&peer_request, log_time) => {
+                    Err(ServeError::timed_out())
+                }
                 Ok(PeerRequest::RemittanceTexts(peer_request)) => {
                     Box::pin(router.serve_texts_request(peer_request)).await
                 }
@@ -269,6 +311,77 @@ impl ForwardHandler for ShardRouter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::directory::Directory;
+    use crate::shard::kind;
+    use fen_net::{ClusterId, LinkPool, SecurityMode};
+    use tokio::sync::watch;
+
+    struct FixedClock(u64);
+
+    impl crate::clock::ProposalClock for FixedClock {
+        fn now(&self) -> u64 {
+            self.0
+        }
+
+        fn may_jump(&self) -> bool {
+            true
+        }
+    }
+
+    /// Returns the router of a node whose clock shows this second. It hosts no replica, and shard 1 is on nodes 1 to 3.
+    fn router_at(node: u64, seconds: u64, behaviour_version: u16) -> ShardRouter {
+        let mut directory = Directory::default();
+        let shard = r#"{"group": 1, "founders": [1, 2, 3], "holders": [1, 2, 3]}"#;
+        directory.shards.push(serde_json::from_str(shard).unwrap());
+        directory.behaviour_version = behaviour_version;
+        let (_sender, receiver) = watch::channel(Arc::new(directory));
+        let links = LinkPool::new(ClusterId(1), NodeId(node), SecurityMode::Plaintext);
+        ShardRouter::new(NodeId(node), links, receiver, Arc::new(FixedClock(seconds * 1_000_000_000)))
+    }
+
+    /// Returns whether a command passes the recipient's checks, after which it finds no replica.
+    async fn is_accepted(sender: &ShardRouter, recipient: &ShardRouter, kind: u16) -> bool {
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind, body: Bytes::new() });
+        let response = recipient.serve(GroupId(1), sender.encode_request(&request)).await.unwrap();
+        matches!(sender.decode_response(response), Err(ServeError::NotLeader(None)))
+    }
+
+    #[tokio::test]
+    async fn delayed_setting_is_rejected_and_its_retry_is_accepted_despite_clock_skew() {
+        for (kind, delay_seconds, version, expected) in [
+            (kind::SET_LIMITS, 2, SEND_TIME_BEHAVIOUR_MIN, true),
+            (kind::SET_LIMITS, 3, SEND_TIME_BEHAVIOUR_MIN, false),
+            (kind::AGREEMENTS, 3, SEND_TIME_BEHAVIOUR_MIN, false),
+            (kind::CREATE_TRANSFERS, 3, SEND_TIME_BEHAVIOUR_MIN, true),
+            (kind::SET_LIMITS, 3, SEND_TIME_BEHAVIOUR_MIN - 1, true),
+        ] {
+            let (sender, recipient) =
+                (router_at(1, 100, version), router_at(2, 100 + delay_seconds, version));
+            assert_eq!(
+                is_accepted(&sender, &recipient, kind).await,
+                expected,
+                "{kind} after {delay_seconds} s"
+            );
+            assert!(is_accepted(&sender, &recipient, kind).await, "retry of {kind}");
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn node_is_isolated_only_while_no_peer_responds() {
+        let (router, shard) = (router_at(1, 100, SEND_TIME_BEHAVIOUR_MIN), GroupId(1));
+        for replica in [2, 3] {
+            while !router.clocks().is_unresponsive(replica) {
+                assert!(!router.is_isolated_from_shard(shard));
+                router.clocks().record_probe(replica, false);
+            }
+        }
+        assert!(router.is_isolated_from_shard(shard));
+        let caller = Arc::new(Caller::new(None, "", None).with_fail_fast(true));
+        let error = caller.run_in_scope(async { router.isolation_error(shard) }).await;
+        assert_eq!(error, None, "missed probes without an outage may be due to load");
+        router.clocks().record_probe(4, true);
+        assert!(!router.is_isolated_from_shard(shard), "the shard is lost, but the node is connected");
+    }
 
     #[test]
     fn node_is_excluded_without_a_quorum_of_accepting_peers() {
