@@ -339,6 +339,16 @@ class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):
             task.cancel()
         await asyncio.wait(stranded)
 
+    async def test_requests_that_many_nodes_hold_leave_threads_for_others(self) -> None:
+        addresses, held_per_node, released = self.cluster.addresses * 4, 24, threading.Event()
+        async with AsyncClient(addresses, timeout=TIMEOUT_SECONDS) as client:
+            try:
+                for _ in range(held_per_node * len(addresses)):
+                    client._threads.get().submit(released.wait)
+                (await asyncio.wait_for(client.create_transfers([Transfer(id=HEALTHY)]), 60)).check()
+            finally:
+                released.set()
+
     async def test_call_that_is_cancelled_while_it_waits_is_not_retried(self) -> None:
         stranded = await self.strand(self.pay(), self.client.lookup_accounts([1]))
         for task in stranded:

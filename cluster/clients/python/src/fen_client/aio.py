@@ -24,6 +24,8 @@ T = TypeVar("T")
 
 _REQUESTS_MAX = 256
 """The maximum number of requests in flight. Each occupies a worker thread; a call that waits to retry does not."""
+_REQUESTS_PER_NODE = 32
+"""Raises that limit for many nodes. Retries visit every node, and each holds up to 24 requests for a lost shard."""
 
 
 class AsyncClient(AsyncOperations):
@@ -41,7 +43,8 @@ class AsyncClient(AsyncOperations):
         timeout: float = 30.0,
     ) -> None:
         self._client = Client(addresses, certificates=certificates, token=token, timeout=timeout)
-        self._threads = PerProcess(lambda: ThreadPoolExecutor(max_workers=_REQUESTS_MAX, thread_name_prefix="fen-client"))
+        workers = max(_REQUESTS_MAX, _REQUESTS_PER_NODE * len(self._client._transport._addresses))
+        self._threads = PerProcess(lambda: ThreadPoolExecutor(max_workers=workers, thread_name_prefix="fen-client"))
         self._batcher = PerProcess(lambda: AsyncBatcher(self._client._submitter, self._offload))
         self._is_closed = False
 

@@ -24,17 +24,14 @@ final class Batcher {
     private static final long MERGE_PAUSE_NS = 5_000_000_000L;
     /** The maximum number of requests in flight in the background. Each occupies a thread; a call that waits to retry does not. */
     static final int REQUESTS_MAX = 256;
+    /** Raises that limit for many nodes. Retries visit every node, and each holds up to 24 requests for a lost shard. */
+    private static final int REQUESTS_PER_NODE = 32;
 
     private record Queued(byte[] records, Call call, CompletableFuture<List<Result>> future, boolean isBlocking) {}
 
     private final Transport transport;
     private final Submitter submitter;
-    private final ThreadPoolExecutor workers =
-            new ThreadPoolExecutor(REQUESTS_MAX, REQUESTS_MAX, 10, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), work -> {
-                Thread thread = new Thread(work, "fen-client");
-                thread.setDaemon(true);
-                return thread;
-            });
+    private final ThreadPoolExecutor workers;
     private final ArrayDeque<Queued> queue = new ArrayDeque<>();
     /** Guarded by {@link #queue}. */
     private boolean isDispatching;
@@ -42,6 +39,12 @@ final class Batcher {
     Batcher(Transport transport, Submitter submitter) {
         this.transport = transport;
         this.submitter = submitter;
+        int threads = Math.max(REQUESTS_MAX, REQUESTS_PER_NODE * transport.nodeCount());
+        workers = new ThreadPoolExecutor(threads, threads, 10, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), work -> {
+            Thread thread = new Thread(work, "fen-client");
+            thread.setDaemon(true);
+            return thread;
+        });
         workers.allowCoreThreadTimeOut(true);
     }
 

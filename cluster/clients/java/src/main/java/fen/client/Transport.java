@@ -418,6 +418,11 @@ final class Transport {
         return attempts >= addresses.size();
     }
 
+    /** The number of listed addresses. */
+    int nodeCount() {
+        return addresses.size();
+    }
+
     /**
      * Records an I/O error, or throws if the node's certificate is not trusted. Other TLS errors are retried: the
      * JDK reports a connection that closes during the handshake with the same exception as a rejected client certificate.
