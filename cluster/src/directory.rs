@@ -208,6 +208,10 @@ pub struct Directory {
     #[serde(default)]
     #[serde(rename = "retired")]
     removed_nodes: BTreeSet<u64>,
+    /// Whether a node has been removed while the cluster had at least as many nodes as the replication factor. Recorded
+    /// from behaviour version 6.
+    #[serde(default, skip_serializing_if = "is_default")]
+    has_had_full_replication: bool,
     /// The id of each node's data directory, where known. See [`fen_net::Incarnation`].
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     #[serde(rename = "folders")]

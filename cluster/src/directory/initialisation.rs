@@ -92,6 +92,7 @@ impl Directory {
         restored.nodes = nodes;
         restored.departing_nodes.clear();
         restored.removed_nodes.clear();
+        restored.has_had_full_replication = false;
         restored.data_dir_ids_by_node.clear();
         restored.balancer =
             BalancerState { is_automatic: self.balancer.is_automatic, ..BalancerState::default() };

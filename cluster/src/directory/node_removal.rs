@@ -9,6 +9,8 @@ use fen_api::membership_status::{MembershipStatus, UnderReplicatedShard};
 
 /// The first behaviour version in which the directory accepts these changes.
 pub(crate) const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
+/// The first behaviour version in which a removal records that the cluster was fully replicated.
+const FULL_REPLICATION_RECORD_BEHAVIOUR_MIN: u16 = 6;
 
 impl Directory {
     /// Starts the permanent removal of a node, reassigning all its replicas.
@@ -52,9 +54,16 @@ impl Directory {
         if self.directory_voters.len() < DIRECTORY_VOTERS {
             self.directory_voters.extend(next);
         }
+        if self.records_full_replication() && others.len() + 1 >= self.desired_replica_count() {
+            self.has_had_full_replication = true;
+        }
         self.departing_nodes.insert(node);
         self.invalidate_planned_move();
         Ok(())
+    }
+
+    fn records_full_replication(&self) -> bool {
+        self.behaviour_version >= FULL_REPLICATION_RECORD_BEHAVIOUR_MIN
     }
 
     /// Chooses the node that replaces a shard's replica on `departing`. Among the candidates that do not host
@@ -91,10 +100,10 @@ impl Directory {
     }
 
     /// Returns the number of replicas that a shard should have. That is the replication factor, unless the shard is
-    /// deliberately smaller: fewer nodes have ever joined, removed ones included, or `add-shard` named fewer.
+    /// deliberately smaller: the cluster has never had that many nodes at once, or `add-shard` named fewer.
     fn expected_replica_count(&self, shard: &ShardEntry) -> usize {
         let factor = self.desired_replica_count();
-        if shard.is_copied_from_parent || self.nodes.len() + self.removed_nodes.len() < factor {
+        if shard.is_copied_from_parent || !self.has_had_full_replication {
             return factor.min(shard.bootstrap_nodes.len());
         }
         factor
@@ -216,10 +225,33 @@ mod tests {
         let mut directory = bootstrapped_directory(4);
         assert_eq!([4, 3, 2].map(|node| remove(&mut directory, node)), [None, Some((2, 3)), Some((1, 3))]);
 
-        // A single node that moves to another machine.
+        // A single node that moves to another machine, several times.
+        let join = |directory: &mut Directory, node: u64| {
+            directory
+                .apply_change(DirectoryChange::Join { node, entry: sample_node_entry(node * 10) })
+                .unwrap();
+        };
         let mut directory = bootstrapped_directory(1);
+        directory.behaviour_version = FULL_REPLICATION_RECORD_BEHAVIOUR_MIN;
         assert_eq!(directory.membership_status(), MembershipStatus::default());
-        directory.apply_change(DirectoryChange::Join { node: 2, entry: sample_node_entry(20) }).unwrap();
-        assert_eq!(remove(&mut directory, 1), None);
+        for node in 2..=4 {
+            join(&mut directory, node);
+            assert_eq!(remove(&mut directory, node - 1), None);
+        }
+
+        // It then grows to three nodes, and is reduced again.
+        join(&mut directory, 5);
+        join(&mut directory, 6);
+        assert_eq!([6, 5].map(|node| remove(&mut directory, node)), [Some((2, 3)), Some((1, 3))]);
+        let restored = directory.with_new_nodes([(1, sample_node_entry(10))].into()).unwrap();
+        assert_eq!(restored.membership_status(), MembershipStatus::default());
+    }
+
+    #[test]
+    fn full_replication_is_not_recorded_at_earlier_behaviour_versions() {
+        let mut directory = bootstrapped_directory(3);
+        directory.behaviour_version = FULL_REPLICATION_RECORD_BEHAVIOUR_MIN - 1;
+        directory.apply_change(DirectoryChange::Remove { node: 3 }).unwrap();
+        assert!(!directory.has_had_full_replication);
     }
 }
