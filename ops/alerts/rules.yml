@@ -56,6 +56,13 @@ groups:
         annotations:
           summary: '{{ if eq $labels.group "0" }}the cluster directory{{ else }}shard {{ $labels.group }}{{ end }} will lose its quorum if one more node fails'
           runbook: ops/runbooks/FenQuorumAtRisk.md
+      - alert: FenUnderReplicated
+        expr: max by (group) (fen_shard_missing_replicas) > 0
+        for: 10m
+        labels: { severity: ticket }
+        annotations:
+          summary: "shard {{ $labels.group }} lacks {{ $value }} of its replicas and tolerates fewer node failures"
+          runbook: ops/runbooks/FenUnderReplicated.md
       - alert: FenReplicaLagging
         expr: fen_member_lag_entries > 10000
         for: 2m

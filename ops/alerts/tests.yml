@@ -149,6 +149,24 @@ tests:
               summary: "shard 1 will lose its quorum if one more node fails"
               runbook: ops/runbooks/FenQuorumAtRisk.md
 
+  - name: shard 1 is reduced to one replica, and shard 2 gets a new node in time
+    interval: 1m
+    input_series:
+      - series: fen_shard_missing_replicas{node="1",group="1"}
+        values: 2x12
+      - series: fen_shard_missing_replicas{node="1",group="2"}
+        values: 1x6 stale
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: FenUnderReplicated
+      - eval_time: 11m
+        alertname: FenUnderReplicated
+        exp_alerts:
+          - exp_labels: { severity: ticket, group: "1" }
+            exp_annotations:
+              summary: "shard 1 lacks 2 of its replicas and tolerates fewer node failures"
+              runbook: ops/runbooks/FenUnderReplicated.md
+
   - name: a replica has stopped itself
     interval: 10s
     input_series:

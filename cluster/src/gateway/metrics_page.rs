@@ -191,7 +191,7 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     );
 }
 
-/// Writes the gauges for the shards' queues and skipped commands.
+/// Writes the gauges for the shards' queues, skipped commands and missing replicas.
 fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let directory = context.shard_router.directory();
     let shards = directory.shards.iter().map(|shard| shard.group);
@@ -200,6 +200,14 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         "Commands in the shard's log that are skipped because they failed an assertion on a quorum \
          of replicas",
         shards.map(|shard| (group_label(shard), directory.skipped_commands_of_shard(shard).len())),
+    );
+    let under_replicated = directory.membership_status().under_replicated_shards;
+    gauges.write_gauge(
+        "fen_shard_missing_replicas",
+        "For an under-replicated shard: the number of replicas that are not assigned to any node",
+        under_replicated
+            .iter()
+            .map(|shard| (group_label(shard.shard), shard.expected_replicas - shard.replicas)),
     );
     let proposers = context.shard_router.proposers();
     let mut put_each = |name: &str, help: &str, value: &dyn Fn(&Proposer) -> u64| {

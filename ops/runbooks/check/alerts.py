@@ -476,6 +476,27 @@ def stale_disk_is_restored(bank: Bank, page: Page) -> Iterator[None]:
     bank.watch()
 
 
+@trial("FenUnderReplicated")
+def node_is_removed(bank: Bank, page: Page) -> Iterator[None]:
+    """One of three nodes is removed, so no other node can take its replicas."""
+    old = bank.machines[3]
+    must(f"fen cluster remove-node --node 3 {bank.reach}", bank.folder)
+    old.stop()
+    del bank.machines[3]
+    bank.watch()
+    yield
+    page.do("fen cluster status", says="2 of 3 replicas")
+    preparation = page.follow("FenNodeDown", "replace-the-node")
+    config = bank.folder / "node-5.toml"
+    text = old.config.read_text().replace("node-3", "node-5").replace("127.0.0.3", "127.0.0.5")
+    config.write_text(text.replace("node = 3", "node = 5"))
+    preparation.do("fen cluster issue", places={"node-NEW": "node-5"})
+    bank.machines[5] = Machine(bank.folder, "node-5", "127.0.0.5", config)
+    preparation.do("systemctl enable --now fen", on=bank.machines[5])
+    page.do("fen cluster add-node", places={"node-NEW": "node-5"})
+    bank.watch()
+
+
 def ends(bank: Bank) -> None:
     """Waits until all alerts have cleared."""
     left: set[str] = set()
