@@ -8,6 +8,7 @@ mod restore;
 use crate::test_cluster;
 
 use fen_api::Client;
+use fen_api::findings::{Finding, FindingCode};
 use fen_book::{
     Account, AccountFlags, CreateTransferStatus as Status, TimeoutSeconds, Timestamp, Transfer, TransferFlags,
 };
@@ -496,7 +497,7 @@ async fn archive_that_is_missing_at_the_start_fails_backups_and_delays_old_retri
         .to_string();
     assert!(error.contains("segment 0 is missing"), "{error}");
 
-    // The timeouts only give a request time to reach the leader: it cannot complete without the archive.
+    // The timeout only gives a request time to reach the leader: it cannot complete without the archive.
     let retry = test_cluster::post(&client, payments[0]);
     assert!(tokio::time::timeout(Duration::from_secs(1), retry).await.is_err());
     let status = test_cluster::post(&client, pay(200_001, BANK, customer(1), 1)).await;
@@ -511,12 +512,24 @@ async fn archive_that_is_missing_at_the_start_fails_backups_and_delays_old_retri
         timestamp: Timestamp::new(1),
         ..Account::default()
     }];
-    assert!(tokio::time::timeout(Duration::from_secs(1), client.create_accounts(&imported)).await.is_err());
+    let is_reported_as_blocked = async || {
+        let (_, findings) = client.health_with_findings().await.unwrap();
+        let is_blocked =
+            |finding: &Finding| finding.code == FindingCode::ReplicaBlocked && finding.shard == Some(1);
+        findings.iter().any(is_blocked)
+    };
+    let is_reported =
+        test_cluster::wait_until("the wait is reported", async || is_reported_as_blocked().await);
+    tokio::select! {
+        result = client.create_accounts(&imported) => panic!("the command did not wait: {result:?}"),
+        () = is_reported => {}
+    }
     // A waiting replica can shut down.
     test_cluster.stop(0).await;
     rename_in_journals(&test_cluster, "away", "archive");
     test_cluster.start(0).await;
     assert_eq!(test_cluster::post(&client, payments[0]).await, Status::Exists);
     assert_eq!(test_cluster.balance(customer(1)).await, 120_002);
+    test_cluster::wait_until("the report ends", async || !is_reported_as_blocked().await).await;
     backup::take_backup(&client, directory.path(), false, &ignore_progress).await.unwrap();
 }

@@ -41,11 +41,13 @@ pub enum FindingCode {
     NodeUnresponsive,
     /// The node's disk has not completed a log write for several seconds.
     DiskStalled,
+    /// A replica cannot start, or is waiting for archived history. Its node keeps retrying.
+    ReplicaBlocked,
     /// The node sent no code, or one that this release does not know.
     Other,
 }
 
-const FINDING_CODE_NAMES: [(FindingCode, &str); 11] = [
+const FINDING_CODE_NAMES: [(FindingCode, &str); 12] = [
     (FindingCode::RejectedByPeer, "rejected_by_peer"),
     (FindingCode::PeerRejectedByThisNode, "peer_rejected"),
     (FindingCode::ReplicaStopped, "replica_stopped"),
@@ -57,6 +59,7 @@ const FINDING_CODE_NAMES: [(FindingCode, &str); 11] = [
     (FindingCode::ClearingUnbalanced, "clearing_unbalanced"),
     (FindingCode::NodeUnresponsive, "node_unresponsive"),
     (FindingCode::DiskStalled, "disk_stalled"),
+    (FindingCode::ReplicaBlocked, "replica_blocked"),
 ];
 
 impl FindingCode {

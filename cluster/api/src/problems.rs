@@ -78,6 +78,16 @@ impl ClusterStatus {
         self.diagnoses().into_iter().map(|diagnosis| diagnosis.problem).collect()
     }
 
+    /// Returns the largest difference between the clocks of two responding nodes, in milliseconds.
+    #[doc(hidden)]
+    pub fn clock_spread_ms(&self) -> u64 {
+        if let Some((_, difference_ms)) = clock_difference_of_two_nodes(&self.healths) {
+            return difference_ms;
+        }
+        let offsets = || self.healths.iter().map(|health| health.clock_ahead_ms);
+        offsets().max().unwrap_or(0).abs_diff(offsets().min().unwrap_or(0))
+    }
+
     /// Returns whether the cluster is initialised and has no problems.
     pub fn is_healthy(&self) -> bool {
         self.problems().is_empty() && !self.reply.nodes.is_empty()
@@ -124,6 +134,7 @@ fn collect_problems(status: &ClusterStatus, under_replicated: &[UnderReplicatedS
         problems.extend(replica_problems(status, group));
     }
     problems.extend(under_replicated.iter().map(under_replication_problem));
+    problems.extend(clock_skew_problems(&status.healths));
     for health in &status.healths {
         append_host_problems(health, &mut problems);
     }
@@ -386,8 +397,45 @@ fn under_replication_problem(shard: &UnderReplicatedShard) -> Diagnosis {
     )
 }
 
-/// Reports conditions that may soon stop a node (low disk space, clock skew, an expiring certificate), and the
-/// rejections and stopped replicas that the node itself reports.
+/// Returns the ids of the only two responding nodes and the difference between their clocks in milliseconds, if each
+/// reports its offset from the other. Nodes that can compare with a third clock report no offset for the correct one.
+fn clock_difference_of_two_nodes(healths: &[wire::HealthReply]) -> Option<([u64; 2], u64)> {
+    let [first, second] = healths else { return None };
+    let (first_ms, second_ms) = (first.clock_ahead_ms.unsigned_abs(), second.clock_ahead_ms.unsigned_abs());
+    let is_mirrored =
+        first.clock_ahead_ms.saturating_add(second.clock_ahead_ms).unsigned_abs() < first_ms.min(second_ms);
+    is_mirrored.then_some(([first.node, second.node], first_ms.max(second_ms)))
+}
+
+/// Reports each node whose clock differs from most others, or two nodes that differ from each other.
+fn clock_skew_problems(healths: &[wire::HealthReply]) -> Vec<Diagnosis> {
+    let threshold_ms = CLOCK_SKEW_WARNING_MS.unsigned_abs();
+    let seconds = |ms: u64| format!("{}.{:03}", ms / 1_000, ms % 1_000);
+    if let Some(([first, second], ms)) = clock_difference_of_two_nodes(healths)
+        && ms > threshold_ms
+    {
+        return vec![Diagnosis::new(
+            "clock_skew",
+            format!("the clocks of nodes {first} and {second} differ by {} s", seconds(ms)),
+            "check both clocks (chronyc tracking, timedatectl); without a third node, the one with the wrong \
+             clock can still lead and assign timestamps",
+        )];
+    }
+    let problem = |health: &wire::HealthReply| {
+        let direction = if health.clock_ahead_ms > 0 { "ahead of" } else { "behind" };
+        let offset = seconds(health.clock_ahead_ms.unsigned_abs());
+        Diagnosis::new(
+            "clock_skew",
+            format!("node {}: its clock is {offset} s {direction} most other nodes", health.node),
+            "correct the clock (chronyc tracking, timedatectl); a node with a large clock skew does \
+             not lead any group",
+        )
+    };
+    healths.iter().filter(|health| health.clock_ahead_ms.unsigned_abs() > threshold_ms).map(problem).collect()
+}
+
+/// Reports conditions that may soon stop a node (low disk space, an expiring certificate), and the rejections and
+/// stopped or blocked replicas that the node itself reports.
 fn append_host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis>) {
     let node = health.node;
     let free = health.disk_free_bytes;
@@ -403,22 +451,6 @@ fn append_host_problems(health: &wire::HealthReply, problems: &mut Vec<Diagnosis
                 free.saturating_mul(100) / health.disk_bytes
             ),
             "free disk space: a node with a full disk rejects writes (fen archive moves old history away)",
-        ));
-    }
-    if health.clock_ahead_ms.abs() > CLOCK_SKEW_WARNING_MS {
-        let (ms, direction) = (
-            health.clock_ahead_ms.unsigned_abs(),
-            if health.clock_ahead_ms > 0 { "ahead of" } else { "behind" },
-        );
-        problems.push(Diagnosis::new(
-            "clock_skew",
-            format!(
-                "node {node}: its clock is {}.{:03} s {direction} most other nodes",
-                ms / 1_000,
-                ms % 1_000
-            ),
-            "correct the clock (chronyc tracking, timedatectl); a node with a large clock skew does \
-             not lead any group",
         ));
     }
     if let Some(days) = health.certificate_days.filter(|days| *days < CERTIFICATE_EXPIRY_WARNING_DAYS) {
@@ -628,6 +660,34 @@ mod tests {
     }
 
     #[test]
+    fn clock_skew_between_two_nodes_is_reported_once_and_names_both() {
+        let report = |offsets_ms: &[i64]| {
+            let health = |(node, ms): (u64, &i64)| wire::HealthReply {
+                node,
+                clock_ahead_ms: *ms,
+                ..Default::default()
+            };
+            let status = ClusterStatus {
+                healths: (1..).zip(offsets_ms).map(health).collect(),
+                ..ClusterStatus::default()
+            };
+            let problems: Vec<String> = status.problems().into_iter().map(|problem| problem.what).collect();
+            (problems.join("; "), status.clock_spread_ms())
+        };
+        assert_eq!(
+            report(&[-30_000, 30_002]),
+            ("the clocks of nodes 1 and 2 differ by 30.002 s".to_owned(), 30_002)
+        );
+        assert_eq!(report(&[-200, 200]), (String::new(), 200));
+        let (problems, spread_ms) = report(&[-2, 30_000]);
+        assert_eq!(
+            problems, "node 2: its clock is 30.000 s ahead of most other nodes",
+            "both reach a third node"
+        );
+        assert_eq!(spread_ms, 30_002);
+    }
+
+    #[test]
     fn low_disk_clock_skew_and_expiring_certificate_are_reported() {
         let degraded = wire::HealthReply {
             disk_free_bytes: 3 << 30,
@@ -647,8 +707,8 @@ mod tests {
             [
                 "node 3 is not responding: nothing",
                 "shard 1: one more node failure will stop it",
-                "node 2: only 3,072 MiB of disk space is free (3 %)",
                 "node 2: its clock is 3600.000 s behind most other nodes",
+                "node 2: only 3,072 MiB of disk space is free (3 %)",
                 "node 2: its certificate expires in 2 days",
                 "node 2: rejected by node 1: a different data directory",
             ]

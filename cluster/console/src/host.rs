@@ -4,6 +4,7 @@ use crate::logins::Login;
 use axum::http::Extensions;
 use fen_access::role::{Permission, Permissions, Role};
 use fen_api::Client;
+use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::ClusterReport;
 use fen_connection::Connection;
 use fen_customers::CustomerFile;
@@ -87,6 +88,11 @@ pub trait Host: Send + Sync + 'static {
 
     /// Returns the status of all nodes, or `None` for an embedded ledger.
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>>;
+
+    /// Returns the departing nodes and under-replicated shards. An embedded ledger has none.
+    fn membership_status(&self) -> MembershipStatus {
+        MembershipStatus::default()
+    }
 
     /// Checks whether the issuer has a new key, before a token with an unknown key is rejected.
     fn refresh_keys<'a>(&'a self, _token: &'a str) -> BoxFuture<'a, ()> {

@@ -14,6 +14,7 @@ use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
 use fen_access::token::TokenError;
 use fen_access::{EnforcementMode, Principal};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
+use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
 use fen_api::{Client, ClientOptions, ClusterConnection, wire};
 use fen_console::{AuthenticationError, Credential, Host, Login, User, all_permissions};
@@ -252,6 +253,10 @@ impl Host for NodeConsoleHost {
 
     fn find_login(&self, hash: String) -> BoxFuture<'_, Option<Login>> {
         Box::pin(self.node_context.find_login_on_peers(hash))
+    }
+
+    fn membership_status(&self) -> MembershipStatus {
+        self.node_context.shard_router.directory().membership_status()
     }
 
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>> {

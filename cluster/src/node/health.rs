@@ -6,6 +6,7 @@
 //! an entry that only advances time, and the directory confirms its leader with a quorum. The check runs at
 //! most once a second, however many callers there are.
 
+use super::clocks::PeerClockMonitor;
 use super::memory::resident_memory_bytes;
 use crate::certificates::write_owner_only_file;
 use crate::clock::ProposalClock as _;
@@ -125,7 +126,7 @@ impl NodeContext {
         let now = jiff::Timestamp::now().as_second();
         let backup = *self.health_probe.latest_backup.lock().await;
         let expires_at = host.and_then(|host| host.credentials.as_ref()?.expires_at());
-        let exclusions = self.group_exclusion_findings();
+        let exclusions = [self.group_exclusion_findings(), self.blocked_replica_findings()].concat();
         let rejected_peers = self.shard_router.rejected_peers().into_iter().map(|(node, _, reason)| {
             Finding::new(FindingCode::PeerRejectedByThisNode, encode_rejected_node(node, reason))
                 .on_node(node)
@@ -139,7 +140,7 @@ impl NodeContext {
             groups,
             disk_free_bytes,
             disk_bytes,
-            clock_ahead_ms: self.shard_router.clocks().offset_from_median_ms(),
+            clock_ahead_ms: reported_clock_offset_ms(self.shard_router.clocks()),
             certificate_days: expires_at
                 .map(|expires_at| i32::try_from((expires_at - now) / 86_400).unwrap_or(i32::MAX)),
             refusals: messages(&exclusions),
@@ -153,7 +154,7 @@ impl NodeContext {
     }
 
     /// Returns why this node does not take part in its groups: peers that reject it, stopped replicas and a stalled disk.
-    fn group_exclusion_findings(&self) -> Vec<Finding> {
+    pub(super) fn group_exclusion_findings(&self) -> Vec<Finding> {
         let directory = self.shard_router.directory();
         // Ignore rejections from nodes of other clusters, which may have been probed for joining. Keep those that
         // indicate a lost disk: this node then has no cluster directory, or the peer reports a different data
@@ -183,6 +184,21 @@ impl NodeContext {
             Finding::new(FindingCode::DiskStalled, message).on_node(self.node_id.0)
         });
         rejections.chain(stopped).chain(stalled).collect()
+    }
+
+    /// Returns the replicas that cannot start or are waiting for archived history. They do not make the node unready: an
+    /// unavailable bucket blocks a shard on all its nodes, which still serve the other shards.
+    fn blocked_replica_findings(&self) -> Vec<Finding> {
+        let (directory, node) = (self.shard_router.directory(), self.node_id.0);
+        let assigned = directory.all_shard_entries().filter(|shard| shard.replica_nodes.contains(&node));
+        let findings = assigned.filter_map(|shard| {
+            let reason =
+                self.shard_router.failed_command_registry().for_shard(shard.group).blocked_reason()?;
+            let finding =
+                Finding::new(FindingCode::ReplicaBlocked, format!("shard {} {reason}", shard.group));
+            Some(finding.on_node(node).in_shard(shard.group))
+        });
+        findings.collect()
     }
 
     /// Returns how long the current log write has been waiting for a disk that is not full.
@@ -270,12 +286,12 @@ impl NodeContext {
     }
 
     /// Returns how far a shard's ledger time is ahead of this node's time, or zero if the node has no
-    /// replica of the shard. The system clock is not used directly, because it may be behind the peers'.
+    /// replica of the shard.
     async fn time_ahead_ms(&self, group: GroupId, deadline: Instant) -> u64 {
         let Some(proposer) = self.shard_router.proposer(group) else { return 0 };
         let clock = proposer.group().read_local(|machine| machine.shard().book().clock().get());
         let Ok(Ok(clock)) = tokio::time::timeout_at(deadline, clock).await else { return 0 };
-        clock.saturating_sub(self.shard_router.clocks().now()) / 1_000_000
+        lead_over_node_time_ms(clock, self.shard_router.clocks())
     }
 
     /// Returns the free and total bytes of the disk that holds the node's data.
@@ -283,6 +299,19 @@ impl NodeContext {
         let stats = rustix::fs::statvfs(&self.health_probe.host_resources.as_ref()?.data_dir).ok()?;
         Some((stats.f_bavail.saturating_mul(stats.f_frsize), stats.f_blocks.saturating_mul(stats.f_frsize)))
     }
+}
+
+/// Returns how far a timestamp is ahead of the node's time. The system clock is not used directly, because it may be
+/// behind the peers'.
+fn lead_over_node_time_ms(timestamp_ns: u64, clocks: &PeerClockMonitor) -> u64 {
+    timestamp_ns.saturating_sub(clocks.now()) / 1_000_000
+}
+
+/// Returns how far the system clock is ahead of most other nodes. Two clocks have no majority, so a node that reaches
+/// only one peer reports its offset from that peer.
+fn reported_clock_offset_ms(clocks: &PeerClockMonitor) -> i64 {
+    let offsets_ms: Vec<i64> = clocks.peer_offsets_ms().into_values().collect();
+    if let [peer_ahead_ms] = offsets_ms[..] { -peer_ahead_ms } else { clocks.offset_from_median_ms() }
 }
 
 fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::RaftGroupHealth {
@@ -301,4 +330,53 @@ fn to_group_health(group: u32, result: Result<(), ServeError>) -> wire::RaftGrou
         ) => error.to_string(),
     };
     wire::RaftGroupHealth { group, fault: error, time_ahead_ms: 0 }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::clock::ProposalClock;
+    use crate::node::clocks::ClockSample;
+    use std::sync::Arc;
+
+    const SECOND_NS: u64 = 1_000_000_000;
+    const SYSTEM_TIME_NS: u64 = 5_000 * SECOND_NS;
+
+    struct FixedClock;
+
+    impl ProposalClock for FixedClock {
+        fn now(&self) -> u64 {
+            SYSTEM_TIME_NS
+        }
+    }
+
+    fn clocks_with_peers_ahead_by(seconds: &[i64]) -> PeerClockMonitor {
+        let clocks = PeerClockMonitor::new(Arc::new(FixedClock));
+        let sample = |seconds: &i64| ClockSample {
+            peer_clock_offset_ns: seconds * 1_000_000_000,
+            peer_time_ns: SYSTEM_TIME_NS.saturating_add_signed(seconds * 1_000_000_000),
+            data_dir_id: 0,
+            sampled_at: Instant::now(),
+        };
+        clocks.record_samples(|_| true, (2_u64..).zip(seconds.iter().map(sample)));
+        clocks.update_reference_time(true);
+        clocks
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn node_with_one_responding_peer_reports_its_offset_from_that_peer() {
+        let offset_ms = |peers: &[i64]| reported_clock_offset_ms(&clocks_with_peers_ahead_by(peers));
+        assert_eq!(offset_ms(&[30]), -30_000);
+        assert_eq!(offset_ms(&[-30]), 30_000);
+        assert_eq!(offset_ms(&[30, 0]), 0, "a third clock shows that the peer is wrong");
+        assert_eq!(offset_ms(&[]), 0);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn timestamps_are_compared_with_the_corrected_clock() {
+        let clocks = clocks_with_peers_ahead_by(&[30, 30]);
+        assert_eq!(reported_clock_offset_ms(&clocks), -30_000, "the system clock is still reported");
+        assert_eq!(lead_over_node_time_ms(SYSTEM_TIME_NS + 30 * SECOND_NS, &clocks), 0);
+        assert_eq!(lead_over_node_time_ms(SYSTEM_TIME_NS + 32 * SECOND_NS, &clocks), 2_000);
+    }
 }

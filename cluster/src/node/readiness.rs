@@ -66,7 +66,7 @@ pub(crate) async fn not_ready_reasons(context: &NodeContext) -> Vec<String> {
             .into_iter()
             .flatten(),
     );
-    reasons.extend(health.refusals);
+    reasons.extend(context.group_exclusion_findings().into_iter().map(|finding| finding.message));
     reasons
 }
 

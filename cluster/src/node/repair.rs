@@ -159,6 +159,7 @@ pub(crate) fn build_segment_repairer(
                 } else {
                     wait_for_segment((&router, &executor), group, &journal, (number, &error)).await
                 };
+                router.failed_command_registry().for_shard(group.0).set_blocked_reason(None);
                 // There is no receiver if the state machine has been stopped.
                 let _ignored = reply.send(is_readable);
             }
@@ -200,7 +201,7 @@ async fn reopen_segment(
 
 /// Retries a missing or unreadable segment with backoff until it can be read. Returns `false` once this node does not
 /// serve the shard. That includes the replay during the shard's start, which would block the start of other shards
-/// and is retried by the shard supervisor.
+/// and is retried by the shard supervisor. Records the reason for the wait, which the caller clears.
 async fn wait_for_segment(
     (router, executor): (&ShardRouter, &Executor),
     group: GroupId,
@@ -210,17 +211,20 @@ async fn wait_for_segment(
     let mut proposer = router.proposer(group);
     let backoff = RetryBackoff::start_with_limits(RETRY_DELAY, SEGMENT_RETRY_DELAY_MAX);
     loop {
-        match reopen_segment(executor, journal, (number, error)).await {
+        let reason = match reopen_segment(executor, journal, (number, error)).await {
             SegmentState::Readable => return true,
             SegmentState::ArchiveUnavailable(error) => {
                 tracing::error!(group = group.0, segment = number, fault = %error, "archive unavailable; the replica is waiting for it");
+                format!("is paused until the bucket or directory with its old history is available: {error}")
             }
             SegmentState::NeedsRepair(error) => {
                 if try_repair_segment((router, executor), group, journal, (number, &error)).await {
                     return true;
                 }
+                format!("is paused until another replica supplies a segment of its history: {error}")
             }
-        }
+        };
+        router.failed_command_registry().for_shard(group.0).set_blocked_reason(Some(reason));
         let retry_at = Instant::now() + backoff.next_delay();
         loop {
             tokio::time::sleep(RETRY_DELAY).await;

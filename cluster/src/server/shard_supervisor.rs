@@ -125,7 +125,7 @@ impl ShardStarter {
                     self.stop_shard(&proposer, &fences).await;
                 }
                 match Box::pin(self.start_shard(shard, &directory, &mut fences)).await {
-                    Ok(ShardStartOutcome::Started) => {}
+                    Ok(ShardStartOutcome::Started) => failures.set_blocked_reason(None),
                     Ok(
                         ShardStartOutcome::InitialStateNotReady | ShardStartOutcome::PreviousInstanceWriting,
                     ) => {
@@ -133,6 +133,8 @@ impl ShardStarter {
                     }
                     Err(error) => {
                         tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
+                        failures
+                            .set_blocked_reason(Some(format!("cannot start, and is being retried: {error}")));
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
                     }
                 }

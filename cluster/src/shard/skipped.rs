@@ -143,7 +143,7 @@ pub(crate) fn packed_command_digest(packed: &PackedCommand) -> String {
     HEXLOWER.encode(&Sha256::new().chain_update(number.to_le_bytes()).chain_update(body).finalize())
 }
 
-/// A node's view of one shard's failed commands. Clones share state.
+/// A node's view of one shard's failed commands, and of what else blocks its replica. Clones share state.
 #[derive(Clone, Default)]
 pub struct ShardFailures {
     state: Arc<Mutex<ShardFailureState>>,
@@ -157,6 +157,7 @@ struct ShardFailureState {
     /// The command at which this node's replica has stopped.
     blocking_command: Option<FailedCommand>,
     skip_list: Vec<FailedCommand>,
+    blocked_reason: Option<String>,
 }
 
 impl ShardFailures {
@@ -204,6 +205,17 @@ impl ShardFailures {
     /// Clears the failure when the replica restarts.
     pub(crate) fn clear_failure(&self) {
         self.lock_state().blocking_command = None;
+    }
+
+    /// Sets or clears the reason why the replica makes no progress while its node retries. The health check prints it
+    /// after the shard's name, as in "shard 1 cannot start".
+    pub(crate) fn set_blocked_reason(&self, reason: Option<String>) {
+        self.lock_state().blocked_reason = reason;
+    }
+
+    /// Returns the reason that [`Self::set_blocked_reason`] has set.
+    pub(crate) fn blocked_reason(&self) -> Option<String> {
+        self.lock_state().blocked_reason.clone()
     }
 
     /// Returns the skip list entries for a command: none, one for the entire command, or the items omitted

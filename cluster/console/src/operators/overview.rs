@@ -77,7 +77,7 @@ fn render_alerts(
     cluster_status: &ClusterStatus,
     disk_soon: Option<u64>,
 ) -> Markup {
-    let problems = cluster_status.problems();
+    let problems = cluster_status.diagnoses_with_membership(&session.backend_host.membership_status());
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
             (render_message(MessageSeverity::Warning, &html! { (messages.not_bootstrapped) }))
@@ -87,7 +87,7 @@ fn render_alerts(
             (render_message(MessageSeverity::Warning, &html! { (messages.disk_is_filling) }))
         } @else {
             h2 { (messages.needs_attention) }
-            @for problem in &problems {
+            @for problem in problems.iter().map(|diagnosis| &diagnosis.problem) {
                 (render_message(MessageSeverity::Error, &html! { p { strong { (problem.what) } } p { (problem.help) } }))
             }
         }
@@ -134,8 +134,7 @@ fn current_metrics<'a>(messages: &'a Operators, cluster_report: &ClusterReport) 
     let is_disk_known =
         cluster_report.reports.iter().any(|(_, report)| DiskGrowth::from_report(report).is_some());
     let certificate = healths.iter().filter_map(|health| health.certificate_days).min();
-    let clock_offsets = || healths.iter().map(|health| health.clock_ahead_ms);
-    let clock_skew_ms = clock_offsets().max().unwrap_or(0) - clock_offsets().min().unwrap_or(0);
+    let clock_skew_ms = cluster_status.clock_spread_ms();
     let backup = healths.iter().filter_map(|health| Some((health.backup_at_ms?, health.backup_is_checked)));
     let spare = cluster_status.tolerated_node_failures();
     vec![
