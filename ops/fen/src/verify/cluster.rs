@@ -7,8 +7,9 @@ use crate::print;
 use crate::proof::check_shard_digests;
 use data_encoding::HEXLOWER;
 use fen_api::findings::{Finding, FindingCode};
-use fen_api::{Client, wire};
+use fen_api::{Client, ClientError, wire};
 use fen_ledger::{Audit, LedgerTotals, Total};
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
@@ -30,16 +31,56 @@ const ONE_SIDED_TRANSFER_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONL
      missing side is added. If the cluster was not restored, keep all nodes' disks as they are and \
      report the problem.";
 
+/// The advice printed if replicas could not be compared while a disk hangs.
+const STALLED_DISK_ADVICE: &str = "VERIFICATION IS INCOMPLETE. A replica whose disk hangs falls behind and cannot be compared with the \
+     others. Follow the runbook FenLogWritesSlow, then verify again.";
+
 /// The note that follows the report of several shards.
 const WHOLE_BOOK_TOTALS_NOTE: &str = "These figures add up what each shard verified, including clearing accounts, both sides of \
      cross-shard transfers and the copies that a split leaves. fen trial-balance shows the bank's totals.\n";
 
-fn advice_for_findings(findings: &[Finding]) -> &'static str {
-    if findings.iter().any(|finding| finding.code == FindingCode::ClearingUnbalanced) {
+/// Chooses the advice for a failed verification. `error_count` includes the errors that have no finding.
+fn advice_for_findings(findings: &[Finding], error_count: usize) -> &'static str {
+    let count = |code: FindingCode| findings.iter().filter(|finding| finding.code == code).count();
+    let incomplete_count = count(FindingCode::ComparisonIncomplete) + count(FindingCode::ReplicaUnresponsive);
+    if count(FindingCode::ClearingUnbalanced) > 0 {
         ONE_SIDED_TRANSFER_ADVICE
+    } else if count(FindingCode::DiskStalled) > 0 && incomplete_count == error_count {
+        STALLED_DISK_ADVICE
     } else {
         CLUSTER_FAILURE_ADVICE
     }
+}
+
+/// Returns the hung disks and blocked replicas that the nodes report, which can explain a failed verification. Nodes
+/// that do not respond are skipped.
+async fn find_stalled_replicas(reach: &ClusterArgs) -> Vec<Finding> {
+    let statuses =
+        join_all(reach.client_per_node().map(|client| async move { client.status().await.ok() })).await;
+    let nodes = statuses.into_iter().flatten().map(|status| status.nodes).find(|nodes| !nodes.is_empty());
+    let requests = nodes.into_iter().flatten().map(|node| async move {
+        let client = reach.probe_client(&node.client_address).ok()?;
+        let (_, mut findings) = client.health_with_findings().await.ok()?;
+        findings
+            .retain(|finding| matches!(finding.code, FindingCode::DiskStalled | FindingCode::ReplicaBlocked));
+        for finding in &mut findings {
+            finding.message = format!("node {}: {}", node.id, finding.message);
+        }
+        Some(findings)
+    });
+    join_all(requests).await.into_iter().flatten().flatten().collect()
+}
+
+/// Converts the error of a verification request, and names any stalled replicas as its likely cause.
+async fn request_failure(reach: &ClusterArgs, error: ClientError) -> Failure {
+    let is_rejected = matches!(error, ClientError::Refused(_));
+    let stalled = if is_rejected { Vec::new() } else { find_stalled_replicas(reach).await };
+    with_stalled_replicas(client_failure(error), &stalled)
+}
+
+fn with_stalled_replicas(failure: Failure, stalled: &[Finding]) -> Failure {
+    let messages: Vec<&str> = stalled.iter().map(|finding| finding.message.as_str()).collect();
+    if messages.is_empty() { failure } else { failure.with_help(messages.join("; ")) }
 }
 
 /// Runs the command.
@@ -54,15 +95,20 @@ pub(super) fn run(
     let bar = crate::progress::items_progress_bar("loans", 0);
     let on_progress = |loans| bar.inc(loans);
     let reply = block_on(async {
-        reach
-            .client_with_timeout(CLUSTER_VERIFY_TIMEOUT)?
-            .verify_with_findings(&on_progress)
-            .await
-            .map_err(client_failure)
+        let client = reach.client_with_timeout(CLUSTER_VERIFY_TIMEOUT)?;
+        let (reply, notes, findings) = match client.verify_with_findings(&on_progress).await {
+            Ok(response) => response,
+            Err(error) => return Err(request_failure(reach, error).await),
+        };
+        let stalled = if reply.faults.is_empty() { Vec::new() } else { find_stalled_replicas(reach).await };
+        Ok((reply, notes, findings, stalled))
     });
     bar.finish_and_clear();
-    let (reply, notes, findings) = reply?;
-    let (mut audit, digest) = merge_replica_audits(&reply)?;
+    let (reply, mut notes, mut findings, stalled) = reply?;
+    let (mut audit, digest) =
+        merge_replica_audits(&reply).map_err(|failure| with_stalled_replicas(failure, &stalled))?;
+    notes.extend(stalled.iter().map(|finding| finding.message.clone()));
+    findings.extend(stalled);
     audit.faults.extend(history);
     let skipped: Vec<SkippedCommandReport> = reply.passed_over.iter().map(skipped_command).collect();
     let report = VerifyReport {
@@ -75,7 +121,7 @@ pub(super) fn run(
     print_stdout(&if json {
         report.to_json(&findings)?
     } else {
-        report.to_text("the cluster", advice_for_findings(&findings))
+        report.to_text("the cluster", advice_for_findings(&findings, audit.faults.len()))
     })?;
     if !json && report.has_passed() && reply.crossed > 0 {
         print_stdout(&format!("{} cross-shard transfers, each settled once\n", print::count(reply.crossed)))?;
@@ -142,4 +188,27 @@ fn add_ledger_totals(sum: &mut LedgerTotals, part: &wire::LedgerTotals) -> Optio
     sum.debits_pending.include(total(&part.debits_pending)?);
     sum.credits_pending.include(total(&part.credits_pending)?);
     Some(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn hung_disk_explains_only_an_incomplete_comparison() {
+        use FindingCode::{ComparisonIncomplete, DiskStalled, ReplicasDiverged};
+        let advice = |codes: &[FindingCode], error_count| {
+            let findings: Vec<Finding> =
+                codes.iter().map(|code| Finding::new(*code, String::new())).collect();
+            advice_for_findings(&findings, error_count)
+        };
+        assert_eq!(advice(&[ComparisonIncomplete, DiskStalled], 1), STALLED_DISK_ADVICE);
+        assert_eq!(advice(&[ComparisonIncomplete], 1), CLUSTER_FAILURE_ADVICE);
+        assert_eq!(advice(&[ComparisonIncomplete, ReplicasDiverged, DiskStalled], 2), CLUSTER_FAILURE_ADVICE);
+        assert_eq!(
+            advice(&[ComparisonIncomplete, DiskStalled], 2),
+            CLUSTER_FAILURE_ADVICE,
+            "a digest differs too"
+        );
+    }
 }
