@@ -100,7 +100,7 @@ pub(super) fn run(
             Ok(response) => response,
             Err(error) => return Err(request_failure(reach, error).await),
         };
-        let stalled = if reply.faults.is_empty() { Vec::new() } else { find_stalled_replicas(reach).await };
+        let stalled = if findings.is_empty() { Vec::new() } else { find_stalled_replicas(reach).await };
         Ok((reply, notes, findings, stalled))
     });
     bar.finish_and_clear();
