@@ -8,7 +8,7 @@ mod restore;
 use crate::test_cluster;
 
 use fen_api::Client;
-use fen_api::findings::{Finding, FindingCode};
+use fen_api::findings::FindingCode;
 use fen_book::{
     Account, AccountFlags, CreateTransferStatus as Status, TimeoutSeconds, Timestamp, Transfer, TransferFlags,
 };
@@ -453,6 +453,12 @@ async fn backup_reports_unmounted_archive_disk() {
     backup::take_backup(client, directory.path(), false, &ignore_progress).await.unwrap();
 }
 
+/// Returns whether the first responding node reports that its replica of the first shard is blocked.
+async fn reports_blocked_replica(client: &Client) -> bool {
+    let (_, findings) = client.health_with_findings().await.unwrap();
+    findings.iter().any(|finding| finding.code == FindingCode::ReplicaBlocked && finding.shard == Some(1))
+}
+
 /// Renames an entry of the first shard's journal directory on every node.
 fn rename_in_journals(test_cluster: &TestCluster, from: &str, to: &str) {
     for config in &test_cluster.configs {
@@ -512,14 +518,8 @@ async fn archive_that_is_missing_at_the_start_fails_backups_and_delays_old_retri
         timestamp: Timestamp::new(1),
         ..Account::default()
     }];
-    let is_reported_as_blocked = async || {
-        let (_, findings) = client.health_with_findings().await.unwrap();
-        let is_blocked =
-            |finding: &Finding| finding.code == FindingCode::ReplicaBlocked && finding.shard == Some(1);
-        findings.iter().any(is_blocked)
-    };
     let is_reported =
-        test_cluster::wait_until("the wait is reported", async || is_reported_as_blocked().await);
+        test_cluster::wait_until("the wait is reported", async || reports_blocked_replica(&client).await);
     tokio::select! {
         result = client.create_accounts(&imported) => panic!("the command did not wait: {result:?}"),
         () = is_reported => {}
@@ -530,6 +530,6 @@ async fn archive_that_is_missing_at_the_start_fails_backups_and_delays_old_retri
     test_cluster.start(0).await;
     assert_eq!(test_cluster::post(&client, payments[0]).await, Status::Exists);
     assert_eq!(test_cluster.balance(customer(1)).await, 120_002);
-    test_cluster::wait_until("the report ends", async || !is_reported_as_blocked().await).await;
+    test_cluster::wait_until("the report ends", async || !reports_blocked_replica(&client).await).await;
     backup::take_backup(&client, directory.path(), false, &ignore_progress).await.unwrap();
 }
