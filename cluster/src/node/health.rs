@@ -7,6 +7,7 @@
 //! most once a second, however many callers there are.
 
 use super::clocks::PeerClockMonitor;
+use super::disk_reports::DISK_STALL_THRESHOLD;
 use super::memory::resident_memory_bytes;
 use crate::certificates::write_owner_only_file;
 use crate::clock::ProposalClock as _;
@@ -35,8 +36,6 @@ use tokio::time::Instant;
 const HEALTH_CACHE_TTL: Duration = Duration::from_secs(1);
 /// A group that has not committed within this time is reported as unable to commit.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
-/// A disk is reported as stalled when one log write has taken this long.
-const DISK_STALL_THRESHOLD: Duration = Duration::from_secs(5);
 
 /// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
