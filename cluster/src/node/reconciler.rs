@@ -297,7 +297,8 @@ impl ReconcilerRound<'_> {
         }
         let Some(description) = step.describe(group) else { return true };
         if let Some(unresponsive) = self.unresponsive_required_voter(&step, &status).await {
-            self.pending_steps.push(format!("{description}: node {unresponsive} does not respond"));
+            let outage = self.balancer_timers.describe_outage(unresponsive);
+            self.pending_steps.push(format!("{description}: {outage}"));
             return false;
         }
         let ids = |ids: Vec<u64>| wire::NodeIds { ids };
@@ -314,7 +315,8 @@ impl ReconcilerRound<'_> {
             MembershipStep::RemoveLearners(nodes) => Some(MembershipRequest::RemoveLearners(ids(nodes))),
             MembershipStep::TransferLeadership(node) => {
                 let Some(node) = self.choose_leader_successor(group, node, desired).await else {
-                    self.pending_steps.push(format!("{description}: node {node} does not respond"));
+                    let outage = self.balancer_timers.describe_outage(node);
+                    self.pending_steps.push(format!("{description}: {outage}"));
                     return false;
                 };
                 Some(MembershipRequest::TransferLeadership(ids(vec![node])))

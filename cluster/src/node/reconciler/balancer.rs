@@ -233,9 +233,22 @@ impl BalancerTimers {
         self.down_since.contains_key(&node)
     }
 
-    /// Returns whether a node has been down for so long that a split should stop waiting for it.
-    pub(super) fn has_stalled_split(&self, node: u64) -> bool {
+    fn has_stalled_disk(&self, node: u64) -> bool {
+        matches!(self.health_by_node.get(&node), Some(NodeHealth::Responsive(disk)) if disk.is_stalled())
+    }
+
+    /// Describes a node for which a step is waiting.
+    pub(super) fn describe_outage(&self, node: u64) -> String {
+        let cause = if self.has_stalled_disk(node) { "has a stalled disk" } else { "does not respond" };
+        format!("node {node} {cause}")
+    }
+
+    /// Returns whether a node has been down for so long that a split should stop waiting for it. Copying the parent can
+    /// itself stall a disk, and would do so again after a restart. A split that blocks no customers therefore waits for
+    /// a stalled disk until its node is lost.
+    pub(super) fn has_stalled_split(&self, node: u64, blocks_customers: bool) -> bool {
         self.is_down_for(node, self.config.split_node_timeout_seconds)
+            && (blocks_customers || !self.has_stalled_disk(node) || self.is_lost(node))
     }
 
     /// Returns whether a node has been down for `seconds`. A node is detected as unresponsive only after

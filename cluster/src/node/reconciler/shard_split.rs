@@ -53,15 +53,14 @@ impl ReconcilerRound<'_> {
                 change: SplitChange::Restart { nodes },
             })
             .await;
-            return Ok(format!("node {lost} does not respond: restarting the split"));
+            return Ok(format!("{}: restarting the split", self.balancer_timers.describe_outage(lost)));
         }
         if shard_split.parent_release_log_index.is_none() {
             let required = shard_split.required_nodes();
             for node in required.iter().filter(|_| !shard_split.is_slot_release_requested) {
                 if self.balancer_timers.is_down(*node) {
-                    return Ok(format!(
-                        "node {node} does not respond: start it, or run fen cluster cancel-split"
-                    ));
+                    let outage = self.balancer_timers.describe_outage(*node);
+                    return Ok(format!("{outage}: restart it, or run fen cluster cancel-split"));
                 }
                 if !self.router.hosts_shard(NodeId(*node), child_id).await {
                     return Ok(format!("node {node} is receiving a copy of shard {parent}"));
@@ -151,19 +150,17 @@ impl ReconcilerRound<'_> {
             return None;
         }
         let (directory, shard) = (self.cluster_directory, &shard_split.new_shard);
+        let blocks_customers =
+            shard_split.is_slot_release_requested || shard_split.parent_release_log_index.is_some();
         let lost = shard_split
             .required_nodes()
             .into_iter()
-            .find(|node| self.balancer_timers.has_stalled_split(*node))?;
+            .find(|node| self.balancer_timers.has_stalled_split(*node, blocks_customers))?;
         let is_available =
             |node: &u64| !self.balancer_timers.is_down(*node) && !directory.departing_nodes.contains(node);
         let available: Vec<u64> = directory.nodes.keys().copied().filter(is_available).collect();
         let spare = directory.choose_replacement(shard, lost, &available);
-        if spare.is_none()
-            && shard.desired_voters.contains(&lost)
-            && !shard_split.is_slot_release_requested
-            && shard_split.parent_release_log_index.is_none()
-        {
+        if spare.is_none() && shard.desired_voters.contains(&lost) && !blocks_customers {
             return None;
         }
         let replace = |node: &u64| spare.filter(|_| *node == lost).unwrap_or(*node);

@@ -37,6 +37,23 @@ async fn node_with_a_stalled_disk_is_down_and_then_lost() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn split_waits_for_a_stalled_disk_unless_it_blocks_customers() {
+    let restarts = |timers: &BalancerTimers| {
+        [false, true].map(|blocks_customers| timers.has_stalled_split(NODE, blocks_customers))
+    };
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    observe(&mut timers, writing_for(14));
+    assert_eq!(restarts(&timers), [false, false]);
+    advance(SECOND).await;
+    assert_eq!(restarts(&timers), [false, true]);
+    observe(&mut timers, NodeHealth::Unresponsive);
+    assert_eq!(restarts(&timers), [true, true]);
+    advance(SECOND * 885).await;
+    assert_eq!(observe(&mut timers, writing_for(900)), NodeState::Lost);
+    assert_eq!(restarts(&timers), [true, true]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn relayed_node_is_neither_down_nor_lost() {
     let mut timers = BalancerTimers::new(BalancerConfig::default());
     assert_eq!(observe(&mut timers, NodeHealth::Relayed), NodeState::Relayed);
