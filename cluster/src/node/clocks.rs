@@ -6,7 +6,7 @@
 //!
 //! **The rule.** A replica is skewed if recent samples from more than half of the group's voters show a large
 //! offset in the same direction. The median voter is therefore never skewed, and if too few peers respond to
-//! decide, no node is prevented from leading. Two nodes alone cannot decide; only the metrics show their
+//! decide, no node is prevented from leading. Two nodes alone cannot decide; the health check reports their
 //! offset.
 //!
 //! **The node's time** is its system clock, as long as that stays within the threshold of a reference time, which
