@@ -405,6 +405,26 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     // Without the header, a payment is reserved and waits as usual.
     assert_eq!(send(&cluster, 2, &payment(101), EXPECTED_FAILURE_TIMEOUT).await, Err(LOST_SHARD));
     assert_eq!(reserved().await, (WAITING_REQUESTS_MAX + 2).to_string());
+
+    // However many batches also pay a healthy customer, none is rejected: those payments take effect.
+    let healthy_payee =
+        (ids_homed_on_shard(&cluster, HEALTHY_SHARD, 100).nth(1).unwrap() << 64 | 1).to_string();
+    let opening =
+        json!({"op": "create_accounts", "events": [{"id": healthy_payee, "ledger": 156, "code": 1}]});
+    assert_eq!(send(&cluster, 2, &opening, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["status"], "created");
+    let mixed_batch = |number: u32| {
+        let events =
+            [(1_000, &payee), (2_000, &healthy_payee)].map(|(first_id, credited): (u32, &String)| {
+                json!({"id": (first_id + number).to_string(), "debit_account_id": payer,
+                    "credit_account_id": credited, "amount": "1", "ledger": 156, "code": 1})
+            });
+        json!({"op": "create_transfers", "events": events})
+    };
+    let batches: Vec<Value> = (0..=WAITING_REQUESTS_MAX).map(mixed_batch).collect();
+    let sending = batches.iter().map(|batch| send_to(address, batch, EXPECTED_FAILURE_TIMEOUT, true));
+    assert!(join_all(sending).await.iter().all(Result::is_err));
+    let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
+    assert_eq!(account["debits_posted"], batches.len().to_string());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,15 +7,13 @@
 //! A split may have moved the payee since then, always to a shard with a higher number. Those shards are probed if the
 //! original one is available.
 //!
-//! A batch with a new transfer to the lost shard can fail fast (`node/router/fail_fast.rs`). It is rejected as a whole, because
-//! its other events may depend on that transfer. A batch with a post or void is always submitted and waits, because the
-//! reservation could expire during the outage.
+//! A batch fails fast (`node/router/fail_fast.rs`) only if all its events are new transfers to the lost shard. Any other batch is
+//! submitted and waits, so that its other events take effect.
 
 use super::POST_OR_VOID;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::ShardRouter;
-use crate::node::router::fail_fast::RequestKind;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
 use crate::shard::caller::Caller;
@@ -26,7 +24,6 @@ use fen_api::{records, wire};
 use fen_book::clearing::{Step, step_id, target_of_clearing_account};
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use fen_raft::GroupId;
-use futures_util::future::select_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -52,35 +49,23 @@ pub(super) async fn submit_to_source(
     }
 }
 
-/// Returns once a batch must stop waiting for one of its payees' shards.
+/// Returns once a batch must stop waiting for its payees' shard.
 async fn wait_for_rejection(router: &ShardRouter, batch: &[u8]) -> ServeError {
     if !router.fail_fast_limiter().has_any_outage() {
         tokio::time::sleep(OUTAGE_SEARCH_DELAY).await;
     }
-    let Some((targets, kind)) = fail_fast_targets(batch) else { return std::future::pending().await };
-    let mut rejections = Vec::with_capacity(targets.len());
-    for target in targets {
-        rejections.push(Box::pin(router.wait_for_fail_fast_rejection(target, kind)));
+    match only_target(batch) {
+        Some(target) => router.wait_for_fail_fast_rejection(target).await,
+        None => std::future::pending().await,
     }
-    select_all(rejections).await.0
 }
 
-/// Returns the target shards of a batch's new transfers, of which there is at least one, and the limit under which it
-/// waits for them. Returns `None` if the batch never fails fast.
-fn fail_fast_targets(batch: &[u8]) -> Option<(BTreeSet<GroupId>, RequestKind)> {
-    let (mut targets, mut has_local_events) = (BTreeSet::new(), false);
-    for event in steps::iter_unaligned_records::<Transfer>(batch)? {
-        if let Some((_, target)) = steps::unmark_cross_shard(&event) {
-            targets.insert(GroupId(target));
-        } else if event.flags.intersects(POST_OR_VOID) {
-            return None;
-        } else {
-            has_local_events = true;
-        }
-    }
-    let kind =
-        if has_local_events || targets.len() > 1 { RequestKind::MixedBatch } else { RequestKind::Plain };
-    (!targets.is_empty()).then_some((targets, kind))
+/// Returns the payees' shard, if all events are new transfers to the same one.
+fn only_target(batch: &[u8]) -> Option<GroupId> {
+    let events = steps::iter_unaligned_records::<Transfer>(batch)?;
+    let mut targets = events.map(|event| Some(steps::unmark_cross_shard(&event)?.1));
+    let first = targets.next()??;
+    targets.all(|target| target == Some(first)).then_some(GroupId(first))
 }
 
 async fn submit_and_name_unavailable_shard(
@@ -179,24 +164,4 @@ async fn look_up_reservation_targets(
         targets.extend(shards.map(GroupId));
     }
     targets
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use zerocopy::IntoBytes;
-
-    #[test]
-    fn batches_with_cross_shard_transfers_fail_fast_unless_they_end_a_reservation() {
-        let classify = |events: &[Transfer]| fail_fast_targets(events.as_bytes());
-        let local = Transfer::default();
-        let post = Transfer { flags: TransferFlags::POST_PENDING_TRANSFER, ..local };
-        let [to_second, to_third] = [2, 3].map(|target| steps::mark_cross_shard(&local, target));
-        let (second, both) = (BTreeSet::from([GroupId(2)]), BTreeSet::from([GroupId(2), GroupId(3)]));
-        assert_eq!(classify(&[to_second, to_second]), Some((second.clone(), RequestKind::Plain)));
-        assert_eq!(classify(&[local, to_second]), Some((second, RequestKind::MixedBatch)));
-        assert_eq!(classify(&[to_second, to_third]), Some((both, RequestKind::MixedBatch)));
-        assert_eq!(classify(&[to_second, post]), None);
-        assert_eq!(classify(&[local]), None);
-    }
 }

@@ -24,8 +24,6 @@ use tokio::time::{Instant, sleep};
 /// The number of requests that may wait for one shard during its outage. It is far below the 256 connections of a client
 /// and the 512 blocking threads of a node, because the loss of two nodes can stop several shards.
 const WAITING_REQUESTS_MAX: usize = 16;
-/// The number of [mixed batches](RequestKind::MixedBatch) that may wait in addition.
-const WAITING_MIXED_BATCHES_MAX: usize = 8;
 /// The time after which a request is slow, and the interval between the probes of a shard that does not respond.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a shard is not probed after any response, so that probes do not add to an overload.
@@ -47,16 +45,6 @@ pub(crate) async fn without_fail_fast<T>(work: impl Future<Output = T>) -> T {
     EXEMPT.scope((), work).await
 }
 
-/// Selects the limit under which a request waits for a lost shard.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum RequestKind {
-    /// A request that cannot take effect without the shard.
-    Plain,
-    /// A batch that also has events which do not need the shard. These take effect while it waits, so plain requests
-    /// must not use up its permits.
-    MixedBatch,
-}
-
 /// A node's knowledge of outages, and its limit on the requests that wait for them. See the module documentation.
 #[derive(Default)]
 pub(crate) struct FailFastLimiter {
@@ -73,7 +61,6 @@ struct ShardProbes {
     /// The start times of the first and the last probe that have failed since the last response.
     failures: Option<(Instant, Instant)>,
     waiting_permits: Arc<Semaphore>,
-    mixed_batch_permits: Arc<Semaphore>,
 }
 
 impl ShardProbes {
@@ -84,7 +71,6 @@ impl ShardProbes {
             last_response_at: None,
             failures: None,
             waiting_permits: Arc::new(Semaphore::new(WAITING_REQUESTS_MAX)),
-            mixed_batch_permits: Arc::new(Semaphore::new(WAITING_MIXED_BATCHES_MAX)),
         }
     }
 
@@ -100,7 +86,7 @@ impl FailFastLimiter {
     }
 
     pub(crate) fn has_outage(&self, group: GroupId) -> bool {
-        self.lock_probes().get(&group).is_some_and(|probes| self.shows_outage(probes))
+        self.outage_permits(group).is_some()
     }
 
     pub(crate) fn has_any_outage(&self) -> bool {
@@ -117,7 +103,7 @@ impl FailFastLimiter {
     ) -> Result<T, ServeError> {
         let response = tokio::select! {
             biased;
-            rejection = self.wait_for_rejection(group, RequestKind::Plain, probe) => Err(rejection),
+            rejection = self.wait_for_rejection(group, probe) => Err(rejection),
             result = request => result,
         }?;
         self.record_response(group);
@@ -128,13 +114,12 @@ impl FailFastLimiter {
     async fn wait_for_rejection<F: Future<Output = bool>>(
         &self,
         group: GroupId,
-        kind: RequestKind,
         probe: impl Fn() -> F,
     ) -> ServeError {
         let mut permit = None;
         loop {
             if permit.is_none()
-                && let Some(permits) = self.outage_permits(group, kind)
+                && let Some(permits) = self.outage_permits(group)
             {
                 let Ok(acquired) = permits.try_acquire_owned() else {
                     if self.has_just_resumed_probing(group) {
@@ -159,13 +144,11 @@ impl FailFastLimiter {
     }
 
     /// Returns the permits to wait for a shard, if it has an outage.
-    fn outage_permits(&self, group: GroupId, kind: RequestKind) -> Option<Arc<Semaphore>> {
+    fn outage_permits(&self, group: GroupId) -> Option<Arc<Semaphore>> {
         let all = self.lock_probes();
-        let probes = all.get(&group).filter(|probes| self.shows_outage(probes))?;
-        Some(match kind {
-            RequestKind::Plain => probes.waiting_permits.clone(),
-            RequestKind::MixedBatch => probes.mixed_batch_permits.clone(),
-        })
+        all.get(&group)
+            .filter(|probes| self.shows_outage(probes))
+            .map(|probes| probes.waiting_permits.clone())
     }
 
     fn shows_outage(&self, probes: &ShardProbes) -> bool {
@@ -238,8 +221,8 @@ impl ShardRouter {
     }
 
     /// Returns once a request that depends on a shard indirectly must stop waiting for it.
-    pub(crate) async fn wait_for_fail_fast_rejection(&self, group: GroupId, kind: RequestKind) -> ServeError {
-        self.fail_fast_limiter.wait_for_rejection(group, kind, || self.has_reachable_leader(group)).await
+    pub(crate) async fn wait_for_fail_fast_rejection(&self, group: GroupId) -> ServeError {
+        self.fail_fast_limiter.wait_for_rejection(group, || self.has_reachable_leader(group)).await
     }
 
     async fn has_reachable_leader(&self, group: GroupId) -> bool {

@@ -61,20 +61,6 @@ async fn few_requests_wait_for_a_lost_shard_and_the_others_fail_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn mixed_batches_wait_under_their_own_limit() {
-    let limiter = FailFastLimiter::default();
-    let lost = Shard::new(1, REQUEST_TIMEOUT / 2, Duration::ZERO);
-    let during_outage = async {
-        sleep(REQUEST_TIMEOUT * 2 / 5).await;
-        let batch = || limiter.wait_for_rejection(lost.group, RequestKind::MixedBatch, || lost.probe());
-        let rejections = join_all((0..REQUEST_COUNT).map(|_| timeout(PROBE_INTERVAL * 2, batch()))).await;
-        rejections.iter().filter(|rejection| rejection.is_err()).count()
-    };
-    let waiting = tokio::join!(lost.count_successes(&limiter), during_outage);
-    assert_eq!(waiting, (WAITING_REQUESTS_MAX, WAITING_MIXED_BATCHES_MAX));
-}
-
-#[tokio::test(start_paused = true)]
 async fn elections_and_slow_queries_fail_no_request() {
     for election_timeout_ms in [300, 1_500] {
         let limiter = FailFastLimiter::default();
