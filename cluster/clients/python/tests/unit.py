@@ -340,7 +340,7 @@ class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):
         await asyncio.wait(stranded)
 
     async def test_requests_that_many_nodes_hold_leave_threads_for_others(self) -> None:
-        addresses, held_per_node, released = self.cluster.addresses * 4, 24, threading.Event()
+        addresses, held_per_node, released = self.cluster.addresses * 6, 16, threading.Event()
         async with AsyncClient(addresses, timeout=TIMEOUT_SECONDS) as client:
             try:
                 for _ in range(held_per_node * len(addresses)):

@@ -25,7 +25,7 @@ T = TypeVar("T")
 _REQUESTS_MAX = 256
 """The maximum number of requests in flight. Each occupies a worker thread; a call that waits to retry does not."""
 _REQUESTS_PER_NODE = 32
-"""Raises that limit for many nodes. Retries visit every node, and each holds up to 24 requests for a lost shard."""
+"""Raises that limit for many nodes. Retries visit every node, and each holds up to 16 requests for a lost shard."""
 
 
 class AsyncClient(AsyncOperations):

@@ -24,7 +24,7 @@ final class Batcher {
     private static final long MERGE_PAUSE_NS = 5_000_000_000L;
     /** The maximum number of requests in flight in the background. Each occupies a thread; a call that waits to retry does not. */
     static final int REQUESTS_MAX = 256;
-    /** Raises that limit for many nodes. Retries visit every node, and each holds up to 24 requests for a lost shard. */
+    /** Raises that limit for many nodes. Retries visit every node, and each holds up to 16 requests for a lost shard. */
     private static final int REQUESTS_PER_NODE = 32;
 
     private record Queued(byte[] records, Call call, CompletableFuture<List<Result>> future, boolean isBlocking) {}
