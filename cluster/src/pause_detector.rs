@@ -1,7 +1,9 @@
 //! Detects that this process has just resumed from a pause, such as a stopped process or a frozen container.
 //!
 //! Requests wait in the operating system's buffers during a pause, and carry no sign of their age. Their clients may have
-//! completed them on another node since; see `node/router/peers/late_commands.rs`.
+//! completed them on another node since; see `node/router/peers/late_commands.rs`. Such a client has closed its connection or
+//! stream, which the node reads just after the request. A short delay therefore lets the node cancel the request. A starved node looks
+//! like a paused one, so a rejection would also fail clients that are still waiting.
 //!
 //! **Limits.** A pause that also stops the monotonic clock, as some hypervisors do, is not detected.
 
@@ -15,6 +17,8 @@ const TICK_INTERVAL: Duration = Duration::from_millis(500);
 const PAUSE_MS_MIN: u64 = 2_000;
 /// The time that the node is given to read the requests that arrived during a pause.
 const RECOVERY_MS: u64 = 2_000;
+/// The time that the node is given to notice that the client of such a request has disconnected.
+const DISCONNECT_DELAY: Duration = Duration::from_millis(500);
 
 /// See the module documentation. Cheap to clone.
 #[derive(Clone)]
@@ -47,8 +51,13 @@ impl PauseDetector {
         }
     }
 
+    /// Returns the time until which the settings in a request that is read now are delayed, if they are.
+    pub(crate) fn delay_end(&self) -> Option<Instant> {
+        self.has_just_resumed().then(|| Instant::now() + DISCONNECT_DELAY)
+    }
+
     /// Returns whether a request that is read now may have arrived during a pause.
-    pub(crate) fn has_just_resumed(&self) -> bool {
+    fn has_just_resumed(&self) -> bool {
         let now_ms = self.now_ms();
         // A request can be read before the first tick after the pause.
         self.is_tick_overdue(now_ms) || now_ms < self.0.recovery_end_ms.load(Ordering::Acquire)

@@ -179,7 +179,7 @@ pub(crate) async fn authorise_and_forward_call(
     request: Request,
     next: Next,
 ) -> Response {
-    let (context, follows_pause) = (gateway.context(), gateway.pause_detector.has_just_resumed());
+    let (context, delayed_until) = (gateway.context(), gateway.pause_detector.delay_end());
     let (control, directory) = (&context.access_control, context.shard_router.directory());
     let mode = directory.access_control.enforcement_mode();
     let headers = request.headers();
@@ -197,7 +197,7 @@ pub(crate) async fn authorise_and_forward_call(
             let caller = caller
                 .with_logged_identity(known_grants_version(&directory))
                 .with_reason(parse_reason_header(headers))
-                .with_follows_pause(follows_pause)
+                .with_settings_delayed_until(delayed_until)
                 .with_fail_fast(headers.get(FAIL_FAST_METADATA_KEY).is_some_and(|value| value == "true"));
             Arc::new(caller.with_merged_batch(headers.contains_key(MERGED_BATCH_METADATA_KEY)))
         }

@@ -42,6 +42,7 @@ use fen_net::{LinkPool, NodeId, StreamKind};
 use fen_raft::{GroupId, ReplicationGroup};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
+use peers::late_commands::{TransitLimit, delay_setting_after_pause};
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
@@ -97,6 +98,7 @@ pub struct RouterState {
     recent_shard_outages: gather::RecentShardOutages,
     fail_fast_limiter: fail_fast::FailFastLimiter,
     relays: relay::RelayTable,
+    transit_limit: TransitLimit,
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
@@ -136,6 +138,7 @@ impl ShardRouter {
             recent_shard_outages: gather::RecentShardOutages::default(),
             fail_fast_limiter: fail_fast::FailFastLimiter::default(),
             relays: relay::RelayTable::default(),
+            transit_limit: TransitLimit::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
             quota_correction_deadlines: Mutex::default(),
@@ -281,6 +284,7 @@ impl ShardRouter {
         request: &PeerRequest,
         deadline: Instant,
     ) -> Result<RoutedResponse, ServeError> {
+        delay_setting_after_pause(request).await;
         let mut disk_full_nodes = BTreeSet::new();
         let mut attempt = 0_usize;
         let is_command =

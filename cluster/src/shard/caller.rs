@@ -17,6 +17,7 @@ use std::future::Future;
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use tokio::time::{Instant, sleep_until};
 
 /// The maximum space that a caller takes in a log entry: one or two names, two headers, and padding to 16
 /// bytes.
@@ -52,7 +53,6 @@ pub(crate) struct CommandDailyLimitShare {
 
 /// The caller of a request.
 #[derive(Debug)]
-#[allow(clippy::struct_excessive_bools, reason = "independent properties of a request")]
 pub(crate) struct Caller {
     /// The authenticated principal, or `None` for an anonymous caller.
     pub(crate) principal: Option<Principal>,
@@ -69,8 +69,8 @@ pub(crate) struct Caller {
     pub(crate) is_merged_batch: bool,
     /// Whether the client prefers an error to waiting for a lost shard. See `node/router/fail_fast.rs`.
     fails_fast: bool,
-    /// Whether the request may have waited through a pause of this node. See `pause_detector.rs`.
-    follows_pause: bool,
+    /// Set if the request may have waited through a pause of this node. See `pause_detector.rs`.
+    settings_delayed_until: Option<Instant>,
     /// Whether a command of this request was sent to its shard more than once.
     was_retried: AtomicBool,
     /// Whether a shard has executed a part of this request, or may have.
@@ -149,7 +149,7 @@ impl Caller {
             reason_for_approver,
             is_merged_batch,
             fails_fast: false,
-            follows_pause: false,
+            settings_delayed_until: None,
             was_retried,
             has_executed: AtomicBool::new(false),
             daily_allowance,
@@ -196,14 +196,17 @@ impl Caller {
         CALLER.try_with(|caller| caller.fails_fast).unwrap_or(false)
     }
 
-    /// Sets whether the request may have waited through a pause of this node.
-    pub(crate) fn with_follows_pause(self, follows_pause: bool) -> Self {
-        Self { follows_pause, ..self }
+    /// Sets the time before which the request must not change a setting.
+    pub(crate) fn with_settings_delayed_until(self, settings_delayed_until: Option<Instant>) -> Self {
+        Self { settings_delayed_until, ..self }
     }
 
-    /// Returns whether the current request may have waited through a pause of this node.
-    pub(crate) fn current_follows_pause() -> bool {
-        CALLER.try_with(|caller| caller.follows_pause).unwrap_or(false)
+    /// Waits until the current request may change a setting. If its client has disconnected, it is cancelled meanwhile.
+    pub(crate) async fn delay_current_after_pause() {
+        if let Ok(Some(until)) = CALLER.try_with(|caller| caller.settings_delayed_until) {
+            // Boxed because few requests get here.
+            Box::pin(sleep_until(until)).await;
+        }
     }
 
     /// Records that the current request's command is sent again after an attempt that may have applied it.

@@ -123,9 +123,7 @@ impl NodeContext {
         if is_change {
             self.check_site_is_writable()?;
             // The client may have made later changes through another node.
-            if Caller::current_follows_pause() {
-                return Err(ServeError::Busy);
-            }
+            Caller::delay_current_after_pause().await;
         }
         let clock = || self.shard_router.clocks().now();
         if let Some(now) = local_file_time_us(clock, self.are_customers_stored_in_shards(deadline)).await? {

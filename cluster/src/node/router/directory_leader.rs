@@ -2,7 +2,6 @@
 //! leader.
 
 use super::directory::DirectoryRequestError;
-use super::peers::late_commands::check_not_delayed_by_pause;
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
 use crate::node::access::attach_caller;
@@ -21,7 +20,6 @@ impl ShardRouter {
         deadline: Instant,
         attempt: &mut usize,
     ) -> Result<Bytes, DirectoryRequestError> {
-        check_not_delayed_by_pause(request)?;
         let leads = self.directory_group().is_some_and(|group| group.status().is_leader);
         let local_deadline = if leads { deadline } else { deadline.min(Instant::now() + PEER_TIMEOUT) };
         if let Ok(served) =

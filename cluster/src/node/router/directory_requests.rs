@@ -2,6 +2,7 @@
 
 use super::backoff::RetryBackoff;
 use super::directory::{AdvertisedAddress, DirectoryRequestError};
+use super::peers::late_commands::delay_setting_after_pause;
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::compat_0_2_0_3::decode_directory_rejection;
 use crate::directory::DirectoryChange;
@@ -48,6 +49,7 @@ impl ShardRouter {
         request: &PeerRequest,
         deadline: Instant,
     ) -> Result<Bytes, ServeError> {
+        delay_setting_after_pause(request).await;
         let (mut attempt, backoff) = (0_usize, RetryBackoff::start());
         loop {
             let error = match self.serve_directory_or_redirect(request, deadline, &mut attempt).await {

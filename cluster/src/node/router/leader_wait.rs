@@ -5,7 +5,6 @@
 //! again only on evidence that no response will come: the shard's replicas no longer follow that leader, or it does not
 //! respond to a probe on the same connection.
 
-use super::peers::late_commands::check_not_delayed_by_pause;
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, SLOW_QUERY_TIMEOUT, ShardRouter, peer_timeout};
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, Priority};
@@ -30,7 +29,6 @@ impl ShardRouter {
         group: GroupId,
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
-        check_not_delayed_by_pause(request)?;
         // A replica that has not joined its group yet would never learn of a leader.
         let replica = self.proposer(group).map(|proposer| (proposer.group().status().term, proposer));
         let replica = replica.filter(|(term, _)| *term > 0);

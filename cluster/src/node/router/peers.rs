@@ -20,7 +20,7 @@ use fen_api::node_reports::NodeReport;
 use fen_book::behaviour::Behaviour;
 use fen_net::{NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};
-use late_commands::{SEND_TIME_BEHAVIOUR_MIN, can_undo_later_change, has_expired_in_transit};
+use late_commands::{SEND_TIME_BEHAVIOUR_MIN, can_undo_later_change};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -141,7 +141,7 @@ impl ShardRouter {
         can_undo_later_change(peer_request)
             && self.directory().behaviour_version >= SEND_TIME_BEHAVIOUR_MIN
             && log_time
-                .is_some_and(|sent_at| has_expired_in_transit(sent_at, clocks.now(), clocks.log_time()))
+                .is_some_and(|sent_at| self.transit_limit.rejects(sent_at, clocks.now(), clocks.log_time()))
     }
 
     async fn serve_peer_request(

@@ -20,11 +20,11 @@
 //! request that was sent on the broken link can arrive after its relayed retry, until TCP closes that connection. Requests
 //! whose late copy could [undo a later change](can_undo_later_change) are therefore relayed only after that.
 
+use super::peers::late_commands::can_undo_later_change;
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::peer_request::{self, PeerRequest};
-use crate::shard::{kind, slot_check};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::node_reports::EventKind;
 use fen_net::{Link, NetError, NodeId, StreamKind};
@@ -141,18 +141,6 @@ impl FailedSearches {
 fn candidates_in_round(nodes: &[NodeId], round: usize) -> Vec<NodeId> {
     let first = round.wrapping_mul(CANDIDATES_PER_ROUND).checked_rem(nodes.len()).unwrap_or(0);
     nodes.iter().cycle().skip(first).take(CANDIDATES_PER_ROUND.min(nodes.len())).copied().collect()
-}
-
-/// Returns whether a request can overwrite a setting without an id by which a late copy would be recognised. Examples are
-/// limits, holds, spending rules and certificate revocation lists.
-fn can_undo_later_change(request: &PeerRequest) -> bool {
-    if let PeerRequest::OnBehalfOf(_, request) = request {
-        return can_undo_later_change(request);
-    }
-    if let PeerRequest::SubmitCommand(command) = request {
-        return matches!(slot_check::unwrap_command(command).0, kind::SET_LIMITS | kind::AGREEMENTS);
-    }
-    matches!(request, PeerRequest::ChangeClusterDirectory(_) | PeerRequest::PaymentFileCommand(_))
 }
 
 /// Waits until the requests that were sent on a link have been delivered or discarded. A probe queues behind them, and fails as
@@ -375,6 +363,7 @@ mod tests {
     use crate::directory::Directory;
     use crate::entry_batch::PackedCommand;
     use crate::peer_request::CallerContext;
+    use crate::shard::{kind, slot_check};
     use fen_net::{ClusterId, LinkPool, SecurityMode};
     use futures_util::FutureExt as _;
     use std::collections::BTreeSet;
