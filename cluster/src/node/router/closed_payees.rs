@@ -11,6 +11,7 @@ use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
 use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps::{self, PAYEE_CLOSED_MARKER};
+use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::proposer::Proposer;
 use crate::shard::slot_check::{unwrap_batch, wrap_batch};
 use bytes::Bytes;
@@ -32,15 +33,23 @@ fn is_post(event: &Transfer) -> bool {
     event.flags.contains(TransferFlags::POST_PENDING_TRANSFER)
 }
 
-/// Returns the payee of each pending id that names an open cross-shard reservation.
-fn remote_payees(books: &ShardLedger, pending_ids: &[TransferId]) -> BTreeMap<TransferId, AccountId> {
+/// Returns the open cross-shard reservation that a pending id names. One that became cross-shard in a split has a derived id.
+pub(super) fn find_reservation(books: &ShardLedger, pending_id: TransferId) -> Option<CrossShardTransfer> {
     let table = books.cross_shard_transfers();
+    let carried_over = || books.slot_ownership().and_then(|_| table.get(step_id(pending_id, Step::Hold)));
+    table.get(pending_id).or_else(carried_over)
+}
+
+/// Returns the payee of each pending id that names a cross-shard reservation which can still be posted. The retry of a post
+/// therefore does not wait for the payee's shard here.
+fn remote_payees(books: &ShardLedger, pending_ids: &[TransferId]) -> BTreeMap<TransferId, AccountId> {
     if !books.shard().book().behaviour().rejects_cross_shard_posts_to_closed_payees() {
         return BTreeMap::new();
     }
     let payee = |id: &TransferId| {
-        let carried_over = || books.slot_ownership().and_then(|_| table.get(step_id(*id, Step::Hold)));
-        Some((*id, table.get(*id).or_else(carried_over)?.transfer.credit_account_id))
+        let open = find_reservation(books, *id)?;
+        let has_ended = matches!(open.stage(), CrossShardStage::Posting | CrossShardStage::Voiding);
+        (!has_ended).then_some((*id, open.transfer.credit_account_id))
     };
     pending_ids.iter().filter_map(payee).collect()
 }
