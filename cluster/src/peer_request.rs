@@ -94,6 +94,20 @@ pub enum Priority {
     Normal,
     /// CPU time matters most. Sent between nodes from behaviour version 6.
     Bulk,
+    /// Like `Normal`, but the source's leader may stop waiting for a lost payees' shard and name it in its response. Sent
+    /// between nodes from behaviour version 6.
+    FailFast,
+}
+
+impl Priority {
+    /// Returns the tag of a batch of cross-shard transfers with this priority.
+    const fn request_tag(self) -> u8 {
+        match self {
+            Self::Normal => 10,
+            Self::Bulk => BULK_CROSS_SHARD_TAG,
+            Self::FailFast => FAIL_FAST_CROSS_SHARD_TAG,
+        }
+    }
 }
 
 /// A request about payers' remittance texts, which are stored on every node.
@@ -144,6 +158,8 @@ pub enum MembershipRequest {
 const REBALANCE_PLAN_TAG: u8 = 170;
 /// The tag of cross-shard transfers with bulk priority.
 const BULK_CROSS_SHARD_TAG: u8 = 171;
+/// The tag of cross-shard transfers that may fail fast on the source's leader.
+const FAIL_FAST_CROSS_SHARD_TAG: u8 = 172;
 /// The tag of a stale read. The query follows.
 const STALE_READ_TAG: u8 = 32;
 /// The tag of a follower read. The query follows.
@@ -224,7 +240,7 @@ impl PeerRequest {
             }
             Self::SubmitCrossShardBatch(batch, priority) => {
                 bytes.reserve(1 + batch.len());
-                bytes.put_u8(if *priority == Priority::Bulk { BULK_CROSS_SHARD_TAG } else { 10 });
+                bytes.put_u8(priority.request_tag());
                 bytes.put_slice(batch);
             }
             Self::PaymentFileCommand(command) => {
@@ -303,6 +319,7 @@ impl PeerRequest {
             9 => decode_request_message(bytes).map(MembershipRequest::RemoveLearners).map(Self::Membership),
             10 => Ok(Self::SubmitCrossShardBatch(bytes, Priority::Normal)),
             BULK_CROSS_SHARD_TAG => Ok(Self::SubmitCrossShardBatch(bytes, Priority::Bulk)),
+            FAIL_FAST_CROSS_SHARD_TAG => Ok(Self::SubmitCrossShardBatch(bytes, Priority::FailFast)),
             20 => Ok(Self::PaymentFileCommand(bytes)),
             21 => decode_request_message(bytes).map(Self::ListPaymentFiles),
             22 => decode_request_message(bytes).map(Self::ListStandingInstructions),
@@ -456,6 +473,7 @@ mod tests {
                 CallerContext { caller: "person/li".into(), grants_version: 7 },
                 Box::new(PeerRequest::SubmitCrossShardBatch(Bytes::from_static(b"abc"), Priority::Bulk)),
             ),
+            PeerRequest::SubmitCrossShardBatch(Bytes::from_static(b"abc"), Priority::FailFast),
             PeerRequest::ChangeClusterDirectory(Bytes::from_static(b"{}")),
             PeerRequest::PaymentFileCommand(Bytes::from_static(b"abc")),
             PeerRequest::ListPaymentFiles(wire::PaymentFileQuery {

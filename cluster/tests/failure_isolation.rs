@@ -388,6 +388,14 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     let accounts = [&payer, &payee].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
     let opening = json!({"op": "create_accounts", "events": accounts}).to_string();
     assert_eq!(execute_status(&cluster.client, &opening).await, "created");
+    let cardholder = (ids_homed_on_shard(&cluster, HEALTHY_SHARD, 100).nth(2).unwrap() << 64 | 1).to_string();
+    for command in [
+        json!({"op": "create_accounts", "events": [{"id": cardholder, "ledger": 156, "code": 1}]}),
+        json!({"op": "create_transfers", "events": [{"id": "3000", "debit_account_id": cardholder,
+            "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1, "flags": ["pending"]}]}),
+    ] {
+        assert_eq!(execute_status(&cluster.client, &command.to_string()).await, "created", "{command}");
+    }
     stop_shard(&cluster, LOST_SHARD).await;
     let payment = |number: u32| {
         json!({"op": "create_transfers", "events": [{"id": (number + 1).to_string(), "debit_account_id": payer,
@@ -425,6 +433,18 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     assert!(join_all(sending).await.iter().all(Result::is_err));
     let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
     assert_eq!(account["debits_posted"], batches.len().to_string());
+
+    // Their retries fail fast on the payer's leader, and post nothing twice.
+    let _waiting_batches = exhaust_waiting_limit(address, mixed_batch).await;
+    let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
+    assert_eq!(account["debits_posted"], batches.len().to_string());
+
+    // A post that fails fast has taken effect on the payer's shard.
+    let post = json!({"op": "create_transfers", "events": [{"id": "3001", "pending_id": "3000",
+        "debit_account_id": cardholder, "amount": "1", "flags": ["post_pending_transfer"]}]});
+    let _waiting_posts = exhaust_waiting_limit(address, |_| post.clone()).await;
+    let lookup = json!({"op": "lookup_accounts", "ids": [cardholder]});
+    assert_eq!(send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["debits_posted"], "1");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -7,8 +7,8 @@
 //! A split may have moved the payee since then, always to a shard with a higher number. Those shards are probed if the
 //! original one is available.
 //!
-//! A batch fails fast (`node/router/fail_fast.rs`) only if all its events are new transfers to the lost shard. Any other batch is
-//! submitted and waits, so that its other events take effect.
+//! A batch fails fast (`node/router/fail_fast.rs`) here only if all its events are new transfers to the lost shard. Any other
+//! batch is submitted, so that its other events take effect, and can then fail fast on the payers' leader.
 
 use super::POST_OR_VOID;
 use crate::error::ServeError;
@@ -18,6 +18,7 @@ use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps;
+use crate::shard::cross_shard_transfer::submit::decode_lost_shard;
 use crate::shard::slot_check::wrap_batch;
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -32,6 +33,11 @@ use tokio::time::Instant;
 const PROBE_LEAD_TIME_MAX: Duration = Duration::from_secs(1);
 /// How long a batch waits before it looks for an outage of its payees' shard. Bulk transfers normally take less.
 const OUTAGE_SEARCH_DELAY: Duration = Duration::from_secs(2);
+/// The first behaviour version in which all nodes decode [`Priority::FailFast`].
+const LEADER_FAIL_FAST_BEHAVIOUR_MIN: u16 = 6;
+/// The most events in a batch that fails fast on the payers' leader. Each retry is logged again, and an early error causes more
+/// retries, so a larger batch waits instead.
+const LEADER_FAIL_FAST_EVENTS_MAX: usize = 256;
 
 /// Submits a batch to its payers' shard, and waits until all its transfers are decided. A batch that fails fast during a
 /// known outage is not submitted, so it reserves no funds.
@@ -42,11 +48,27 @@ pub(super) async fn submit_to_source(
     priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    tokio::select! {
+    let fails_fast = Caller::current_fails_fast();
+    let fails_fast_on_leader = fails_fast
+        && priority == Priority::Normal
+        && can_fail_fast_on_leader(&batch)
+        && router.directory().behaviour_version >= LEADER_FAIL_FAST_BEHAVIOUR_MIN;
+    let priority = if fails_fast_on_leader { Priority::FailFast } else { priority };
+    let response = tokio::select! {
         biased;
-        rejection = wait_for_rejection(router, &batch), if Caller::current_fails_fast() => Err(rejection),
+        rejection = wait_for_rejection(router, &batch), if fails_fast => Err(rejection),
         result = submit_and_name_unavailable_shard(router, source, batch.clone(), priority, deadline) => result,
+    }?;
+    if let Some(shard) = decode_lost_shard(&response) {
+        let reason = "it has no leader, and too many requests are waiting for it";
+        return Err(ServeError::no_quorum(reason).attribute_to_shard(shard));
     }
+    Ok(response)
+}
+
+/// Returns whether a batch is small, and does not already count towards the gateway's limit on waiting requests.
+fn can_fail_fast_on_leader(batch: &[u8]) -> bool {
+    batch.len() <= LEADER_FAIL_FAST_EVENTS_MAX * size_of::<Transfer>() && only_target(batch).is_none()
 }
 
 /// Returns once a batch must stop waiting for its payees' shard.
@@ -164,4 +186,23 @@ async fn look_up_reservation_targets(
         targets.extend(shards.map(GroupId));
     }
     targets
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use zerocopy::IntoBytes;
+
+    #[test]
+    fn only_small_batches_that_the_gateway_cannot_reject_fail_fast_on_the_leader() {
+        let is_eligible = |events: &[Transfer]| can_fail_fast_on_leader(events.as_bytes());
+        let local = Transfer::default();
+        let post = Transfer { flags: TransferFlags::POST_PENDING_TRANSFER, ..local };
+        let [to_second, to_third] = [2, 3].map(|target| steps::mark_cross_shard(&local, target));
+        assert!(is_eligible(&[local, to_second]));
+        assert!(is_eligible(&[to_second, to_third]));
+        assert!(is_eligible(&[post]));
+        assert!(!is_eligible(&[to_second, to_second]));
+        assert!(!is_eligible(&vec![post; LEADER_FAIL_FAST_EVENTS_MAX + 1]));
+    }
 }

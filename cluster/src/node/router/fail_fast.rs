@@ -11,6 +11,8 @@
 //! A shard without traffic is not probed, so it can recover unnoticed. The first probe after such a pause therefore has
 //! [`PROBE_INTERVAL`] to succeed before any request is rejected.
 
+mod payee_shards;
+
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
 use crate::shard::caller::Caller;

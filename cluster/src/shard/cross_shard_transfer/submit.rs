@@ -14,6 +14,8 @@ use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
 use fen_book::clearing::{Step, step_id};
 use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
+use fen_raft::GroupId;
+use futures_util::future::BoxFuture;
 use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
@@ -25,6 +27,31 @@ const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The time within which a bulk batch normally completes. Until then its task does not wake up to check for a new leader.
 pub(crate) const BULK_LATENCY_EXPECTED: Duration = Duration::from_millis(1_200);
+
+/// The node's knowledge of lost shards, for a batch that fails fast.
+pub(crate) trait OutageMonitor: Sync {
+    /// Returns whether any shard is known to be lost.
+    fn has_any_outage(&self) -> bool;
+
+    /// Returns once a batch must stop waiting for the payee's shard of one of these events. The error names that shard.
+    fn wait_for_rejection<'a>(
+        &'a self,
+        proposer: &'a Proposer,
+        events: Vec<Transfer>,
+    ) -> BoxFuture<'a, ServeError>;
+}
+
+/// Encodes the response to a [`Priority::FailFast`] batch that was applied and has stopped waiting for a shard. It is not an
+/// error, because the gateway's router would retry that.
+pub(crate) fn encode_lost_shard(shard: GroupId) -> Bytes {
+    Bytes::copy_from_slice(&shard.0.to_le_bytes())
+}
+
+/// Returns the shard if the response comes from [`encode_lost_shard`], which is shorter than a result.
+pub(crate) fn decode_lost_shard(response: &[u8]) -> Option<GroupId> {
+    const _: () = assert!(size_of::<u32>() < RESULT_BYTES);
+    <[u8; 4]>::try_from(response).ok().map(|bytes| GroupId(u32::from_le_bytes(bytes)))
+}
 
 /// Reports the milestones that an event may have to wait for.
 fn visit_milestones(event: &Transfer, mut visit: impl FnMut(TransferId, TransferMilestone)) {
@@ -86,11 +113,13 @@ impl AwaitedOutcomes {
 }
 
 /// Executes a batch of `out` events on the source shard. Every result is final, [`EventDisposition::AlreadyDecided`]
-/// or [`EventDisposition::NeedsPayeeAccountCode`].
+/// or [`EventDisposition::NeedsPayeeAccountCode`]. With `outages`, the wait for a lost shard can end early, but only after the
+/// batch is applied.
 pub(crate) async fn submit_cross_shard(
     proposer: &Proposer,
     batch: Bytes,
     priority: Priority,
+    outages: Option<&dyn OutageMonitor>,
 ) -> Result<Bytes, ServeError> {
     let (body, slot_count) = unwrap_batch(&batch);
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
@@ -99,7 +128,8 @@ pub(crate) async fn submit_cross_shard(
     if !proposer.outcomes().can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
-    let results = submit_and_await_final_results(proposer, &body, &events, slot_count, priority).await?;
+    let results =
+        submit_and_await_final_results(proposer, &body, &events, slot_count, priority, outages).await?;
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
@@ -111,14 +141,33 @@ fn in_flight_timeout_error() -> ServeError {
     ServeError::incomplete("a cross-shard transfer is still in flight")
 }
 
-/// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
-async fn wait_until_aborted(proposer: &Proposer, priority: Priority) -> ServeError {
-    let deadline = Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT;
+/// Completes when the wait for a round's results must end. `deadline` is set by the first round that waits.
+async fn wait_until_aborted(
+    proposer: &Proposer,
+    priority: Priority,
+    deadline: &mut Option<Instant>,
+    outages: Option<&dyn OutageMonitor>,
+    round: AppliedRound<'_>,
+) -> ServeError {
+    let deadline = *deadline.get_or_insert_with(|| Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT);
     if priority == Priority::Bulk {
         tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
     }
-    loop {
+    if !outages.is_some_and(OutageMonitor::has_any_outage) {
         tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
+    }
+    let Some(outages) = outages else { return wait_for_leader_change_or_timeout(proposer, deadline).await };
+    let rejection = outages.wait_for_rejection(proposer, round.waiting_events());
+    tokio::select! {
+        biased;
+        error = wait_for_leader_change_or_timeout(proposer, deadline) => error,
+        error = rejection => error,
+    }
+}
+
+/// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
+async fn wait_for_leader_change_or_timeout(proposer: &Proposer, deadline: Instant) -> ServeError {
+    loop {
         let status = proposer.group().status();
         if !status.is_leader {
             return ServeError::NotLeader(status.leader);
@@ -126,6 +175,34 @@ async fn wait_until_aborted(proposer: &Proposer, priority: Priority) -> ServeErr
         if Instant::now() >= deadline {
             return in_flight_timeout_error();
         }
+        tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
+    }
+}
+
+/// The events of a batch that one command has submitted, with their results.
+#[derive(Clone, Copy)]
+struct AppliedRound<'a> {
+    events: &'a [Transfer],
+    /// The position in `events` for each result.
+    indexes: &'a [usize],
+    results: &'a [(PackedResult, EventDisposition)],
+}
+
+impl AppliedRound<'_> {
+    /// Returns the events that wait for their payee's shard.
+    fn waiting_events(self) -> Vec<Transfer> {
+        let mut waiting = Vec::new();
+        for (index, (_, disposition)) in self.indexes.iter().zip(self.results) {
+            if matches!(
+                disposition,
+                EventDisposition::InFlight
+                    | EventDisposition::AlreadyInFlight
+                    | EventDisposition::RetryAfterDecision
+            ) {
+                waiting.push(self.events[*index]);
+            }
+        }
+        waiting
     }
 }
 
@@ -144,9 +221,9 @@ async fn submit_and_await_final_results(
     events: &[Transfer],
     slot_count: Option<u32>,
     priority: Priority,
+    outages: Option<&dyn OutageMonitor>,
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
-    let aborted = wait_until_aborted(proposer, priority);
-    tokio::pin!(aborted);
+    let mut deadline = None;
     let malformed = || ServeError::malformed("cannot decode the shard's response");
     let mut final_results: Vec<Option<(PackedResult, EventDisposition)>> = vec![None; events.len()];
     let mut remaining: Vec<usize> = (0..events.len()).collect();
@@ -172,8 +249,11 @@ async fn submit_and_await_final_results(
         if results.len() != remaining.len() {
             return Err(malformed());
         }
-        let mut retries = Vec::new();
-        for (index, (result, disposition)) in remaining.into_iter().zip(results) {
+        let indexes = std::mem::take(&mut remaining);
+        let round = AppliedRound { events, indexes: &indexes, results: &results };
+        let aborted = wait_until_aborted(proposer, priority, &mut deadline, outages, round);
+        tokio::pin!(aborted);
+        for (&index, &(result, disposition)) in indexes.iter().zip(&results) {
             let is_end = steps::unmark_cross_shard(&events[index]).is_none();
             let milestone = match (disposition, is_end) {
                 (
@@ -186,7 +266,7 @@ async fn submit_and_await_final_results(
                     continue;
                 }
                 (EventDisposition::RetryNow, _) => {
-                    retries.push(index);
+                    remaining.push(index);
                     continue;
                 }
                 (EventDisposition::InFlight | EventDisposition::AlreadyInFlight, true) => {
@@ -205,14 +285,13 @@ async fn submit_and_await_final_results(
                 }
             };
             if disposition == EventDisposition::RetryAfterDecision {
-                retries.push(index);
+                remaining.push(index);
             } else {
                 let settled = if is_end { result } else { outcome };
                 final_results[index] =
                     Some((result_for_caller(settled, disposition), EventDisposition::Final));
             }
         }
-        remaining = retries;
     }
     Ok(final_results.into_iter().flatten().collect())
 }

@@ -1,0 +1,84 @@
+//! Lets a batch fail fast on its payers' leader, after it is applied there.
+//!
+//! Only that leader knows which events wait for which payees' shard. The batch counts towards the leader's limit on the requests
+//! that wait for a lost shard. Its transfers stay in flight, and the cross-shard driver completes them without a waiting caller.
+
+use crate::error::ServeError;
+use crate::node::router::ShardRouter;
+use crate::node::router::closed_payees::find_reservation;
+use crate::peer_request::{PeerRequest, Priority};
+use crate::shard::books::ShardLedger;
+use crate::shard::cross_shard_transfer::steps;
+use crate::shard::cross_shard_transfer::submit::{OutageMonitor, encode_lost_shard, submit_cross_shard};
+use crate::shard::proposer::Proposer;
+use bytes::Bytes;
+use fen_book::home::home;
+use fen_book::{AccountId, Transfer};
+use fen_raft::GroupId;
+use futures_util::future::{BoxFuture, select_all};
+use std::collections::BTreeSet;
+
+impl ShardRouter {
+    /// Serves a batch with cross-shard transfers on its payers' leader.
+    pub(crate) async fn serve_cross_shard_batch(
+        &self,
+        proposer: &Proposer,
+        batch: Bytes,
+        priority: Priority,
+    ) -> Result<Bytes, ServeError> {
+        let batch = self.mark_closed_payees(proposer, batch).await?;
+        if priority != Priority::FailFast {
+            return proposer.serve(PeerRequest::SubmitCrossShardBatch(batch, priority)).await;
+        }
+        let outages: &dyn OutageMonitor = self;
+        match Box::pin(submit_cross_shard(proposer, batch, priority, Some(outages))).await {
+            Err(ServeError::ShardUnavailable { shard, .. }) if shard != proposer.group().id().0 => {
+                Ok(encode_lost_shard(GroupId(shard)))
+            }
+            response => response,
+        }
+    }
+
+    /// Returns the shards that currently own these accounts.
+    fn payee_shards(&self, payees: &[AccountId]) -> BTreeSet<GroupId> {
+        let directory = self.directory();
+        payees.iter().filter_map(|payee| directory.shard_of_slot(home(*payee).slot()?)).collect()
+    }
+}
+
+impl OutageMonitor for ShardRouter {
+    fn has_any_outage(&self) -> bool {
+        self.fail_fast_limiter().has_any_outage()
+    }
+
+    fn wait_for_rejection<'a>(
+        &'a self,
+        proposer: &'a Proposer,
+        events: Vec<Transfer>,
+    ) -> BoxFuture<'a, ServeError> {
+        Box::pin(async move {
+            let read = proposer.group().read_local(move |machine| find_payees(machine.books(), &events));
+            // If the replica has stopped, the batch ends with the loss of leadership.
+            let payees = read.await.unwrap_or_default();
+            let mut rejections = Vec::new();
+            for shard in self.payee_shards(&payees) {
+                rejections.push(Box::pin(self.wait_for_fail_fast_rejection(shard)));
+            }
+            if rejections.is_empty() {
+                return std::future::pending().await;
+            }
+            select_all(rejections).await.0
+        })
+    }
+}
+
+/// Returns the payees of new cross-shard transfers, and of the open reservations that the other events post or void.
+fn find_payees(books: &ShardLedger, events: &[Transfer]) -> Vec<AccountId> {
+    let payee = |event: &Transfer| {
+        if steps::unmark_cross_shard(event).is_some() {
+            return Some(event.credit_account_id);
+        }
+        Some(find_reservation(books, event.pending_id)?.transfer.credit_account_id)
+    };
+    events.iter().filter_map(payee).collect()
+}
