@@ -399,8 +399,7 @@ impl ShardRouter {
         let group = proposer.group().id();
         self.check_writable(&request).inspect_err(|error| self.fence_proposer_if_fenced(&proposer, error))?;
         if let PeerRequest::SubmitCrossShardBatch(batch, priority) = request {
-            let batch = self.mark_closed_payees(&proposer, batch).await?;
-            return proposer.serve(PeerRequest::SubmitCrossShardBatch(batch, priority)).await;
+            return self.serve_cross_shard_batch(&proposer, batch, priority).await;
         }
         if let PeerRequest::CustomerRecords(request) = request {
             return self.serve_customers(group, request).await;
