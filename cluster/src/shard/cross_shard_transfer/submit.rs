@@ -153,21 +153,30 @@ async fn wait_until_aborted(
     if priority == Priority::Bulk {
         tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
     }
-    if !outages.is_some_and(OutageMonitor::has_any_outage) {
-        tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
+    let first_poll_at = Instant::now() + LEADERSHIP_POLL_INTERVAL;
+    let interruption = wait_for_leader_change_or_timeout(proposer, first_poll_at, deadline);
+    let Some(outages) = outages else { return interruption.await };
+    if !outages.has_any_outage() {
+        tokio::time::sleep_until(first_poll_at).await;
     }
-    let Some(outages) = outages else { return wait_for_leader_change_or_timeout(proposer, deadline).await };
     let rejection = outages.wait_for_rejection(proposer, round.waiting_events());
     tokio::select! {
         biased;
-        error = wait_for_leader_change_or_timeout(proposer, deadline) => error,
+        error = interruption => error,
         error = rejection => error,
     }
 }
 
 /// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
-async fn wait_for_leader_change_or_timeout(proposer: &Proposer, deadline: Instant) -> ServeError {
+///
+/// It never completes before `poll_at`, because the router takes an immediate `NotLeader` to mean that nothing was applied.
+async fn wait_for_leader_change_or_timeout(
+    proposer: &Proposer,
+    mut poll_at: Instant,
+    deadline: Instant,
+) -> ServeError {
     loop {
+        tokio::time::sleep_until(poll_at).await;
         let status = proposer.group().status();
         if !status.is_leader {
             return ServeError::NotLeader(status.leader);
@@ -175,7 +184,7 @@ async fn wait_for_leader_change_or_timeout(proposer: &Proposer, deadline: Instan
         if Instant::now() >= deadline {
             return in_flight_timeout_error();
         }
-        tokio::time::sleep(LEADERSHIP_POLL_INTERVAL).await;
+        poll_at = Instant::now() + LEADERSHIP_POLL_INTERVAL;
     }
 }
 
