@@ -174,7 +174,9 @@ impl ShardRouter {
             result = without_fail_fast(read) => {
                 if result.is_ok() {
                     self.recent_shard_outages.record_response(group);
-                } else if self.isolation_error(group).is_some() {
+                } else if result.as_ref().is_err_and(ServeError::is_outcome_unknown)
+                    && self.isolation_error(group).is_some()
+                {
                     // An isolated node fails the read before the quorum check ends.
                     return None;
                 }
