@@ -46,7 +46,7 @@ impl DurabilityLag {
     }
 }
 
-/// The time at which a replica last transferred its leadership because of its disk. Clones share it.
+/// The time at which a node last transferred a leadership because of its disk. Clones share it.
 #[derive(Clone, Default)]
 pub(crate) struct LastSlowDiskTransfer(Arc<Mutex<Option<Instant>>>);
 

@@ -141,7 +141,7 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.pending_log_write_time()
     }
 
-    /// Returns the time since this replica last transferred its leadership because its disk was behind its followers'.
+    /// Returns the time since this node last transferred the leadership of any group because its disk was behind its followers'.
     pub fn time_since_slow_disk_transfer(&self) -> Option<Duration> {
         self.replica.last_slow_disk_transfer.elapsed()
     }

@@ -7,6 +7,7 @@
 //! entry waits for free space.
 
 use crate::codec::{self, BytesReader, BytesWriter};
+use crate::durability_lag::LastSlowDiskTransfer;
 use crate::executor::{Executor, JobReceiver, JobSender, QueueClosed};
 use crate::idle::IdleGroups;
 use crate::log::GroupLog;
@@ -59,6 +60,7 @@ pub struct LogWriter {
     usage: watch::Receiver<LogUsage>,
     disk_space: DiskSpace,
     write_timer: WriteTimer,
+    last_slow_disk_transfer: LastSlowDiskTransfer,
     opened_at: tokio::time::Instant,
     idle_groups: Arc<IdleGroups>,
 }
@@ -123,6 +125,7 @@ impl LogWriter {
             usage,
             disk_space,
             write_timer,
+            last_slow_disk_transfer: LastSlowDiskTransfer::default(),
             opened_at: tokio::time::Instant::now(),
             idle_groups: Arc::default(),
         })
@@ -168,6 +171,11 @@ impl LogWriter {
     /// Returns the timer of the write in progress.
     pub(crate) fn write_timer(&self) -> &WriteTimer {
         &self.write_timer
+    }
+
+    /// Returns the record that all replicas on this disk share, so that it outlives a replica that is moved.
+    pub(crate) fn last_slow_disk_transfer(&self) -> &LastSlowDiskTransfer {
+        &self.last_slow_disk_transfer
     }
 
     /// Returns the node's idle groups, whose heartbeats are coalesced.

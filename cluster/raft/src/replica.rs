@@ -115,7 +115,7 @@ impl Replica {
             });
             let lease = Duration::from_millis(context.timing.election_timeout_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
-            let last_slow_disk_transfer = LastSlowDiskTransfer::default();
+            let last_slow_disk_transfer = context.log_writer.last_slow_disk_transfer().clone();
             let clock = HeartbeatTimer {
                 group: group_id,
                 raft: raft.clone(),

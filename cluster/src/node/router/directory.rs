@@ -89,13 +89,11 @@ impl ShardRouter {
 
     /// Returns the condition of this node's disk.
     pub(crate) fn disk_report(&self) -> DiskReport {
-        let (directory, proposers) = (self.directory_group(), self.proposers());
+        let directory = self.directory_group();
         let pending_write =
             directory.as_ref().map_or(Duration::ZERO, ReplicationGroup::pending_log_write_time);
-        let transfers =
-            proposers.iter().filter_map(|proposer| proposer.group().time_since_slow_disk_transfer());
-        let directory_transfer = directory.as_ref().and_then(ReplicationGroup::time_since_slow_disk_transfer);
-        DiskReport::new(pending_write, transfers.chain(directory_transfer).min())
+        let since_transfer = directory.as_ref().and_then(ReplicationGroup::time_since_slow_disk_transfer);
+        DiskReport::new(pending_write, since_transfer)
     }
 
     fn encode_probe_response(&self) -> Bytes {

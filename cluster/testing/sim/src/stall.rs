@@ -229,6 +229,12 @@ async fn replace_replica_on_hung_disk(seed: u64) -> Result<(), String> {
     if voters.len() != 3 || voters.contains(&hung) {
         return Err(format!("the voters are {voters:?}, although the disk of node {hung} hangs"));
     }
+    let hosts = cluster.sim_cluster.hosts.iter().filter(|host| host.node_id == hung);
+    let nodes = hosts.filter_map(|host| host.running_node.as_ref());
+    let mut directories = nodes.filter_map(|(node, _)| node.context().shard_router.directory_group());
+    if !directories.any(|directory| directory.time_since_slow_disk_transfer().is_some()) {
+        return Err(format!("the leadership cooldown of node {hung} ended with its replica"));
+    }
     Ok(())
 }
 
