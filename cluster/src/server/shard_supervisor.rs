@@ -28,6 +28,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
+use tokio::task::JoinHandle;
 use write_fence::WriteFence;
 
 /// How long each bootstrap node waits for the one ranked before it.
@@ -50,6 +51,9 @@ enum ShardStartOutcome {
 
 /// The write fence of the latest instance of each shard that this node has opened.
 type WriteFences = BTreeMap<GroupId, WriteFence>;
+
+/// The task that owns the secondary indexes of the latest instance of each shard. It ends once they are closed.
+type IndexTasks = BTreeMap<GroupId, JoinHandle<()>>;
 
 /// The resources needed to start a shard.
 pub(super) struct ShardStarter {
@@ -93,6 +97,7 @@ impl ShardStarter {
         let mut failed = self.router.failed_command_registry().subscribe_to_failures();
         let mut log_usage = self.log_writer.watch_usage();
         let mut fences = WriteFences::new();
+        let mut index_tasks = IndexTasks::new();
         loop {
             let directory = changes.borrow_and_update().clone();
             self.peer_connections.handshake_context().activate_behaviour(directory.behaviour_version);
@@ -124,7 +129,7 @@ impl ShardStarter {
                     // Stop the shard to replace its preliminary copy of the parent's ledger with the final one.
                     self.stop_shard(&proposer, &fences).await;
                 }
-                match Box::pin(self.start_shard(shard, &directory, &mut fences)).await {
+                match Box::pin(self.start_shard(shard, &directory, &mut fences, &mut index_tasks)).await {
                     Ok(ShardStartOutcome::Started) => failures.set_blocked_reason(None),
                     Ok(
                         ShardStartOutcome::InitialStateNotReady | ShardStartOutcome::PreviousInstanceWriting,
@@ -196,11 +201,14 @@ impl ShardStarter {
         else {
             return Ok(true);
         };
-        let shard_dir = ShardDir::open(self.environment.disk.clone(), shard_dir(shard.group))?;
-        let (has_any, is_initialized) = {
+        let (disk, path) = (self.environment.disk.clone(), shard_dir(shard.group));
+        let inspect = move || -> std::io::Result<(ShardDir, bool, bool)> {
+            let shard_dir = ShardDir::open(disk, path)?;
             let store = shard_dir.open_checkpoint_store()?;
-            (store.generation_number() > 0, read_snapshot_mark(store.header())?.position.is_some())
+            let is_initialized = read_snapshot_mark(store.header())?.position.is_some();
+            Ok((shard_dir, store.generation_number() > 0, is_initialized))
         };
+        let (shard_dir, has_any, is_initialized) = self.environment.executor.run_blocking(inspect).await??;
         let (at_least, snapshot_metadata) = if self.must_make_final_split_copy(shard, directory) {
             let peer = |node: &u64| {
                 let entry = directory.node_entry(NodeId(*node))?;
@@ -278,6 +286,7 @@ impl ShardStarter {
         shard: &ShardEntry,
         directory: &Directory,
         fences: &mut WriteFences,
+        index_tasks: &mut IndexTasks,
     ) -> Result<ShardStartOutcome, NodeError> {
         let id = GroupId(shard.group);
         if let Some(previous) = fences.get(&id) {
@@ -328,10 +337,14 @@ impl ShardStarter {
             .as_ref()
             .map(|data| Arc::new(Lookup::new(&shard_path(data))));
         let node_environment = (self.config.node_id(), self.environment.clone());
-        let files = (self.log_writer.disk_space().clone(), lookup, journal);
+        let files = (self.log_writer.disk_space().clone(), lookup.as_ref().map(Arc::downgrade), journal);
         let proposer = Proposer::start(group, hints, tracker.clone(), node_environment, files, failures);
         self.router.start_serving_shard(id, proposer.clone());
-        task::spawn(maintain_indexes(self.router.clone(), proposer.clone()));
+        if let Some(lookup) = lookup {
+            let previous = index_tasks.remove(&id);
+            let maintenance = maintain_indexes(self.router.clone(), proposer.clone(), lookup, previous);
+            index_tasks.insert(id, task::spawn(maintenance));
+        }
         task::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
         CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
         Ok(ShardStartOutcome::Started)

@@ -42,7 +42,7 @@ use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
 use queue::CommandQueues;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::time::Duration;
 use tokio::sync::{Notify, OwnedRwLockReadGuard, OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::Instant;
@@ -115,7 +115,8 @@ pub struct ProposerState {
     cross_shard_tracker: Arc<CrossShardTracker>,
     clock: Arc<dyn ProposalClock>,
     executor: Executor,
-    secondary_indexes: Option<Arc<Lookup>>,
+    /// Owned by the task that maintains them, because closing them blocks on the disk.
+    secondary_indexes: Option<Weak<Lookup>>,
     disk_space: DiskSpace,
     node: NodeId,
     /// The node's data directory, if it is on a real local disk.
@@ -144,7 +145,7 @@ impl Proposer {
             NodeId,
             NodeEnvironment,
         ),
-        (disk_space, secondary_indexes, journal): (DiskSpace, Option<Arc<Lookup>>, Arc<Journal>),
+        (disk_space, secondary_indexes, journal): (DiskSpace, Option<Weak<Lookup>>, Arc<Journal>),
         failed_commands: ShardFailures,
     ) -> Self {
         let (client_command_queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
@@ -357,9 +358,9 @@ impl Proposer {
         }
     }
 
-    /// Returns the shard's secondary indexes, if it has any.
+    /// Returns the shard's secondary indexes, if it has any and they have not been closed.
     pub(crate) fn lookup(&self) -> Option<Arc<Lookup>> {
-        self.secondary_indexes.clone()
+        self.secondary_indexes.as_ref()?.upgrade()
     }
 
     /// Returns the coordinator of this shard's backup snapshots.
