@@ -33,6 +33,9 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// The time that a newly started replica may take to catch up.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The audits of the replicas that responded in one round of a shard's comparison, and that round's findings.
+type RoundResult = (Vec<wire::ReplicaVerification>, Vec<Finding>);
+
 impl Gateway {
     /// Returns the audit results of all replicas with any inconsistencies between them, and those
     /// inconsistencies as findings with codes.
@@ -218,13 +221,9 @@ impl Gateway {
 
     /// Queries all replicas of a shard until they respond for the same log position, where their digests must
     /// match.
-    async fn verify_shard(
-        &self,
-        group: GroupId,
-        holders: &[u64],
-        deadline: Instant,
-    ) -> (Vec<wire::ReplicaVerification>, Vec<Finding>) {
+    async fn verify_shard(&self, group: GroupId, holders: &[u64], deadline: Instant) -> RoundResult {
         let caught_up_by = deadline.min(Instant::now() + CATCH_UP_TIMEOUT);
+        let mut previous_round = None;
         for round in 1.. {
             let after_index = self.choose_comparison_log_index(group, round, deadline).await;
             let shard_query = &after_index.map_or(ShardQuery::Audit, ShardQuery::AuditBehind);
@@ -255,17 +254,25 @@ impl Gateway {
             let is_converged = replicas
                 .windows(2)
                 .all(|pair| (pair[0].commands, &pair[0].digest) == (pair[1].commands, &pair[1].digest));
-            let is_last_round =
-                round >= CONVERGENCE_ROUNDS_MAX || Instant::now() + VERIFY_RETRY_DELAY >= deadline;
-            if !is_converged && !is_last_round {
-                tokio::time::sleep(VERIFY_RETRY_DELAY).await;
-                continue;
-            }
             errors.extend(find_replica_inconsistencies(group, &replicas, after_index.is_none()));
-            return (replicas, errors);
+            if Instant::now() + VERIFY_RETRY_DELAY >= deadline {
+                return result_at_deadline(previous_round, (replicas, errors));
+            }
+            if is_converged || round >= CONVERGENCE_ROUNDS_MAX {
+                return (replicas, errors);
+            }
+            previous_round = Some((replicas, errors));
+            tokio::time::sleep(VERIFY_RETRY_DELAY).await;
         }
         (Vec::new(), Vec::new())
     }
+}
+
+/// Returns the round to report when a shard's time has run out. The last round had only the remaining time, which can be
+/// too short for a healthy replica, so the previous one is reported if more replicas responded in it. That round did not
+/// converge, so it has a finding and the verification still fails.
+fn result_at_deadline(previous: Option<RoundResult>, last: RoundResult) -> RoundResult {
+    previous.filter(|(replicas, _)| replicas.len() > last.0.len()).unwrap_or(last)
 }
 
 fn skipped_command_message(listed: &SkippedCommand) -> wire::SkippedCommandReport {
@@ -329,6 +336,22 @@ fn find_replica_inconsistencies(
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn round_cut_short_by_the_deadline_is_not_reported() {
+        let round = |responses: usize, code: FindingCode| -> RoundResult {
+            (vec![wire::ReplicaVerification::default(); responses], vec![Finding::new(code, String::new())])
+        };
+        let lagging = || Some(round(3, FindingCode::ComparisonIncomplete));
+        let reported = |previous, last| result_at_deadline(previous, last).1[0].code;
+        let timed_out = || round(0, FindingCode::ReplicaUnresponsive);
+        assert_eq!(reported(lagging(), timed_out()), FindingCode::ComparisonIncomplete);
+        assert_eq!(reported(None, timed_out()), FindingCode::ReplicaUnresponsive);
+        assert_eq!(
+            reported(lagging(), round(3, FindingCode::ReplicasDiverged)),
+            FindingCode::ReplicasDiverged
+        );
+    }
 
     #[test]
     fn diverging_replicas_are_reported() {
