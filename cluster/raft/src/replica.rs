@@ -104,9 +104,12 @@ impl Replica {
             };
             let config = Arc::new(build_raft_config(context)?);
             let stalled = log.stalled();
-            let raft = Raft::new(context.node.0, config, network, log.clone(), adapter)
-                .await
-                .map_err(group_stopped_error)?;
+            let raft = match Raft::new(context.node.0, config, network, log.clone(), adapter).await {
+                Ok(raft) => raft,
+                Err(error) => {
+                    return Err(start_error(&state_machine_handle, group_stopped_error(error)).await);
+                }
+            };
             let metrics = raft.server_metrics();
             is_learner.get_or_init(|| {
                 Box::new(move |node| {
@@ -517,6 +520,12 @@ fn status_from_metrics(metrics: &RaftMetrics<RaftTypes>) -> GroupStatus {
         lag_entries_by_replica: lag.collect(),
         replicas_without_ack: unacknowledged.map(|(node, _)| NodeId(*node)).collect(),
     }
+}
+
+/// Returns the reason why a replica did not start. The state machine's own error is preferred, because the Raft library
+/// wraps it in a description of its internal types.
+async fn start_error(state_machine: &StateMachineHandle, raft_error: GroupError) -> GroupError {
+    state_machine.first_error().await.map_or(raft_error, group_stopped_error)
 }
 
 fn group_stopped_error(error: impl std::fmt::Display) -> GroupError {

@@ -218,6 +218,11 @@ impl StateMachineHandle {
         receiver.await.map_err(|_| worker_stopped_error())?
     }
 
+    /// Returns the error that stopped the state machine, if any, after all previously queued jobs.
+    pub(crate) async fn first_error(&self) -> Option<io::Error> {
+        self.call(StateMachineJob::Barrier).await.err()
+    }
+
     /// Reads the state machine after all previously queued jobs.
     pub(crate) async fn read(&self, query: ReadQuery) -> io::Result<AnyResult> {
         let (sender, receiver) = oneshot::channel();
@@ -427,6 +432,7 @@ mod tests {
             let first = handle.call(checkpoint).await.err().unwrap().to_string();
             let second = handle.call(checkpoint).await.err().unwrap().to_string();
             assert_eq!(first, second);
+            assert_eq!(handle.first_error().await.unwrap().to_string(), first);
             assert!(handle.call(StateMachineJob::Barrier).await.is_err(), "no further entries are applied");
             assert_eq!(
                 downcast_result::<u64, _>(
