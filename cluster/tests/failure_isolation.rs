@@ -2,7 +2,7 @@
 //! one fails and names the shard. The requests come from the tables of write operations and of reports, so a new
 //! row is covered without a change here.
 
-use crate::test_cluster::{PRODUCT, TestCluster, execute_status};
+use crate::test_cluster::{PRODUCT, TestCluster, execute_status, wait_until};
 use fen_book::home::{Home, home};
 use fen_book::operations::{RoutingKey, WriteOperation};
 use fen_book::{AccountId, TransferId};
@@ -352,6 +352,35 @@ async fn payment_to_a_lost_shard_names_that_shard_and_not_the_payers() {
     let outcomes =
         join_all([0, 1, 2].map(|node| send(&cluster, node, &payment, EXPECTED_FAILURE_TIMEOUT))).await;
     assert_eq!(outcomes, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn requester_is_unknown_only_for_payments_from_a_lost_shard() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let mut healthy = ids_homed_on_shard(&cluster, HEALTHY_SHARD, 100).map(|id| id.to_string());
+    let (customer, neighbour) = (healthy.next().unwrap(), healthy.next().unwrap());
+    let remote = ids_homed_on_shard(&cluster, LOST_SHARD, 100).next().unwrap().to_string();
+    let accounts = [&customer, &neighbour, &remote].map(|id| json!({"id": id, "ledger": 156, "code": 1}));
+    let opening = json!({"op": "create_accounts", "events": accounts}).to_string();
+    assert_eq!(execute_status(&cluster.client, &opening).await, "created");
+    for (id, payer, payee) in
+        [("1", &customer, &neighbour), ("2", &customer, &remote), ("3", &remote, &customer)]
+    {
+        let payment = json!({"op": "create_transfers", "events": [{"id": id, "debit_account_id": payer,
+            "credit_account_id": payee, "amount": "1", "ledger": 156, "code": 1}]});
+        assert_eq!(execute_status(&cluster.client, &payment.to_string()).await, "created");
+    }
+    let ids = [1, 2, 3].map(TransferId::new);
+    let requesters = async || cluster.client.lookup_transfer_requesters(&ids).await.unwrap();
+    let anonymous = || Some(String::new());
+    // A payment's record follows the acknowledgement by the payee's shard.
+    wait_until("all payments are recorded", async || {
+        cluster.client.lookup_transfers(&ids).await.unwrap().iter().all(Option::is_some)
+    })
+    .await;
+    assert_eq!(requesters().await, [anonymous(), anonymous(), anonymous()]);
+    stop_shard(&cluster, LOST_SHARD).await;
+    assert_eq!(requesters().await, [anonymous(), anonymous(), None]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

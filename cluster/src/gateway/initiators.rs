@@ -2,13 +2,15 @@
 //! callers.
 
 use super::all_shards::{AUDITED_IDS_MAX, describe_accounts};
+use super::transfer_search::is_payer_record;
 use super::{CallContext, Gateway};
 use crate::error::ServeError;
 use crate::peer_request::local_responses::collect_json_responses;
 use crate::peer_request::{self, ShardQuery};
 use fen_access::Operation;
-use fen_api::wire;
+use fen_api::{records, wire};
 use fen_book::EVENTS_MAX;
+use fen_raft::GroupId;
 
 /// Initiator names as recorded in the history: empty for an anonymous caller, `None` if not recorded.
 type InitiatorNames = Vec<Option<String>>;
@@ -30,22 +32,19 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
         let ids = to_wire_ids_checked(ids)?;
-        let responses =
-            collect_json_responses(self.query_reachable_shards(&ShardQuery::AskedBy(ids.clone()), call))
-                .await?;
-        let is_partial = responses.len() < self.node_context.shard_router.directory().shards.len();
+        let (query, mut responding_shards) = (ShardQuery::AskedBy(ids.clone()), Vec::new());
+        let responses = collect_json_responses(async {
+            let responses = self.query_reachable_shards(&query, call).await?;
+            responding_shards.extend(responses.iter().map(|(group, _)| *group));
+            Ok(responses)
+        })
+        .await?;
         let mut names = merge_initiators(ids.ids.len(), responses);
-        if is_partial {
-            // The payee's shard records no name, which must not be reported as an anonymous caller.
-            for name in &mut names {
-                drop(name.take_if(|name| name.is_empty()));
-            }
+        if responding_shards.len() < self.node_context.shard_router.directory().shards.len() {
+            // A complete lookup of the transfers would wait for the shard that is down.
+            return self.audit_and_filter_initiators(&ids, names, &responding_shards, call).await;
         }
         let is_scoped = self.caller_reading_scope(Operation::ReadTransfers).is_some();
-        if is_partial {
-            // Looking up the other transfers would wait for the shard that is down.
-            return self.audit_and_filter_initiators(&ids, names, call).await;
-        }
         // The audit stream names the customers that the caller learns about, or the first ones of a long
         // page. A statement request is already recorded with its account, so it needs no lookup.
         let lookup_ids = match (is_scoped, Self::has_audit_subject()) {
@@ -61,28 +60,41 @@ impl Gateway {
         Ok(names)
     }
 
-    /// Sets the audit subject to the transfers whose initiator is known, and removes the initiators of those
-    /// outside the caller's grants.
+    /// Completes a lookup to which only `responding_shards` responded. Sets the audit subject to the transfers that they have,
+    /// and removes the initiators of those outside the caller's grants.
+    ///
+    /// A payee's shard records no name, so an empty one means an anonymous caller only if the payer's shard has responded.
     async fn audit_and_filter_initiators(
         &self,
         ids: &wire::Ids,
         mut names: InitiatorNames,
+        responding_shards: &[GroupId],
         call: &CallContext,
     ) -> Result<InitiatorNames, ServeError> {
         let named = ids.ids.iter().zip(&names).filter(|(_, name)| name.is_some());
         let named = wire::Ids { ids: named.map(|(id, _)| *id).collect() };
-        let query = ShardQuery::Transfers(named.clone());
         Self::set_audit_subject(|| super::all_shards::describe_wire_ids("transfer", &named));
-        let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) else { return Ok(names) };
-        let mut are_visible = vec![false; named.ids.len()];
-        for (_group, response) in self.query_reachable_shards(&query, call).await? {
+        let scope = self.caller_reading_scope(Operation::ReadTransfers);
+        if scope.is_none() && !names.iter().flatten().any(String::is_empty) {
+            return Ok(names);
+        }
+        let mut are_visible = vec![scope.is_none(); named.ids.len()];
+        let mut have_payer_record = vec![false; named.ids.len()];
+        for (group, response) in self.query_reachable_shards(&ShardQuery::Transfers(named), call).await? {
             let part: wire::Transfers = peer_request::decode_message(response)?;
-            for (is_visible, found) in are_visible.iter_mut().zip(part.found) {
-                *is_visible |= found.transfer.is_some_and(|transfer| scope.allows_transfer(&transfer));
+            let states = are_visible.iter_mut().zip(&mut have_payer_record);
+            for ((is_visible, has_payer_record), found) in states.zip(part.found) {
+                let Some(transfer) = found.transfer else { continue };
+                *is_visible |= scope.as_ref().is_some_and(|scope| scope.allows_transfer(&transfer));
+                let record = records::decode_transfer(&transfer).map_err(ServeError::malformed)?;
+                *has_payer_record |= responding_shards.contains(&group) && is_payer_record(&record);
             }
         }
-        for (name, is_visible) in names.iter_mut().filter(|name| name.is_some()).zip(are_visible) {
-            drop(name.take_if(|_| !is_visible));
+        let states = are_visible.into_iter().zip(have_payer_record);
+        for (name, (is_visible, has_payer_record)) in
+            names.iter_mut().filter(|name| name.is_some()).zip(states)
+        {
+            drop(name.take_if(|name| !is_visible || (name.is_empty() && !has_payer_record)));
         }
         Ok(names)
     }

@@ -52,6 +52,16 @@ fn unpack_fixture_to_temp_dir(release: &Path, name: &str) -> TempDir {
 /// The token file of the caller, for nodes that authenticate users.
 const AUDITOR_TOKEN_FILE: &str = "people/auditor-1";
 
+/// Returns a command that runs in a fixture's directory, as its auditor if it has one.
+fn auditor_command(directory: &Path) -> std::process::Command {
+    let mut command = fen();
+    command.current_dir(directory);
+    if directory.join(AUDITOR_TOKEN_FILE).exists() {
+        command.env("FEN_TOKEN", AUDITOR_TOKEN_FILE);
+    }
+    command
+}
+
 /// Replays the queries recorded with a release and compares the responses. `location` holds the arguments
 /// that locate the ledger. Queries about payment files and the audit trail run only if `files` is given.
 fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str], files: Option<&str>) {
@@ -66,12 +76,7 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
         let (input, expected): (Vec<&str>, Vec<&str>) = lines.partition(|line| line.starts_with("> "));
         let arguments =
             query.split(' ').map(|word| if word == "FILES" { files.unwrap_or_default() } else { word });
-        let mut fen = fen();
-        if directory.join(AUDITOR_TOKEN_FILE).exists() {
-            fen.env("FEN_TOKEN", AUDITOR_TOKEN_FILE);
-        }
-        let mut child = fen
-            .current_dir(directory)
+        let mut child = auditor_command(directory)
             .args(arguments)
             .args(location)
             .stdin(Stdio::piped())
@@ -200,6 +205,12 @@ fn released_backup_restores_and_responds_unchanged() {
         nodes.run_ok(&arguments);
         (1..=3).for_each(|node| nodes.start(node));
         let endpoints = nodes.endpoints(&[1, 2, 3]).join(",");
+        // A statement omits the requesters that a shard without a leader has. A trial balance waits for every shard.
+        let output = auditor_command(nodes.directory())
+            .args(["trial-balance", "--endpoint", &endpoints])
+            .output()
+            .unwrap();
+        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         replay_queries(&release, "cluster", nodes.directory(), &["--endpoint", &endpoints], None);
     }
 }
