@@ -43,7 +43,7 @@ const REPLICA_START_TIMEOUT_MIN: Duration = Duration::from_secs(15);
 /// election or a restart also fails a few.
 const RELAYED_VOTER_LAG_MAX: Duration = Duration::from_mins(1);
 
-/// What the directory's leader observes of a node in one round.
+/// The health of a node in one reconciler round, as observed by the directory's leader.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum NodeHealth {
     /// The node responds directly.

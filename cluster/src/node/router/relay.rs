@@ -192,7 +192,7 @@ impl ShardRouter {
         }
     }
 
-    /// Waits until the route to an unresponsive peer is no longer `relay`, where `None` is the direct link.
+    /// Waits until the route to an unresponsive peer differs from `relay`, where `None` is the direct link.
     async fn wait_for_route_failure(&self, target: NodeId, relay: Option<NodeId>) {
         if relay.is_none() {
             self.relays.wait_for_relay_to(target).await;
