@@ -156,8 +156,8 @@ impl Gateway {
         }
     }
 
-    /// Returns a future log index after which a shard's replicas can be compared, or `None` if the log is
-    /// idle.
+    /// Returns a future log index after which a shard's replicas can be compared, or `None` if the log did not
+    /// grow during the sample or its leader did not respond.
     async fn choose_comparison_log_index(
         &self,
         group: GroupId,
@@ -223,7 +223,7 @@ impl Gateway {
     /// match.
     async fn verify_shard(&self, group: GroupId, holders: &[u64], deadline: Instant) -> RoundResult {
         let caught_up_by = deadline.min(Instant::now() + CATCH_UP_TIMEOUT);
-        let mut previous_round = None;
+        let (mut previous_round, mut first_commands_max) = (None, None);
         for round in 1.. {
             let after_index = self.choose_comparison_log_index(group, round, deadline).await;
             let shard_query = &after_index.map_or(ShardQuery::Audit, ShardQuery::AuditBehind);
@@ -235,7 +235,8 @@ impl Gateway {
                     .and_then(peer_request::decode_message::<wire::ReplicaVerification>);
                 audit.map(|audit| wire::ReplicaVerification { group: group.0, node: *node, ..audit }).map_err(
                     |error| {
-                        let message = format!("shard {}: node {node} is not responding: {error}", group.0);
+                        let message =
+                            format!("shard {}: cannot verify the replica on node {node}: {error}", group.0);
                         Finding::new(FindingCode::ReplicaUnresponsive, message)
                             .on_node(*node)
                             .in_shard(group.0)
@@ -254,7 +255,10 @@ impl Gateway {
             let is_converged = replicas
                 .windows(2)
                 .all(|pair| (pair[0].commands, &pair[0].digest) == (pair[1].commands, &pair[1].digest));
-            errors.extend(find_replica_inconsistencies(group, &replicas, after_index.is_none()));
+            errors.extend(find_replica_inconsistencies(group, &replicas, first_commands_max));
+            if round == 1 {
+                first_commands_max = commands_max(&replicas);
+            }
             if Instant::now() + VERIFY_RETRY_DELAY >= deadline {
                 return result_at_deadline(previous_round, (replicas, errors));
             }
@@ -288,13 +292,19 @@ fn skipped_command_message(listed: &SkippedCommand) -> wire::SkippedCommandRepor
     }
 }
 
-/// Returns the inconsistencies between the replicas of one shard. While the log is idle, all caught-up
-/// replicas must be at the same position.
+/// Returns the number of commands that the most advanced replica has applied.
+fn commands_max(replicas: &[wire::ReplicaVerification]) -> Option<u64> {
+    replicas.iter().map(|replica| replica.commands).max()
+}
+
+/// Returns the inconsistencies between the replicas of one shard. `first_commands_max` is the [`commands_max`] of the
+/// first round, if this is a later one. If that count is unchanged, load cannot explain why replicas differ.
 fn find_replica_inconsistencies(
     group: GroupId,
     replicas: &[wire::ReplicaVerification],
-    is_idle: bool,
+    first_commands_max: Option<u64>,
 ) -> Vec<Finding> {
+    let is_idle = first_commands_max == commands_max(replicas);
     let mut errors = Vec::new();
     let mut report = |code, message| errors.push(Finding::new(code, message).in_shard(group.0));
     for (position, one) in replicas.iter().enumerate() {
@@ -312,9 +322,9 @@ fn find_replica_inconsistencies(
                 report(
                     FindingCode::ComparisonIncomplete,
                     format!(
-                        "shard {}: replicas differ although the shard is idle: node {} has applied {} \
-                     commands, node {} has applied {}. If one of them has just started, retry; `fen \
-                     cluster status` shows its lag",
+                        "shard {}: replicas differ although no new command was applied during the \
+                         comparison: node {} has applied {} commands, node {} has applied {}. If one of them \
+                         has just started, retry; `fen cluster status` shows its lag",
                         group.0, one.node, one.commands, other.node, other.commands
                     ),
                 );
@@ -323,7 +333,7 @@ fn find_replica_inconsistencies(
                     FindingCode::ComparisonIncomplete,
                     format!(
                         "shard {}: nodes {} and {} could not be compared, at {} and {} commands: retry \
-                     under lower load",
+                         under lower load, unless `fen cluster status` shows that one of them lags",
                         group.0, one.node, other.node, one.commands, other.commands
                     ),
                 );
@@ -361,9 +371,8 @@ mod tests {
             digest: vec![digest; 32],
             ..wire::ReplicaVerification::default()
         };
-        let compare = |replicas: &[wire::ReplicaVerification]| {
-            find_replica_inconsistencies(GroupId(1), replicas, false)
-        };
+        let compare =
+            |replicas: &[wire::ReplicaVerification]| find_replica_inconsistencies(GroupId(1), replicas, None);
         assert!(compare(&[replica(1, 9, 7), replica(2, 9, 7), replica(3, 9, 7)]).is_empty());
         let found = compare(&[replica(1, 9, 7), replica(2, 9, 8), replica(3, 9, 7)]);
         assert_eq!(found.len(), 2, "{found:?}");
@@ -371,8 +380,13 @@ mod tests {
         assert_eq!((found[0].code, found[0].shard), (FindingCode::ReplicasDiverged, Some(1)));
         let unaligned = [replica(1, 9, 7), replica(2, 10, 8)];
         assert!(compare(&unaligned)[0].message.contains("could not be compared"));
+        let message_since = |first_commands_max| {
+            find_replica_inconsistencies(GroupId(1), &unaligned, Some(first_commands_max)).remove(0).message
+        };
+        assert!(message_since(10).contains("replicas differ"));
         assert!(
-            find_replica_inconsistencies(GroupId(1), &unaligned, true)[0].message.contains("replicas differ")
+            message_since(9).contains("could not be compared"),
+            "one payment has arrived since the first round"
         );
     }
 }

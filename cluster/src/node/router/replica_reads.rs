@@ -166,6 +166,17 @@ impl ShardRouter {
         Ok(response)
     }
 
+    /// Returns the error for a request to a shard that is not running on this node. Only an audit gets the cause: a
+    /// replica that fetches a copy includes the response in its own cause, so two that cannot start would quote each
+    /// other endlessly.
+    pub(super) fn missing_replica_error(&self, group: GroupId, request: &PeerRequest) -> ServeError {
+        if !matches!(request, PeerRequest::StaleRead(ShardQuery::Audit | ShardQuery::AuditBehind(_))) {
+            return ServeError::NotLeader(None);
+        }
+        let reason = self.failed_command_registry().for_shard(group.0).blocked_reason();
+        ServeError::not_ready(format!("it {}", reason.as_deref().unwrap_or("is not running")))
+    }
+
     /// Returns an instant and a duration such that this replica has every write acknowledged that long before
     /// the instant. Synchronises with the leader unless it did so recently. Without a leader, it uses the
     /// last synchronisation or else the ledger's latest timestamp.
@@ -217,6 +228,33 @@ impl ShardRouter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::ProposalClock;
+    use fen_net::{ClusterId, LinkPool, SecurityMode};
+    use tokio::sync::watch;
+
+    struct FixedClock;
+
+    impl ProposalClock for FixedClock {
+        fn now(&self) -> u64 {
+            1
+        }
+    }
+
+    #[tokio::test]
+    async fn only_an_audit_gets_the_reason_why_a_replica_is_not_running() {
+        let (node, group) = (NodeId(1), GroupId(1));
+        let (_sender, directory) = watch::channel(Arc::new(Directory::default()));
+        let links = LinkPool::new(ClusterId(1), node, SecurityMode::Plaintext);
+        let router = ShardRouter::new(node, links, directory, Arc::new(FixedClock));
+        let error = async |query: ShardQuery| {
+            router.serve_locally(group, PeerRequest::StaleRead(query)).await.unwrap_err()
+        };
+        assert_eq!(error(ShardQuery::Audit).await.to_string(), "it is not running");
+        let failures = router.failed_command_registry().for_shard(group.0);
+        failures.set_blocked_reason(Some("cannot start: why".to_owned()));
+        assert_eq!(error(ShardQuery::AuditBehind(7)).await.to_string(), "it cannot start: why");
+        assert_eq!(error(ShardQuery::Totals).await, ServeError::NotLeader(None));
+    }
 
     #[test]
     fn follower_without_lag_is_skipped_if_it_does_not_respond() {
