@@ -19,8 +19,8 @@ use fen_lookup::Lookup;
 use fen_net::{LinkPool, NodeId};
 use fen_raft::task;
 use fen_raft::{
-    GroupContext, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup, SnapshotInbox,
-    SnapshotMetadata, StateMachine,
+    GroupContext, GroupError, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup,
+    SnapshotInbox, SnapshotMetadata, StateMachine,
 };
 use fen_store::disk::Disk;
 use std::collections::BTreeMap;
@@ -137,9 +137,10 @@ impl ShardStarter {
                         retry_after = Some(NOT_READY_RETRY_INTERVAL);
                     }
                     Err(error) => {
-                        tracing::error!(shard = shard.group, fault = %error, "shard failed to start; retrying");
+                        let cause = start_failure_cause(&error);
+                        tracing::error!(shard = shard.group, fault = %cause, "shard failed to start; retrying");
                         failures
-                            .set_blocked_reason(Some(format!("cannot start, and is being retried: {error}")));
+                            .set_blocked_reason(Some(format!("cannot start, and is being retried: {cause}")));
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
                     }
                 }
@@ -255,7 +256,6 @@ impl ShardStarter {
             let shard_dir = ShardDir::open(disk, shard_dir(id.0))?;
             ShardMachine::open(id.0, behaviour_max, executor, shard_dir, &disk_space)
         };
-        let open_dir = || ShardDir::open(self.environment.disk.clone(), shard_dir(id.0));
         let purged = self.log_writer.last_purged_index(id);
         match self.environment.executor.run_blocking(open.clone()).await? {
             Ok(machine) if machine.meta().position.map(|position| position.index) >= purged => {
@@ -267,18 +267,24 @@ impl ShardStarter {
                     shard = id.0,
                     "shard ledger is missing or outdated; copying it from another replica"
                 );
-                let from =
-                    self.snapshot_fetcher().restore_state(id, open_dir()?, purged.unwrap_or(0)).await?;
+                let dir = self.open_shard_dir(id).await?;
+                let from = self.snapshot_fetcher().restore_state(id, dir, purged.unwrap_or(0)).await?;
                 tracing::info!(shard = id.0, %from, "shard ledger copied");
             }
             Err(error) if CorruptionError::is_corruption(&error) => {
                 tracing::error!(shard = id.0, fault = %error, "shard ledger is corrupt; replacing it with a copy from another replica");
-                let from = self.snapshot_fetcher().repair_state(id, open_dir()?, purged.unwrap_or(0)).await?;
+                let dir = self.open_shard_dir(id).await?;
+                let from = self.snapshot_fetcher().repair_state(id, dir, purged.unwrap_or(0)).await?;
                 tracing::warn!(shard = id.0, %from, "shard ledger repaired");
             }
             Err(error) => return Err(error.into()),
         }
         Ok(self.environment.executor.run_blocking(open).await??)
+    }
+
+    async fn open_shard_dir(&self, id: GroupId) -> std::io::Result<ShardDir> {
+        let disk = self.environment.disk.clone();
+        self.environment.executor.run_blocking(move || ShardDir::open(disk, shard_dir(id.0))).await?
     }
 
     async fn start_shard(
@@ -351,6 +357,15 @@ impl ShardStarter {
     }
 }
 
+/// Describes why a shard failed to start, without stating that its group has stopped.
+fn start_failure_cause(error: &NodeError) -> String {
+    if let NodeError::Replication(GroupError::Stopped(cause)) = error {
+        cause.clone()
+    } else {
+        error.to_string()
+    }
+}
+
 /// Bootstraps the group on the first bootstrap node, so that two nodes do not start an election at once. The
 /// others wait their turn in case it is down.
 async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Members, rank: usize) {
@@ -360,5 +375,16 @@ async fn bootstrap_staggered(group: ReplicationGroup<ShardMachine>, members: Mem
         && let Err(error) = group.bootstrap(&members).await
     {
         tracing::error!(group = group.id().0, fault = %error, "cannot bootstrap the shard");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn failure_during_replay_is_reduced_to_its_cause() {
+        let error = NodeError::from(GroupError::Stopped("segment 0 is missing".to_owned()));
+        assert_eq!(start_failure_cause(&error), "segment 0 is missing");
     }
 }

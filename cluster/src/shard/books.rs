@@ -35,6 +35,7 @@ use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer, OpenTransfers};
 use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
 use crate::shard::customer_records::{self, CustomerRecords};
+use crate::shard::error::ledger_io_error;
 use crate::shard::id_entries;
 use crate::shard::id_records::ForwardingRecords;
 use crate::shard::lending_quotas::{self, LendingQuotas};
@@ -440,7 +441,7 @@ impl ShardLedger {
         let timestamp = time.min(TIMESTAMP_MAX.get()).max(clock.saturating_add(timestamps));
         // The shard has its own index, which counts commands; one log entry may hold several.
         let next = LogIndex::new(self.storage.applied().get() + 1);
-        self.storage.apply(next, command, Timestamp::new(timestamp)).map_err(io::Error::other)
+        self.storage.apply(next, command, Timestamp::new(timestamp)).map_err(ledger_io_error)
     }
 
     fn post_transfers(
@@ -546,7 +547,7 @@ impl ShardLedger {
     }
 
     fn find_transfer_record(&self, id: TransferId) -> io::Result<Option<Transfer>> {
-        self.storage.find_record(id).map_err(io::Error::other)
+        self.storage.find_record(id).map_err(ledger_io_error)
     }
 
     /// Returns whether a pending transfer is the payee's leg of a cross-shard transfer. The payer's shard

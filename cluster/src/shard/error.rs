@@ -1,6 +1,18 @@
-//! Errors in decoding a shard's step commands and checkpoint tables.
+//! Errors of a shard's ledger, and in decoding its step commands and checkpoint tables.
 
+use fen_ledger::LedgerError;
+use std::io;
 use thiserror::Error;
+
+/// Converts a ledger error into the error of a state machine. A storage failure is reduced to its cause, because the
+/// node reports the consequence: the replica has stopped or cannot start.
+pub(super) fn ledger_io_error(error: LedgerError) -> io::Error {
+    if let LedgerError::Stopped(cause) = error {
+        io::Error::other(cause.to_string())
+    } else {
+        io::Error::other(error)
+    }
+}
 
 /// The reason why the records of a command, such as a cross-shard step, are invalid.
 #[derive(PartialEq, Eq, Debug, Error)]
@@ -59,4 +71,15 @@ pub enum CheckpointTableError {
         /// The cause.
         source: serde_json::Error,
     },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn storage_failure_is_reduced_to_its_cause() {
+        let error = ledger_io_error(LedgerError::Stopped("segment 0 is missing".into()));
+        assert_eq!(error.to_string(), "segment 0 is missing");
+    }
 }

@@ -7,6 +7,7 @@
 //! is reported as durable only after that, so that the next checkpoint lists them.
 
 use crate::shard::customer_records::{self, CustomerRecords};
+use crate::shard::error::ledger_io_error;
 use crate::shard::id_records;
 use crate::shard::page_changes::PageChanges;
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
@@ -181,7 +182,7 @@ impl CheckpointWriter {
                 next
             } else {
                 let taken = shard.catch_storage_failure(|shard| shard.take_frozen(PAGES_PER_STEP));
-                taken.map_err(io::Error::other)?.map_or(CheckpointWork::End, CheckpointWork::Pages)
+                taken.map_err(ledger_io_error)?.map_or(CheckpointWork::End, CheckpointWork::Pages)
             };
             let is_last = matches!(next, CheckpointWork::End);
             match pages.try_send(next) {
@@ -210,7 +211,7 @@ impl CheckpointWriter {
                 }
             },
         };
-        if shard.run_retirement_step().map_err(io::Error::other)? {
+        if shard.run_retirement_step().map_err(ledger_io_error)? {
             in_progress.finished_generation = Some(generation);
             return Ok(CheckpointWriteProgress::MorePagesToSend);
         }
