@@ -220,7 +220,7 @@ impl<T> JobSender<T> {
 
 /// Runs a blocking call, and moves the other tasks of this runtime thread to another one meanwhile. Otherwise a few
 /// groups that wait for a hung disk would stop every task of the node.
-fn block_outside_runtime<R>(call: impl FnOnce() -> R) -> R {
+pub(crate) fn block_outside_runtime<R>(call: impl FnOnce() -> R) -> R {
     if Handle::try_current().is_ok_and(|runtime| runtime.runtime_flavor() == RuntimeFlavor::MultiThread) {
         tokio::task::block_in_place(call)
     } else {

@@ -13,7 +13,7 @@
 //! parts is removed while one of its snapshots is being received or read.
 
 use crate::codec::malformed_message_error;
-use crate::executor::Executor;
+use crate::executor::{Executor, block_outside_runtime};
 use crate::state_machine::StateSnapshotContent;
 use crate::types::{GroupId, SnapshotPart};
 use bytes::Bytes;
@@ -60,12 +60,19 @@ struct SnapshotPartsCleanupGuard {
 
 impl Drop for SnapshotPartsCleanupGuard {
     fn drop(&mut self) {
-        let guards = self.store.cleanup_guards_by_group.lock().unwrap_or_else(PoisonError::into_inner);
-        let has_successor = guards.get(&self.group).is_some_and(|guard| guard.strong_count() > 0);
-        if self.is_obsolete.load(Ordering::Relaxed) && !has_successor {
-            // Files that cannot be removed now are removed before the next snapshot.
-            let _result = self.store.remove(self.group, |_part| true);
+        if !self.is_obsolete.load(Ordering::Relaxed) {
+            return;
         }
+        // The last reference may be dropped on an async worker. Taking the lock can block too, because the removal of
+        // another group's parts holds it.
+        block_outside_runtime(|| {
+            let guards = self.store.cleanup_guards_by_group.lock().unwrap_or_else(PoisonError::into_inner);
+            let has_successor = guards.get(&self.group).is_some_and(|guard| guard.strong_count() > 0);
+            if !has_successor {
+                // Files that cannot be removed now are removed before the next snapshot.
+                let _result = self.store.remove(self.group, |_part| true);
+            }
+        });
     }
 }
 
@@ -520,6 +527,24 @@ mod tests {
             assert!(is_locked);
             assert_eq!(second.join().unwrap().missing_parts(), [true]);
         });
+    }
+
+    #[test]
+    fn removal_by_the_last_reader_does_not_block_other_tasks() {
+        let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).build().unwrap();
+        let disk = Arc::new(PausingDisk(MemoryDisk::new(), Barrier::new(2)));
+        let inbox = SnapshotInbox::new(disk.clone(), Path::new("inbox"), Executor::Threads).unwrap();
+        let parts = vec![SnapshotPart { hash: [1; 16], size_bytes: 4 }];
+        let mut incoming = runtime.block_on(inbox.begin_receiving(GroupId(1), parts, None)).unwrap();
+        incoming.write_chunk(0, Bytes::from_static(b"abcd")).unwrap();
+        runtime.block_on(inbox.clear(GroupId(1))).unwrap();
+        drop(runtime.spawn(async move { drop(incoming) }));
+        disk.1.wait();
+        let (done, finished) = std::sync::mpsc::channel();
+        drop(runtime.spawn(async move { done.send(()).unwrap() }));
+        let other_task = finished.recv_timeout(std::time::Duration::from_secs(30));
+        disk.1.wait();
+        other_task.unwrap();
     }
 
     #[test]

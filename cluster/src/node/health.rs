@@ -27,7 +27,8 @@ use fen_api::wire;
 use fen_net::{Credentials, NodeId};
 use fen_raft::GroupId;
 use fen_raft::task;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -36,6 +37,8 @@ use tokio::time::Instant;
 const HEALTH_CACHE_TTL: Duration = Duration::from_secs(1);
 /// A group that has not committed within this time is reported as unable to commit.
 const PROBE_TIMEOUT: Duration = Duration::from_millis(1_500);
+/// How long to wait for the file system to report its free space.
+const DISK_USAGE_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The cached probe result, and the location of this node's data and certificate.
 #[derive(Default)]
@@ -44,6 +47,10 @@ pub(crate) struct HealthProbeState {
     /// The latest backup reported to this node.
     latest_backup: Mutex<Option<wire::BackupCompletedRequest>>,
     host_resources: Option<HostResources>,
+    /// The free and total bytes that the file system last reported.
+    last_disk_usage: Mutex<Option<(u64, u64)>>,
+    /// Held while the file system is queried, so that a hung one occupies only one thread.
+    disk_usage_query_lock: Arc<Mutex<()>>,
 }
 
 /// File in the data directory that records when the last backup was taken, in milliseconds since 1970, and
@@ -74,7 +81,34 @@ impl HealthProbeState {
                 is_checked: is_checked == "right",
             })
         });
-        Self { cached_group_health: Mutex::default(), latest_backup: Mutex::new(backup), host_resources }
+        let disk_usage = host_resources.as_ref().and_then(|host| read_disk_usage(&host.data_dir));
+        Self {
+            latest_backup: Mutex::new(backup),
+            host_resources,
+            last_disk_usage: Mutex::new(disk_usage),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the free and total bytes of the disk that holds the node's data, or the last known values if its file
+    /// system does not respond.
+    pub(crate) async fn free_and_total_disk_bytes(&self) -> Option<(u64, u64)> {
+        let data_dir = self.host_resources.as_ref()?.data_dir.clone();
+        let query = async {
+            let guard = self.disk_usage_query_lock.clone().lock_owned().await;
+            let read = move || {
+                let usage = read_disk_usage(&data_dir);
+                drop(guard);
+                usage
+            };
+            task::spawn_blocking(read).await
+        };
+        let result = tokio::time::timeout(DISK_USAGE_TIMEOUT, query).await;
+        let mut last = self.last_disk_usage.lock().await;
+        if let Ok(Ok(usage)) = result {
+            *last = usage;
+        }
+        *last
     }
 
     /// Records a backup for metrics and status.
@@ -120,7 +154,8 @@ impl NodeContext {
                 }
             }
         };
-        let (disk_free_bytes, disk_bytes) = self.free_and_total_disk_bytes().unwrap_or_default();
+        let (disk_free_bytes, disk_bytes) =
+            self.health_probe.free_and_total_disk_bytes().await.unwrap_or_default();
         let host = self.health_probe.host_resources.as_ref();
         let now = jiff::Timestamp::now().as_second();
         let backup = *self.health_probe.latest_backup.lock().await;
@@ -292,12 +327,12 @@ impl NodeContext {
         let Ok(Ok(clock)) = tokio::time::timeout_at(deadline, clock).await else { return 0 };
         lead_over_node_time_ms(clock, self.shard_router.clocks())
     }
+}
 
-    /// Returns the free and total bytes of the disk that holds the node's data.
-    pub(crate) fn free_and_total_disk_bytes(&self) -> Option<(u64, u64)> {
-        let stats = rustix::fs::statvfs(&self.health_probe.host_resources.as_ref()?.data_dir).ok()?;
-        Some((stats.f_bavail.saturating_mul(stats.f_frsize), stats.f_blocks.saturating_mul(stats.f_frsize)))
-    }
+/// Returns the free and total bytes of a directory's file system. This blocks while a network file system hangs.
+fn read_disk_usage(directory: &Path) -> Option<(u64, u64)> {
+    let stats = rustix::fs::statvfs(directory).ok()?;
+    Some((stats.f_bavail.saturating_mul(stats.f_frsize), stats.f_blocks.saturating_mul(stats.f_frsize)))
 }
 
 /// Returns how far a timestamp is ahead of the node's time. The system clock is not used directly, because it may be
@@ -336,7 +371,6 @@ mod tests {
     use super::*;
     use crate::clock::ProposalClock;
     use crate::node::clocks::ClockSample;
-    use std::sync::Arc;
 
     const SECOND_NS: u64 = 1_000_000_000;
     const SYSTEM_TIME_NS: u64 = 5_000 * SECOND_NS;
@@ -377,5 +411,16 @@ mod tests {
         assert_eq!(reported_clock_offset_ms(&clocks), -30_000, "the system clock is still reported");
         assert_eq!(lead_over_node_time_ms(SYSTEM_TIME_NS + 30 * SECOND_NS, &clocks), 0);
         assert_eq!(lead_over_node_time_ms(SYSTEM_TIME_NS + 32 * SECOND_NS, &clocks), 2_000);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn last_disk_usage_is_reported_while_a_query_hangs() {
+        let host = HostResources { data_dir: std::env::temp_dir(), credentials: None };
+        let probe = HealthProbeState::from_host_resources(Some(host));
+        *probe.last_disk_usage.lock().await = Some((1, 2));
+        let hung_query = probe.disk_usage_query_lock.lock().await;
+        assert_eq!(probe.free_and_total_disk_bytes().await, Some((1, 2)));
+        drop(hung_query);
+        assert!(probe.free_and_total_disk_bytes().await.is_some_and(|(_, total)| total > 2));
     }
 }

@@ -116,11 +116,8 @@ pub(crate) async fn run_activity_sampler(context: Arc<NodeContext>) {
         let interval = since.elapsed();
         since = Instant::now();
         if !is_first {
-            push(
-                &context.shard_router.recent_activity().metric_samples,
-                ACTIVITY_SAMPLES_MAX,
-                build_activity_sample(&context, &before, &current, interval),
-            );
+            let sample = build_activity_sample(&context, &before, &current, interval).await;
+            push(&context.shard_router.recent_activity().metric_samples, ACTIVITY_SAMPLES_MAX, sample);
         }
         (before, is_first) = (current, false);
         tokio::time::sleep(SAMPLE_INTERVAL).await;
@@ -148,12 +145,13 @@ async fn read_counters(context: &NodeContext) -> WorkCounters {
     current
 }
 
-fn build_activity_sample(
+async fn build_activity_sample(
     context: &NodeContext,
     before: &WorkCounters,
     current: &WorkCounters,
     interval: Duration,
 ) -> MetricsSample {
+    let disk_usage = context.health_probe.free_and_total_disk_bytes().await;
     // Skip shards that this node did not lead before, because another node booked their records.
     let booked = current.ledger_records_by_shard.iter().filter_map(|(group, records)| {
         before.ledger_records_by_shard.get(group).map(|before| records.saturating_sub(*before))
@@ -168,7 +166,7 @@ fn build_activity_sample(
         entries: current.applied_log_entries.saturating_sub(before.applied_log_entries),
         lag_entries: lags.map(|lag| lag.entries).max().unwrap_or(0),
         memory_bytes: super::memory::resident_memory_bytes(),
-        disk_free_bytes: context.free_and_total_disk_bytes().map_or(0, |(free, _)| free),
+        disk_free_bytes: disk_usage.map_or(0, |(free, _)| free),
         processor_ms: current.cpu_ms.saturating_sub(before.cpu_ms),
     }
 }

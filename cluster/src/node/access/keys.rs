@@ -139,7 +139,10 @@ async fn refresh_loop(
                 );
                 request.await.unwrap_or(Err(IssuerKeysError::Timeout))
             }
-            None => std::fs::read_to_string(&config.jwks_path_or_url).map_err(IssuerKeysError::Io),
+            None => {
+                let path = config.jwks_path_or_url.clone();
+                run_blocking(move || std::fs::read_to_string(path)).await.map_err(IssuerKeysError::Io)
+            }
         };
         let Some(issuer) = issuer.upgrade() else { return };
         let loaded = read.and_then(|keys| issuer.set_keys(&keys).map_err(IssuerKeysError::InvalidKeys));
@@ -161,6 +164,13 @@ async fn refresh_loop(
     }
 }
 
+/// Runs a file operation on a blocking thread, so that a hung disk blocks no other task.
+async fn run_blocking<T: Send + 'static>(
+    operation: impl FnOnce() -> io::Result<T> + Send + 'static,
+) -> io::Result<T> {
+    task::spawn_blocking(operation).await.map_err(io::Error::other)?
+}
+
 async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<String, IssuerKeysError> {
     let host = address.host().ok_or(IssuerKeysError::MissingHost)?;
     let is_tls = address.scheme() == Some(&Scheme::HTTPS);
@@ -171,7 +181,9 @@ async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<Stri
         return send_http_get(address, stream).await;
     }
     let ca_file = ca_file.ok_or(IssuerKeysError::MissingCa)?;
-    let pem = std::fs::read(ca_file)
+    let path = ca_file.to_owned();
+    let pem = run_blocking(move || std::fs::read(path))
+        .await
         .map_err(|source| IssuerKeysError::ReadFile { path: ca_file.to_owned(), source })?;
     let mut roots = RootCertStore::empty();
     for root in CertificateDer::pem_slice_iter(&pem) {

@@ -133,8 +133,10 @@ impl LocalCustomerFile {
         Self { store: RwLock::new(CustomerStore::new(&dir, node)), dir, node }
     }
 
-    pub(super) fn exists(&self) -> bool {
-        self.dir.exists()
+    /// Returns whether the file exists. It is assumed to if the node stops before the check has run.
+    pub(super) async fn exists(&self) -> bool {
+        let dir = self.dir.clone();
+        run_blocking(move || Ok(dir.exists())).await.unwrap_or(true)
     }
 
     /// Reads the file again, because `fen customer restore` may have written it, and returns its digests.

@@ -134,7 +134,7 @@ impl NodeContext {
             return Err(ServeError::Busy);
         }
         self.merge_local_files().await;
-        let directory = if self.customer_record_state.local_customer_file.exists() {
+        let directory = if self.customer_record_state.local_customer_file.exists().await {
             // A stale slot map would omit the customers of a new shard.
             self.shard_router.read_latest_directory(Instant::now() + IMPORT_TIMEOUT).await?
         } else {
@@ -238,7 +238,7 @@ pub(super) async fn run_local_file_import(context: &NodeContext) {
         let directory = context.shard_router.directory();
         if !replicates_customer_records(&directory)
             || context.check_site_is_writable().is_err()
-            || !context.customer_record_state.local_customer_file.exists()
+            || !context.customer_record_state.local_customer_file.exists().await
         {
             continue;
         }

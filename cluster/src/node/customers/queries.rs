@@ -144,7 +144,7 @@ impl NodeContext {
         let mut view = self.read_records_as_leader(group).await?;
         // A standby cannot migrate a shard, and need not if it has no local file.
         let can_skip = self.check_site_is_writable().is_err()
-            && !self.customer_record_state.local_customer_file.exists();
+            && !self.customer_record_state.local_customer_file.exists().await;
         if !view.records.is_migrated() && !can_skip {
             self.ensure_migrated(group).await?;
             view = self.read_records_as_leader(group).await?;

@@ -182,6 +182,12 @@ impl LogArchiver {
                 }
                 continue;
             }
+            if self.is_low_on_space().await {
+                // Payments take priority over the archive: let the next purge remove whatever the groups themselves
+                // do not need.
+                directory.iter().for_each(mark_applied_entries_archived);
+                proposers.iter().map(Proposer::group).for_each(mark_applied_entries_archived);
+            }
             let mut take_state = |group: GroupId| states.remove(&group.0).unwrap_or_default();
             let directory =
                 join_all(directory.iter().map(|group| self.archive_group(take_state(group.id()), group)));
@@ -199,11 +205,6 @@ impl LogArchiver {
         mut state: GroupArchiveState,
         group: &ReplicationGroup<M>,
     ) -> (u32, GroupArchiveState) {
-        if self.is_low_on_space() {
-            // Payments take priority over the archive: let the next purge remove whatever the group itself
-            // does not need.
-            mark_applied_entries_archived(group);
-        }
         let mut result = self.run_round(&mut state, group).await;
         if result.is_ok() && group.id() == GroupId::DIRECTORY {
             result = self.probe_storage(&mut state).await;
@@ -255,9 +256,13 @@ impl LogArchiver {
     }
 
     /// Returns whether the node's disk is too full to retain any log for the archive.
-    fn is_low_on_space(&self) -> bool {
-        let stats = rustix::fs::statvfs(&self.data_dir);
-        stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(MIN_FREE_DISK_DIVISOR) < disk.f_blocks)
+    async fn is_low_on_space(&self) -> bool {
+        let data_dir = self.data_dir.clone();
+        let check = move || {
+            let stats = rustix::fs::statvfs(&data_dir);
+            stats.is_ok_and(|disk| disk.f_bavail.saturating_mul(MIN_FREE_DISK_DIVISOR) < disk.f_blocks)
+        };
+        self.executor.run_blocking(check).await.unwrap_or(false)
     }
 
     fn archive_windows_to_duration(&self, count: u64) -> Duration {

@@ -160,13 +160,17 @@ impl StandbyReplicator {
     }
 
     /// The followed cluster's archive and id.
-    fn open_source_archive(&mut self, standby: &Standby) -> Result<(Arc<dyn Disk>, u128), StandbyError> {
+    async fn open_source_archive(
+        &mut self,
+        standby: &Standby,
+    ) -> Result<(Arc<dyn Disk>, u128), StandbyError> {
         let cluster =
             u128::from_str_radix(&standby.primary_cluster_id, 16).map_err(StandbyError::InvalidClusterId)?;
         if let Some(disk) = &self.primary_site_archive {
             return Ok((disk.clone(), cluster));
         }
-        let opened = fen_objects::open_archive(&standby.primary_archive_path);
+        let path = standby.primary_archive_path.clone();
+        let opened = self.executor.run_blocking(move || fen_objects::open_archive(&path)).await.flatten();
         let opened = opened.map_err(|source| StandbyError::OpenArchive {
             archive: standby.primary_archive_path.clone(),
             source,
@@ -177,7 +181,7 @@ impl StandbyReplicator {
 
     /// Runs one round.
     async fn run_round(&mut self, standby: &Standby, directory: &Arc<Directory>) -> Result<(), StandbyError> {
-        let (disk, cluster) = self.open_source_archive(standby)?;
+        let (disk, cluster) = self.open_source_archive(standby).await?;
         if let Some(split) = directory.active_split().filter(|split| !split.is_fully_replicated) {
             return self.finish_copy(split.new_shard.group).await;
         }
@@ -237,7 +241,7 @@ impl StandbyReplicator {
 
     /// Reports progress to the primary through its archive.
     async fn report_progress(&mut self, standby: &Standby, error: &str) {
-        let Ok((disk, cluster)) = self.open_source_archive(standby) else { return };
+        let Ok((disk, cluster)) = self.open_source_archive(standby).await else { return };
         if self.progress_reported_at.elapsed() < REPORT_INTERVAL {
             return;
         }

@@ -68,7 +68,7 @@ impl StandbyReplicator {
             _ if standby.promotion_started_at.is_none() => {}
             // After new entries `standby` is out of date; the next round decides again.
             PromotionDecision::TakeOver if !entered && self.awaited_split.is_none() => {
-                let (disk, _) = self.open_source_archive(standby)?;
+                let (disk, _) = self.open_source_archive(standby).await?;
                 self.fence_other_site(&disk, cluster, standby, directory.site_failover_count + 1).await?;
                 return self.take_over(standby, directory, stopped_at).await;
             }
