@@ -99,6 +99,16 @@ impl ServeError {
         Self::unavailable(self.cause().cloned().unwrap_or(ErrorCause::NotReady), format!("{step}: {self}"))
     }
 
+    /// Reports the failure of a step that a leader runs on other shards. An unavailable shard stays in the error, so that the
+    /// client does not receive the leader's shard instead. The message repeats it for peers of earlier releases.
+    pub(crate) fn in_remote_step(self, step: &str) -> Self {
+        if let Self::ShardUnavailable { shard, reason } = self {
+            let message = format!("{step} without shard {shard}: {reason}");
+            return Self::ShardUnavailable { shard, reason: reason.with_message(message) };
+        }
+        if self.is_outcome_unknown() { self.to_unavailable(step) } else { self }
+    }
+
     /// Returns whether there was no response, so that the request may or may not have been executed.
     pub(crate) const fn is_outcome_unknown(&self) -> bool {
         matches!(self, Self::NotLeader(_) | Self::Unavailable(_) | Self::ShardUnavailable { .. })
@@ -240,6 +250,17 @@ mod tests {
             assert_eq!(headers["fen-error-code"], "permission_denied");
             assert!(!headers.contains_key("fen-proposal"));
         }
+    }
+
+    #[test]
+    fn failed_remote_step_names_the_other_shard() {
+        let error = ServeError::timed_out().attribute_to_shard(GroupId(2)).in_remote_step("cannot claim");
+        assert_eq!(error.attribute_to_shard(GroupId(1)).code().shard(), Some(2));
+        assert!(matches!(
+            ServeError::NotLeader(None).in_remote_step("cannot claim"),
+            ServeError::Unavailable(_)
+        ));
+        assert_eq!(ServeError::Busy.in_remote_step("cannot claim"), ServeError::Busy);
     }
 
     #[test]

@@ -67,8 +67,8 @@ pub enum PeerRequest {
     /// A membership request, for the group's leader.
     Membership(MembershipRequest),
     /// Submits a batch that contains cross-shard transfers; see `crate::shard::cross_shard_transfer::steps`. The
-    /// response is sent once all of them are decided. The batch may have a slot check; see `shard/slot_check.rs`.
-    SubmitCrossShardBatch(Bytes, Priority),
+    /// response is sent once all of them are decided.
+    SubmitCrossShardBatch(CrossShardBatch, Priority),
     /// One step of a snapshot of all shards; see `shard/snapshot.rs`. The response is empty, except that the
     /// directory group returns a [`wire::BackupChunk`].
     BackupSnapshotStep(wire::BackupSnapshotRequest),
@@ -94,19 +94,42 @@ pub enum Priority {
     Normal,
     /// CPU time matters most. Sent between nodes from behaviour version 6.
     Bulk,
-    /// Like `Normal`, but the source's leader may stop waiting for a lost payees' shard and name it in its response. Sent
-    /// between nodes from behaviour version 6.
-    FailFast,
 }
 
-impl Priority {
-    /// Returns the tag of a batch of cross-shard transfers with this priority.
-    const fn request_tag(self) -> u8 {
-        match self {
-            Self::Normal => 10,
-            Self::Bulk => BULK_CROSS_SHARD_TAG,
-            Self::FailFast => FAIL_FAST_CROSS_SHARD_TAG,
+/// A batch with cross-shard transfers, for its payers' leader.
+#[derive(Clone, Default, PartialEq, Eq, Debug)]
+pub struct CrossShardBatch {
+    /// The packed events. They may have a slot check; see `shard/slot_check.rs`.
+    pub events: Bytes,
+    /// Whether the leader may stop waiting for a lost payees' shard once the batch is applied. It then returns
+    /// [`ServeError::ShardUnavailable`] for that shard. Sent between nodes from behaviour version 6.
+    pub fails_fast: bool,
+}
+
+impl CrossShardBatch {
+    const BULK_FLAG: u8 = 1;
+    const FAILS_FAST_FLAG: u8 = 2;
+
+    /// Encodes the request. Without flags, it has the form that all releases decode.
+    fn encode_request(&self, priority: Priority, bytes: &mut BytesMut) {
+        let priority_flag = match priority {
+            Priority::Normal => 0,
+            Priority::Bulk => Self::BULK_FLAG,
+        };
+        let flags = priority_flag | if self.fails_fast { Self::FAILS_FAST_FLAG } else { 0 };
+        bytes.reserve(2 + self.events.len());
+        if flags == 0 {
+            bytes.put_u8(CROSS_SHARD_TAG);
+        } else {
+            bytes.put_slice(&[FLAGGED_CROSS_SHARD_TAG, flags]);
         }
+        bytes.put_slice(&self.events);
+    }
+
+    fn decode_request(flags: u8, events: Bytes) -> PeerRequest {
+        let priority = if flags & Self::BULK_FLAG == 0 { Priority::Normal } else { Priority::Bulk };
+        let fails_fast = flags & Self::FAILS_FAST_FLAG != 0;
+        PeerRequest::SubmitCrossShardBatch(Self { events, fails_fast }, priority)
     }
 }
 
@@ -156,10 +179,10 @@ pub enum MembershipRequest {
 
 /// The tag of a request for the balancer's plan.
 const REBALANCE_PLAN_TAG: u8 = 170;
-/// The tag of cross-shard transfers with bulk priority.
-const BULK_CROSS_SHARD_TAG: u8 = 171;
-/// The tag of cross-shard transfers that may fail fast on the source's leader.
-const FAIL_FAST_CROSS_SHARD_TAG: u8 = 172;
+/// The tag of a batch with cross-shard transfers. The events follow.
+const CROSS_SHARD_TAG: u8 = 10;
+/// The tag of such a batch if it has bulk priority or fails fast. One byte of flags follows, then the events.
+const FLAGGED_CROSS_SHARD_TAG: u8 = 171;
 /// The tag of a stale read. The query follows.
 const STALE_READ_TAG: u8 = 32;
 /// The tag of a follower read. The query follows.
@@ -238,11 +261,7 @@ impl PeerRequest {
             Self::Membership(MembershipRequest::RemoveLearners(nodes)) => {
                 put_tagged_message(&mut bytes, 9, nodes);
             }
-            Self::SubmitCrossShardBatch(batch, priority) => {
-                bytes.reserve(1 + batch.len());
-                bytes.put_u8(priority.request_tag());
-                bytes.put_slice(batch);
-            }
+            Self::SubmitCrossShardBatch(batch, priority) => batch.encode_request(*priority, &mut bytes),
             Self::PaymentFileCommand(command) => {
                 bytes.put_u8(20);
                 bytes.put_slice(command);
@@ -317,9 +336,11 @@ impl PeerRequest {
                 decode_request_message(bytes).map(MembershipRequest::TransferLeadership).map(Self::Membership)
             }
             9 => decode_request_message(bytes).map(MembershipRequest::RemoveLearners).map(Self::Membership),
-            10 => Ok(Self::SubmitCrossShardBatch(bytes, Priority::Normal)),
-            BULK_CROSS_SHARD_TAG => Ok(Self::SubmitCrossShardBatch(bytes, Priority::Bulk)),
-            FAIL_FAST_CROSS_SHARD_TAG => Ok(Self::SubmitCrossShardBatch(bytes, Priority::FailFast)),
+            CROSS_SHARD_TAG => Ok(CrossShardBatch::decode_request(0, bytes)),
+            FLAGGED_CROSS_SHARD_TAG if !bytes.is_empty() => {
+                let flags = bytes.get_u8();
+                Ok(CrossShardBatch::decode_request(flags, bytes))
+            }
             20 => Ok(Self::PaymentFileCommand(bytes)),
             21 => decode_request_message(bytes).map(Self::ListPaymentFiles),
             22 => decode_request_message(bytes).map(Self::ListStandingInstructions),
@@ -389,7 +410,7 @@ pub fn encode_response(response: &Result<Bytes, ServeError>) -> Bytes {
 }
 
 /// Encodes a response or error with the latest log time known to the responding node. `includes_cause` is whether
-/// every node can decode an error's cause.
+/// every node can decode an error's cause and shard.
 pub(crate) fn encode_response_for_peer(
     log_time: Option<u64>,
     includes_cause: bool,
@@ -425,7 +446,13 @@ pub(crate) fn encode_response_for_peer(
             bytes.put_u8(6);
             bytes.put_slice(encode_denial(&reason.to_text(includes_cause), true).as_bytes());
         }
-        // The receiving router adds the shard itself.
+        // The shard may be another one that the request depends on.
+        Err(ServeError::ShardUnavailable { shard, reason }) if includes_cause => {
+            bytes.put_u8(7);
+            bytes.put_u32_le(*shard);
+            bytes.put_slice(reason.to_text(includes_cause).as_bytes());
+        }
+        // The receiving router names the shard to which it sent the request.
         Err(ServeError::Unavailable(reason) | ServeError::ShardUnavailable { reason, .. }) => {
             bytes.put_u8(4);
             bytes.put_slice(reason.to_text(includes_cause).as_bytes());
@@ -456,6 +483,10 @@ pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
         4 => Err(ServeError::Unavailable(detail(&bytes))),
         5 => Err(ServeError::DiskFull(detail(&bytes))),
         6 => Err(decode_denial(&String::from_utf8_lossy(&bytes))),
+        7 if bytes.len() >= 4 => {
+            let shard = bytes.get_u32_le();
+            Err(ServeError::ShardUnavailable { shard, reason: detail(&bytes) })
+        }
         _unknown => Err(malformed()),
     }
 }
@@ -463,6 +494,12 @@ pub fn decode_response(mut bytes: Bytes) -> Result<Bytes, ServeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_raft::GroupId;
+
+    fn cross_shard_request(priority: Priority, fails_fast: bool) -> PeerRequest {
+        let batch = CrossShardBatch { events: Bytes::from_static(b"abc"), fails_fast };
+        PeerRequest::SubmitCrossShardBatch(batch, priority)
+    }
 
     #[test]
     fn requests_round_trip() {
@@ -471,9 +508,8 @@ mod tests {
             PeerRequest::SubmitCommand(PackedCommand { kind: 7, body: Bytes::from_static(b"abc") }),
             PeerRequest::OnBehalfOf(
                 CallerContext { caller: "person/li".into(), grants_version: 7 },
-                Box::new(PeerRequest::SubmitCrossShardBatch(Bytes::from_static(b"abc"), Priority::Bulk)),
+                Box::new(cross_shard_request(Priority::Bulk, false)),
             ),
-            PeerRequest::SubmitCrossShardBatch(Bytes::from_static(b"abc"), Priority::FailFast),
             PeerRequest::ChangeClusterDirectory(Bytes::from_static(b"{}")),
             PeerRequest::PaymentFileCommand(Bytes::from_static(b"abc")),
             PeerRequest::ListPaymentFiles(wire::PaymentFileQuery {
@@ -571,6 +607,24 @@ mod tests {
                 );
             }
         }
+    }
+
+    #[test]
+    fn cross_shard_flags_are_independent_and_absent_by_default() {
+        for priority in [Priority::Normal, Priority::Bulk] {
+            for fails_fast in [false, true] {
+                let request = cross_shard_request(priority, fails_fast);
+                assert_eq!(PeerRequest::decode(request.encode()).unwrap(), request);
+            }
+        }
+        assert_eq!(cross_shard_request(Priority::Normal, false).encode(), Bytes::from_static(b"\x0aabc"));
+    }
+
+    #[test]
+    fn unavailable_shard_is_sent_only_if_all_nodes_decode_it() {
+        let response = Err(ServeError::timed_out().attribute_to_shard(GroupId(7)));
+        assert_eq!(decode_response(encode_response_for_peer(None, true, &response)), response);
+        assert!(matches!(decode_response(encode_response(&response)), Err(ServeError::Unavailable(_))));
     }
 
     #[test]

@@ -73,10 +73,19 @@ async fn send_to(
     timeout: Duration,
     fails_fast: bool,
 ) -> Result<Value, u32> {
+    send_with_headers(address, command, timeout, &format!("fen-fail-fast: {fails_fast}")).await
+}
+
+async fn send_with_headers(
+    address: SocketAddr,
+    command: &Value,
+    timeout: Duration,
+    headers: &str,
+) -> Result<Value, u32> {
     let body = command.to_string();
     let request = format!(
         "POST /v1/commands HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\nfen-timeout-ms: {}\r\n\
-         fen-fail-fast: {fails_fast}\r\ncontent-length: {}\r\n\r\n{body}",
+         {headers}\r\ncontent-length: {}\r\n\r\n{body}",
         timeout.as_millis(),
         body.len()
     );
@@ -100,12 +109,25 @@ async fn exhaust_waiting_limit(
     address: SocketAddr,
     command: impl Fn(u32) -> Value,
 ) -> JoinSet<Result<Value, u32>> {
-    let send = |command: Value| async move { send_to(address, &command, WAITING_TIMEOUT, true).await };
+    exhaust_waiting_limit_with_headers(address, "fen-fail-fast: true", command).await
+}
+
+async fn exhaust_waiting_limit_with_headers(
+    address: SocketAddr,
+    headers: &'static str,
+    command: impl Fn(u32) -> Value,
+) -> JoinSet<Result<Value, u32>> {
+    let send =
+        |command: Value| async move { send_with_headers(address, &command, WAITING_TIMEOUT, headers).await };
     let mut waiting: JoinSet<_> = (0..=WAITING_REQUESTS_MAX).map(command).map(send).collect();
     let first = tokio::time::timeout(WAITING_TIMEOUT / 2, waiting.join_next()).await;
     assert_eq!(first.expect("no request failed fast").unwrap().unwrap(), Err(LOST_SHARD));
     waiting
 }
+
+/// One operation for each kind of object whose id is unique in the cluster.
+const CREATING_OPERATIONS: [WriteOperation; 3] =
+    [WriteOperation::OpenLine, WriteOperation::ConfirmReceivable, WriteOperation::RecordDecision];
 
 /// The operations that end a loan or a deposit, or need it to have ended. They run last, so that the others take effect.
 const CLOSING_OPERATIONS: [WriteOperation; 6] = [
@@ -133,9 +155,7 @@ impl Customer {
         let id = ids_homed_on_shard(cluster, LOST_SHARD, first_id + 50).next().unwrap();
         let customer = Self { number, loan_id: id, receivable_id: id, credit_decision_id: id };
         cluster.open_accounts(&[1, 2, 3].map(|account| AccountId::new(customer.account(account)))).await;
-        for operation in
-            [WriteOperation::OpenLine, WriteOperation::ConfirmReceivable, WriteOperation::RecordDecision]
-        {
+        for operation in CREATING_OPERATIONS {
             let command = customer.example(operation).to_string();
             assert_eq!(execute_status(&cluster.client, &command).await, "created", "{command}");
         }
@@ -304,6 +324,13 @@ async fn check_isolation(fails_fast: bool) {
     let saturated_nodes = cluster.configs.iter().filter(|_| fails_fast);
     let _waiting =
         join_all(saturated_nodes.map(|config| exhaust_waiting_limit(config.client_address, lookup))).await;
+    if fails_fast {
+        let id = ids_homed_on_shard(&cluster, LOST_SHARD, 2_000).next().unwrap();
+        let owner = Customer { loan_id: id, receivable_id: id, credit_decision_id: id, ..unaffected };
+        for operation in CREATING_OPERATIONS {
+            exhaust_waiting_limit(cluster.configs[1].client_address, |_| owner.example(operation)).await;
+        }
+    }
     assert_eq!(unaffected.run_local_requests(&cluster, fails_fast).await, expected);
     let products = send(0, &json!({"op": "lookup_deposit_products"}), EXPECTED_SUCCESS_TIMEOUT).await;
     assert_eq!(products.unwrap()["product_id"], "2");
@@ -467,6 +494,17 @@ async fn payment_that_fails_fast_on_its_payees_shard_reserves_nothing() {
     let _waiting_batches = exhaust_waiting_limit(address, mixed_batch).await;
     let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
     assert_eq!(account["debits_posted"], batches.len().to_string());
+
+    // So do large batches and those with bulk priority, after their other payments have taken effect.
+    for (numbers, headers) in
+        [(100..229, "fen-fail-fast: true"), (300..301, "fen-fail-fast: true\r\nfen-priority: bulk")]
+    {
+        let events = numbers.flat_map(|number| mixed_batch(number)["events"].as_array().unwrap().clone());
+        let batch = json!({"op": "create_transfers", "events": events.collect::<Vec<_>>()});
+        exhaust_waiting_limit_with_headers(address, headers, |_| batch.clone()).await;
+    }
+    let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
+    assert_eq!(account["debits_posted"], (batches.len() + 130).to_string());
 
     // A post that fails fast has taken effect on the payer's shard.
     let post = json!({"op": "create_transfers", "events": [{"id": "3001", "pending_id": "3000",

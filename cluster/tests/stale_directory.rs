@@ -17,7 +17,7 @@ use fen_book::{
 };
 use fen_cluster::ServeError;
 use fen_cluster::entry_batch::PackedCommand;
-use fen_cluster::peer_request::{PeerRequest, Priority};
+use fen_cluster::peer_request::{CrossShardBatch, PeerRequest, Priority};
 use fen_cluster::shard::books::split_command::{SplitCommand, kind};
 use fen_cluster::shard::slot_check::wrap_batch;
 use fen_net::CertificateAuthority;
@@ -127,7 +127,8 @@ async fn cross_shard_batch_needs_the_current_slot_count(cluster: &TestCluster, p
     let posting = Transfer { pending_id: reservation.id, flags, ..pay(32, BANK, payee, 10) };
     let records = Bytes::copy_from_slice([reservation, posting].as_bytes());
     for (slot_count, expected, balance) in [(SLOTS, Err(ServeError::Busy), 0), (SLOTS / 2, Ok(()), 10)] {
-        let batch = wrap_batch(records.clone(), Some(u32::from(slot_count)));
+        let events = wrap_batch(records.clone(), Some(u32::from(slot_count)));
+        let batch = CrossShardBatch { events, fails_fast: false };
         let request = PeerRequest::SubmitCrossShardBatch(batch, Priority::Normal);
         assert_eq!(request_from_parent(cluster, request).await, expected);
         assert_eq!(cluster.balance(payee).await, balance);

@@ -327,8 +327,8 @@ pub(crate) fn reauthorise_peer_caller(
         }
     } else if let PeerRequest::SubmitCommand(command) = request {
         authorise(CommandContent::PackedRecords(command.kind, &command.body))
-    } else if let PeerRequest::SubmitCrossShardBatch(transfers, _) = request {
-        authorise(CommandContent::PackedRecords(kind::CREATE_TRANSFERS, transfers))
+    } else if let PeerRequest::SubmitCrossShardBatch(batch, _) = request {
+        authorise(CommandContent::PackedRecords(kind::CREATE_TRANSFERS, &batch.events))
     } else {
         Ok(())
     };

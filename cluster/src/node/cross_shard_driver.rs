@@ -260,7 +260,7 @@ impl CrossShardDriverTermState {
 
     fn streams(&mut self, priority: Priority) -> &mut CrossShardStreams {
         match priority {
-            Priority::Normal | Priority::FailFast => &mut self.normal_priority_streams,
+            Priority::Normal => &mut self.normal_priority_streams,
             Priority::Bulk => &mut self.bulk_priority_streams,
         }
     }

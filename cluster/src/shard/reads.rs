@@ -83,7 +83,7 @@ impl Proposer {
         match request {
             PeerRequest::SubmitCommand(command) => self.submit(command).await,
             PeerRequest::SubmitCrossShardBatch(batch, priority) => {
-                submit::submit_cross_shard(self, batch, priority, None).await
+                submit::submit_cross_shard(self, batch.events, priority, None).await
             }
             PeerRequest::ApplyPrimarySiteEntries(entries) => self.propose_primary_site_entries(entries).await,
             PeerRequest::ReadIndex => {

@@ -15,10 +15,9 @@ use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::node::router::gather::require_all_shard_results;
-use crate::peer_request::{self, PeerRequest, Priority, ShardQuery};
+use crate::peer_request::{self, CrossShardBatch, PeerRequest, Priority, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::cross_shard_transfer::steps;
-use crate::shard::cross_shard_transfer::submit::decode_lost_shard;
 use crate::shard::slot_check::wrap_batch;
 use bytes::Bytes;
 use fen_api::{records, wire};
@@ -33,11 +32,8 @@ use tokio::time::Instant;
 const PROBE_LEAD_TIME_MAX: Duration = Duration::from_secs(1);
 /// How long a batch waits before it looks for an outage of its payees' shard. Bulk transfers normally take less.
 const OUTAGE_SEARCH_DELAY: Duration = Duration::from_secs(2);
-/// The first behaviour version in which all nodes decode [`Priority::FailFast`].
+/// The first behaviour version in which all nodes decode [`CrossShardBatch::fails_fast`].
 const LEADER_FAIL_FAST_BEHAVIOUR_MIN: u16 = 6;
-/// The most events in a batch that fails fast on the payers' leader. Each retry is logged again, and an early error causes more
-/// retries, so a larger batch waits instead.
-const LEADER_FAIL_FAST_EVENTS_MAX: usize = 256;
 
 /// Submits a batch to its payers' shard, and waits until all its transfers are decided. A batch that fails fast during a
 /// known outage is not submitted, so it reserves no funds.
@@ -48,27 +44,16 @@ pub(super) async fn submit_to_source(
     priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let fails_fast = Caller::current_fails_fast();
-    let fails_fast_on_leader = fails_fast
-        && priority == Priority::Normal
-        && can_fail_fast_on_leader(&batch)
-        && router.directory().behaviour_version >= LEADER_FAIL_FAST_BEHAVIOUR_MIN;
-    let priority = if fails_fast_on_leader { Priority::FailFast } else { priority };
-    let response = tokio::select! {
+    tokio::select! {
         biased;
-        rejection = wait_for_rejection(router, &batch), if fails_fast => Err(rejection),
+        rejection = wait_for_rejection(router, &batch), if Caller::current_fails_fast() => Err(rejection),
         result = submit_and_name_unavailable_shard(router, source, batch.clone(), priority, deadline) => result,
-    }?;
-    if let Some(shard) = decode_lost_shard(&response) {
-        let reason = "it has no leader, and too many requests are waiting for it";
-        return Err(ServeError::no_quorum(reason).attribute_to_shard(shard));
     }
-    Ok(response)
 }
 
-/// Returns whether a batch is small, and does not already count towards the gateway's limit on waiting requests.
+/// Returns whether a batch does not already count towards the gateway's limit on waiting requests.
 fn can_fail_fast_on_leader(batch: &[u8]) -> bool {
-    batch.len() <= LEADER_FAIL_FAST_EVENTS_MAX * size_of::<Transfer>() && only_target(batch).is_none()
+    only_target(batch).is_none()
 }
 
 /// Returns once a batch must stop waiting for its payees' shard.
@@ -97,8 +82,11 @@ async fn submit_and_name_unavailable_shard(
     priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    let checked_batch = wrap_batch(batch.clone(), Caller::current_assumed_slot_count(source));
-    let request = PeerRequest::SubmitCrossShardBatch(checked_batch, priority);
+    let events = wrap_batch(batch.clone(), Caller::current_assumed_slot_count(source));
+    let fails_fast = Caller::current_fails_fast()
+        && can_fail_fast_on_leader(&batch)
+        && router.directory().behaviour_version >= LEADER_FAIL_FAST_BEHAVIOUR_MIN;
+    let request = PeerRequest::SubmitCrossShardBatch(CrossShardBatch { events, fails_fast }, priority);
     let mut response = router.request_from_leader(source, &request, deadline);
     let lead_time = (deadline.saturating_duration_since(Instant::now()) / 2).min(PROBE_LEAD_TIME_MAX);
     let probes = async {
@@ -194,7 +182,7 @@ mod tests {
     use zerocopy::IntoBytes;
 
     #[test]
-    fn only_small_batches_that_the_gateway_cannot_reject_fail_fast_on_the_leader() {
+    fn only_batches_that_the_gateway_cannot_reject_fail_fast_on_the_leader() {
         let is_eligible = |events: &[Transfer]| can_fail_fast_on_leader(events.as_bytes());
         let local = Transfer::default();
         let post = Transfer { flags: TransferFlags::POST_PENDING_TRANSFER, ..local };
@@ -203,6 +191,6 @@ mod tests {
         assert!(is_eligible(&[to_second, to_third]));
         assert!(is_eligible(&[post]));
         assert!(!is_eligible(&[to_second, to_second]));
-        assert!(!is_eligible(&vec![post; LEADER_FAIL_FAST_EVENTS_MAX + 1]));
+        assert!(is_eligible(&vec![post; EVENTS_MAX]));
     }
 }

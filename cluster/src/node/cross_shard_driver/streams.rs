@@ -130,7 +130,7 @@ struct CrossShardRequestRound {
 impl CrossShardStreams {
     pub(super) fn new(priority: Priority, config: CrossShardConfig) -> Self {
         let pacing_ms = match priority {
-            Priority::Normal | Priority::FailFast => config.pacing_ms,
+            Priority::Normal => config.pacing_ms,
             Priority::Bulk => config.bulk_pacing_ms,
         };
         let (waiting_transfers, in_flight_requests, late_streams) = Default::default();
@@ -207,7 +207,7 @@ impl CrossShardStreams {
                 requests
             }
             (false, Priority::Bulk) => self.start_round(SMALL_BULK_REQUEST_TRANSFERS, now),
-            (false, Priority::Normal | Priority::FailFast) => self.send_late_requests(now),
+            (false, Priority::Normal) => self.send_late_requests(now),
         }
     }
 
@@ -285,7 +285,7 @@ impl CrossShardStreams {
     /// requests that are waiting. Returns `None` if no pacing is needed.
     fn time_to_interval_end(&self, now: Instant, wall_clock_ns: u64) -> Option<Duration> {
         let (small_size, interval_ms_min) = match self.priority {
-            Priority::Normal | Priority::FailFast => (SMALL_REQUEST_TRANSFERS, 0),
+            Priority::Normal => (SMALL_REQUEST_TRANSFERS, 0),
             Priority::Bulk => (SMALL_BULK_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
         };
         let small = self.waiting_transfers.iter().filter(|(_, queue)| queue.len() < small_size);

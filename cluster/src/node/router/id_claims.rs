@@ -138,7 +138,8 @@ impl ShardRouter {
         let announcement = proposer.announced_ids().announce(&plan.new_ids, initial.term, unrecorded);
         let mut claims = Vec::new();
         if plan.queries_all_shards || !plan.ids_needing_forwarding.is_empty() {
-            claims = self.reserve_ids(group.id(), &plan).await.map_err(into_claim_error)?;
+            let reserved = self.reserve_ids(group.id(), &plan).await;
+            claims = reserved.map_err(|error| error.in_remote_step("cannot claim a new id"))?;
             // A split may have moved the home slot of an id that needed no record.
             if group.read_local(|machine| machine.books().routing_slot_count()).await?
                 != plan.routing_slot_count
@@ -257,12 +258,6 @@ impl ShardRouter {
             unused.iter().map(|claim| claim.with_code(ForwardingRecordChange::Release)).collect();
         self.change_forwarding_records(releases, deadline).await.map(drop)
     }
-}
-
-/// Converts an error with an unknown outcome to `Unavailable`, keeping the number of the unavailable shard in the
-/// message, because a response to a peer has no field for it.
-fn into_claim_error(error: ServeError) -> ServeError {
-    if error.is_outcome_unknown() { error.to_unavailable("cannot claim a new id") } else { error }
 }
 
 #[cfg(test)]

@@ -221,9 +221,8 @@ impl ShardRouter {
         let body = Bytes::from(serde_json::to_vec(&command).expect("a quota command always serialises"));
         let request =
             PeerRequest::SubmitCommand(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
-        let response = self.request_from_leader(group, &request, deadline).await.map_err(|error| {
-            if error.is_outcome_unknown() { error.to_unavailable(QUOTA_ROUND_FAILURE) } else { error }
-        })?;
+        let response = self.request_from_leader(group, &request, deadline).await;
+        let response = response.map_err(|error| error.in_remote_step(QUOTA_ROUND_FAILURE))?;
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())
     }
 }

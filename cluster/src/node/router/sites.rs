@@ -6,7 +6,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::standby::state::SiteFailoverState;
-use crate::peer_request::PeerRequest;
+use crate::peer_request::{CrossShardBatch, PeerRequest, Priority};
 use crate::shard::kind::PULSE;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
@@ -50,7 +50,7 @@ impl ShardRouter {
 
     /// Returns whether a shard's leader and every other reachable replica reject an empty write.
     async fn all_replicas_reject_writes(&self, group: GroupId, holders: &[u64], deadline: Instant) -> bool {
-        let probe = PeerRequest::SubmitCrossShardBatch(Bytes::new(), crate::peer_request::Priority::Normal);
+        let probe = PeerRequest::SubmitCrossShardBatch(CrossShardBatch::default(), Priority::Normal);
         let probes = holders.iter().map(|node| self.send_to_node(NodeId(*node), group, &probe));
         let Ok(responses) = tokio::time::timeout_at(deadline, join_all(probes)).await else { return false };
         let mut fenced = Vec::new();

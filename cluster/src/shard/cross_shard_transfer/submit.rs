@@ -14,7 +14,6 @@ use bytes::{Bytes, BytesMut};
 use fen_api::records::{PackedResult, RESULT_BYTES};
 use fen_book::clearing::{Step, step_id};
 use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
-use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -39,18 +38,6 @@ pub(crate) trait OutageMonitor: Sync {
         proposer: &'a Proposer,
         events: Vec<Transfer>,
     ) -> BoxFuture<'a, ServeError>;
-}
-
-/// Encodes the response to a [`Priority::FailFast`] batch that was applied and has stopped waiting for a shard. It is not an
-/// error, because the gateway's router would retry that.
-pub(crate) fn encode_lost_shard(shard: GroupId) -> Bytes {
-    Bytes::copy_from_slice(&shard.0.to_le_bytes())
-}
-
-/// Returns the shard if the response comes from [`encode_lost_shard`], which is shorter than a result.
-pub(crate) fn decode_lost_shard(response: &[u8]) -> Option<GroupId> {
-    const _: () = assert!(size_of::<u32>() < RESULT_BYTES);
-    <[u8; 4]>::try_from(response).ok().map(|bytes| GroupId(u32::from_le_bytes(bytes)))
 }
 
 /// Reports the milestones that an event may have to wait for.
@@ -150,13 +137,14 @@ async fn wait_until_aborted(
     round: AppliedRound<'_>,
 ) -> ServeError {
     let deadline = *deadline.get_or_insert_with(|| Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT);
-    if priority == Priority::Bulk {
+    let is_outage_known = outages.is_some_and(OutageMonitor::has_any_outage);
+    if priority == Priority::Bulk && !is_outage_known {
         tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
     }
     let first_poll_at = Instant::now() + LEADERSHIP_POLL_INTERVAL;
     let interruption = wait_for_leader_change_or_timeout(proposer, first_poll_at, deadline);
     let Some(outages) = outages else { return interruption.await };
-    if !outages.has_any_outage() {
+    if !is_outage_known {
         tokio::time::sleep_until(first_poll_at).await;
     }
     let rejection = outages.wait_for_rejection(proposer, round.waiting_events());

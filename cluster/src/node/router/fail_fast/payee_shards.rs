@@ -6,10 +6,10 @@
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::node::router::closed_payees::find_reservation;
-use crate::peer_request::{PeerRequest, Priority};
+use crate::peer_request::{CrossShardBatch, Priority};
 use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::steps;
-use crate::shard::cross_shard_transfer::submit::{OutageMonitor, encode_lost_shard, submit_cross_shard};
+use crate::shard::cross_shard_transfer::submit::{OutageMonitor, submit_cross_shard};
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::home::home;
@@ -23,20 +23,12 @@ impl ShardRouter {
     pub(crate) async fn serve_cross_shard_batch(
         &self,
         proposer: &Proposer,
-        batch: Bytes,
+        batch: CrossShardBatch,
         priority: Priority,
     ) -> Result<Bytes, ServeError> {
-        let batch = self.mark_closed_payees(proposer, batch).await?;
-        if priority != Priority::FailFast {
-            return proposer.serve(PeerRequest::SubmitCrossShardBatch(batch, priority)).await;
-        }
-        let outages: &dyn OutageMonitor = self;
-        match Box::pin(submit_cross_shard(proposer, batch, priority, Some(outages))).await {
-            Err(ServeError::ShardUnavailable { shard, .. }) if shard != proposer.group().id().0 => {
-                Ok(encode_lost_shard(GroupId(shard)))
-            }
-            response => response,
-        }
+        let events = self.mark_closed_payees(proposer, batch.events).await?;
+        let outages = batch.fails_fast.then_some::<&dyn OutageMonitor>(self);
+        Box::pin(submit_cross_shard(proposer, events, priority, outages)).await
     }
 
     /// Returns the shards that currently own these accounts.
