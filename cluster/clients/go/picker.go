@@ -9,6 +9,8 @@ import (
 const (
 	outageBackoffFirst = 250 * time.Millisecond
 	outageBackoffMax   = 2 * time.Second
+	// An attempt with less time can time out on a healthy shard, which the node then reports as unavailable.
+	shortAttempt = time.Second
 )
 
 // nodePicker chooses the node for each attempt of one request.
@@ -23,6 +25,8 @@ type nodePicker struct {
 	onlyNodeTried string
 	// The message of the last shard_unavailable, which names the shard.
 	outage string
+	// Whether the attempt has too little time to replace outage.
+	isAttemptShort bool
 	// The minimum wait before the next attempt.
 	delayMin time.Duration
 }
@@ -53,7 +57,10 @@ func (p *nodePicker) failed(err error, isCutShort bool) {
 		if p.outage == "" {
 			p.onlyNodeTried = p.address
 		}
-		p.outage, p.delayMin = message, p.outageBackoff
+		if p.outage == "" || !p.isAttemptShort {
+			p.outage = message
+		}
+		p.delayMin = p.outageBackoff
 		p.outageBackoff = minimum(p.outageBackoff*2, outageBackoffMax)
 	}
 	isUnreachable := !hasResponse && !isCutShort

@@ -123,6 +123,18 @@ func TestBackoffForALostShardDoublesUpToTwoSeconds(t *testing.T) {
 	expectEqual(t, "waits", cluster.waitsMs, []int64{250, 500, 1000, 2000, 2000})
 }
 
+func TestShortAttemptDoesNotChangeTheShardInTheError(t *testing.T) {
+	picker := newMockCluster(t).client.transport.newPicker()
+	for _, attempt := range []struct {
+		isShort            bool
+		reported, expected string
+	}{{true, "shard 7", "shard 7"}, {true, "shard 8", "shard 7"}, {false, "shard 9", "shard 9"}} {
+		picker.isAttemptShort = attempt.isShort
+		picker.failed(&RequestError{Status: http.StatusServiceUnavailable, Code: shard, Reason: attempt.reported}, false)
+		expectEqual(t, picker.outage, strings.Contains(picker.outage, attempt.expected), true)
+	}
+}
+
 func TestChoiceOfNodesDuringAnOutage(t *testing.T) {
 	for name, test := range map[string]struct {
 		errors  []ErrorCode

@@ -198,6 +198,7 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 			defer t.lock.Unlock()
 			return nil, &Unreachable{fmt.Sprintf("no response within %s; %s", timeout, picker.outageOr(t.lastError))}
 		}
+		picker.isAttemptShort = deadline.Sub(t.clock()) < shortAttempt
 		address := picker.startAttempt()
 		header, body, err := t.exchange(ctx, address, req, state, minimum(deadline.Sub(t.clock()), t.retryTime(attemptTimeout)))
 		if err == nil {

@@ -36,6 +36,8 @@ const BACKOFF_FIRST_MS = 5;
 const BACKOFF_MAX_MS = 200;
 const OUTAGE_BACKOFF_FIRST_MS = 250;
 const OUTAGE_BACKOFF_MAX_MS = 2_000;
+/** An attempt with less time can time out on a healthy shard, which the node then reports as unavailable. */
+const SHORT_ATTEMPT_MS = 1_000;
 /** A timer can fire this early, so a call with less time left has reached its deadline. */
 const TIMER_SLACK_MS = 2;
 const CONNECTIONS_PER_NODE_MAX = 256;
@@ -93,6 +95,8 @@ export class Call {
 export class NodePicker {
   /** The message of the last `shard_unavailable`, which names the shard. */
   outage: string | undefined;
+  /** Whether the attempt has too little time to replace `outage`. */
+  isAttemptShort = false;
   /** The minimum wait before the next attempt. */
   delayMsMin = 0;
   private address: string;
@@ -119,7 +123,9 @@ export class NodePicker {
       if (this.outage === undefined) {
         this.onlyNodeTried = this.address;
       }
-      this.outage = `${this.address}: ${rejection.reason}`;
+      if (this.outage === undefined || !this.isAttemptShort) {
+        this.outage = `${this.address}: ${rejection.reason}`;
+      }
       this.delayMsMin = this.outageBackoffMs;
       this.outageBackoffMs = Math.min(this.outageBackoffMs * 2, OUTAGE_BACKOFF_MAX_MS);
     }
@@ -211,6 +217,7 @@ export class Transport {
       if (remaining() < TIMER_SLACK_MS) {
         throw new Unreachable(`no response within ${timeout / 1000} s; ${picker.outage ?? this.lastError}`);
       }
+      picker.isAttemptShort = remaining() < SHORT_ATTEMPT_MS;
       const address = picker.startAttempt();
       try {
         const response = await this.exchange(address, request, call, Math.min(remaining(), this.retryMs(ATTEMPT_MS)));

@@ -25,6 +25,8 @@ TIMEOUT_SECONDS = 3600
 HEALTHY = 2
 """The mock nodes always accept a transfer with this id."""
 SHARD = "shard_unavailable"
+OTHER_SHARD = "other_shard"
+"""Like `SHARD`, but for another shard."""
 DROP = "drop"
 """The node closes the connection without a response."""
 LATE = "late"
@@ -112,6 +114,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(
                 507, json.dumps({"error": {"field": "", "reason": "mock", "code": FULL}}).encode(), is_unknown=code == MARKED
             )
+        elif code == OTHER_SHARD:
+            self.respond(503, json.dumps({"error": {"field": "", "reason": "shard 8 is unavailable", "code": SHARD}}).encode())
         elif code != DROP:
             reason = "shard 7 is unavailable" if code == SHARD else "mock"
             self.respond(503, json.dumps({"error": {"field": "", "reason": reason, "code": code}}).encode())
@@ -237,6 +241,17 @@ class OutageTest(unittest.TestCase):
     def test_timeout_names_the_shard_after_unreachable_nodes(self) -> None:
         self.pay_beside_healthy_calls(SHARD, DROP, DROP, expires=True)
         self.assertEqual(self.cluster.healthy_visited, [0, 0, 0, 0])
+
+    def test_only_an_attempt_with_enough_time_changes_the_shard_in_the_error(self) -> None:
+        def pay_with_last_attempt_of(seconds: float) -> None:
+            def wait(_seconds: float) -> None:
+                self.cluster.now += TIMEOUT_SECONDS - seconds
+
+            self.sleep.side_effect = wait
+            self.pay(SHARD, OTHER_SHARD)
+
+        self.assertRaisesRegex(Unreachable, "shard 7", pay_with_last_attempt_of, 0.75)
+        self.assertRaisesRegex(Unreachable, "shard 8", pay_with_last_attempt_of, 2)
 
     def test_timeout_before_a_second_node_moves_the_preferred_node(self) -> None:
         self.pay_beside_healthy_calls(SHARD, expires=True)

@@ -53,6 +53,8 @@ BACKOFF_FIRST_SECONDS = 0.005
 BACKOFF_MAX_SECONDS = 0.2
 OUTAGE_BACKOFF_FIRST_SECONDS = 0.25
 OUTAGE_BACKOFF_MAX_SECONDS = 2.0
+SHORT_ATTEMPT_SECONDS = 1.0
+"""An attempt with less time can time out on a healthy shard, which the node then reports as unavailable."""
 TIMER_SLACK_SECONDS = 0.002
 """An event loop's timer can fire this early, so a call with less time left has reached its deadline."""
 RETRYABLE_STATUSES = (429, 500, 502, 503, 504)
@@ -104,6 +106,8 @@ class NodePicker:
         """The first node that reported the outage, until another one is tried."""
         self.outage: str | None = None
         """The message of the last `shard_unavailable`, which names the shard."""
+        self.is_attempt_short = False
+        """Whether the attempt has too little time to replace `outage`."""
         self.delay_min = 0.0
         """The minimum wait before the next attempt, in seconds."""
 
@@ -119,7 +123,8 @@ class NodePicker:
         if rejection.code == ErrorCode.SHARD_UNAVAILABLE:
             if self.outage is None:
                 self._only_node_tried = self._address
-            self.outage = f"{self._address}: {rejection.reason}"
+            if self.outage is None or not self.is_attempt_short:
+                self.outage = f"{self._address}: {rejection.reason}"
             self.delay_min = self._outage_backoff
             self._outage_backoff = min(self._outage_backoff * 2, OUTAGE_BACKOFF_MAX_SECONDS)
         if rejection.status != 429:
@@ -201,6 +206,7 @@ class Transport:
             deadline = call.started + timeout
             if _has_passed(deadline):
                 raise Unreachable(f"no response within {timeout:g} s; {picker.outage or self._last_error}")
+            picker.is_attempt_short = deadline - time.monotonic() < SHORT_ATTEMPT_SECONDS
             address = picker.start_attempt()
             try:
                 attempt_deadline = min(deadline, time.monotonic() + self.retry_seconds(ATTEMPT_SECONDS))

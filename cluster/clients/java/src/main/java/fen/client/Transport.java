@@ -66,6 +66,8 @@ final class Transport {
     private static final long BACKOFF_MAX_MS = 200;
     private static final long OUTAGE_BACKOFF_FIRST_MS = 250;
     private static final long OUTAGE_BACKOFF_MAX_MS = 2_000;
+    /** An attempt with less time can time out on a healthy shard, which the node then reports as unavailable. */
+    private static final long SHORT_ATTEMPT_MS = 1_000;
     /** The HTTP client's timer can fire this early. */
     private static final long TIMER_SLACK_MS = 2;
     /** A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown. */
@@ -103,6 +105,8 @@ final class Transport {
         String outage;
         /** The minimum wait before the next attempt. */
         long delayMsMin;
+        /** Whether the attempt has too little time to replace {@code outage}. */
+        private boolean isAttemptShort;
         private String address = preferred;
         private long outageBackoffMs = OUTAGE_BACKOFF_FIRST_MS;
         /** The first node that reported the outage, until another one is tried. */
@@ -124,7 +128,9 @@ final class Transport {
                 if (outage == null) {
                     onlyNodeTried = address;
                 }
-                outage = address + ": " + rejection.reason;
+                if (outage == null || !isAttemptShort) {
+                    outage = address + ": " + rejection.reason;
+                }
                 delayMsMin = outageBackoffMs;
                 outageBackoffMs = Math.min(outageBackoffMs * 2, OUTAGE_BACKOFF_MAX_MS);
             }
@@ -216,6 +222,7 @@ final class Transport {
                 String reason = picker.outage == null ? lastError : picker.outage;
                 throw new FenException.Unreachable("no response within " + timeout / 1000.0 + " s; " + reason);
             }
+            picker.isAttemptShort = remaining < SHORT_ATTEMPT_MS;
             try {
                 HttpResponse<byte[]> response = exchange(picker.startAttempt(), request, call, Math.min(remaining, retryMs(ATTEMPT_MS)));
                 if (response.statusCode() == 200) {
