@@ -12,6 +12,7 @@
 //! | `id_records`, `id_entries` | forwarding records for those ids whose home is this shard, and their encoding |
 //! | `lending_quotas` | this shard's share of the limits of loan products |
 //! | `reads` | serves queries on the leader or on any replica |
+//! | `setting_order` | keeps a delayed limit, hold or other setting from being logged after a later one |
 //! | [`slot_check`] | commands that are applied only if the shard has not been split since their sender checked it |
 //! | `slot_ownership` | which customers the shard serves after a split |
 //! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
@@ -37,6 +38,7 @@ mod page_changes;
 pub mod proposer;
 pub mod proposer_hints;
 pub(crate) mod reads;
+pub(crate) mod setting_order;
 pub mod shard_dir;
 pub mod skipped;
 pub mod slot_check;

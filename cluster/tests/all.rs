@@ -14,6 +14,7 @@ mod customers;
 mod error_causes;
 mod failure_isolation;
 mod id_homes;
+mod late_settings;
 mod layers;
 mod reconciler;
 mod request_merging;

@@ -14,6 +14,7 @@ use crate::command_subjects::{
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::BoxError;
 use crate::shard::kind;
+use crate::shard::setting_order::has_idempotency_key;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_access::allowed_sums;
@@ -25,7 +26,6 @@ use fen_book::deposit::product::DepositProduct;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{ALL_AMOUNTS_DUE, LoanOperation};
 use fen_book::loan::product::{Product, ProductId};
-use fen_book::microfinance::MicrofinanceAction;
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LedgerCode, LimitChange,
     Transfer, TransferFlags, TransferId,
@@ -209,12 +209,7 @@ impl CommandContent<'_> {
         match self {
             Self::PackedRecords(number, _) => *number != kind::SET_LIMITS,
             Self::LoanEvents(_) => true,
-            Self::AgreementOperations(orders) => orders.iter().all(|order| {
-                let has_id =
-                    |action: &MicrofinanceAction| action.new_loan_id().or(action.payment_id()).is_some();
-                matches!(order.act, AgreementAction::Receivable(_))
-                    || order.act.as_microfinance().is_some_and(has_id)
-            }),
+            Self::AgreementOperations(orders) => orders.iter().all(has_idempotency_key),
             Self::LoanProduct(_) | Self::DepositProduct(_) | Self::DirectoryChange(_) => false,
         }
     }

@@ -33,6 +33,7 @@ use crate::error::ServeError;
 use crate::peer_request::{self, PeerRequest, Priority};
 use crate::shard::caller::Caller;
 use crate::shard::proposer::Proposer;
+use crate::shard::setting_order::SettingOrder;
 use crate::shard::skipped::FailureRegistry;
 use crate::traces;
 use backoff::RetryBackoff;
@@ -42,7 +43,7 @@ use fen_net::{LinkPool, NodeId, StreamKind};
 use fen_raft::{GroupId, ReplicationGroup};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
-use peers::late_commands::{TransitLimit, delay_setting_after_pause};
+use peers::late_commands::delay_setting_after_pause;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
@@ -98,7 +99,8 @@ pub struct RouterState {
     recent_shard_outages: gather::RecentShardOutages,
     fail_fast_limiter: fail_fast::FailFastLimiter,
     relays: relay::RelayTable,
-    transit_limit: TransitLimit,
+    /// Orders the changes of the cluster directory while this node is its leader.
+    directory_setting_order: SettingOrder,
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
@@ -138,7 +140,7 @@ impl ShardRouter {
             recent_shard_outages: gather::RecentShardOutages::default(),
             fail_fast_limiter: fail_fast::FailFastLimiter::default(),
             relays: relay::RelayTable::default(),
-            transit_limit: TransitLimit::default(),
+            directory_setting_order: SettingOrder::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
             quota_correction_deadlines: Mutex::default(),
@@ -504,12 +506,17 @@ impl ShardRouter {
             let entry = directory.node_entry(target).ok_or(ServeError::NotLeader(None))?;
             let link =
                 self.peer_connections.link_to(target, &entry.peer_address, StreamKind::ForwardedRequests);
-            let request = match read {
+            let mut encoded = match read {
                 Some(read) => self
                     .encode_request_for_protocol(&read.attach_to_request(request), link.protocol_version()),
                 None => self.encode_request_for_protocol(&attach_caller(request), link.protocol_version()),
             };
-            match self.forward_to_peer((target, &link), group, request, timeout).await {
+            if self.needs_ordering_token(request) {
+                // Boxed so that the future of a payment stays small.
+                encoded =
+                    Box::pin(self.attach_ordering_token((target, &link), group, encoded, timeout)).await?;
+            }
+            match self.forward_to_peer((target, &link), group, encoded, timeout).await {
                 Ok(response) => self.decode_response(response),
                 Err(error) if error.is_overloaded() => Err(ServeError::Busy),
                 Err(error) => Err(ServeError::peer_unreachable(error)),

@@ -25,6 +25,7 @@ use crate::shard::id_entries;
 use crate::shard::kind;
 use crate::shard::new_ids::{IdAnnouncementGuard, PendingCreationIds};
 use crate::shard::proposer_hints::ProposerHints;
+use crate::shard::setting_order::{OrderingToken, SettingOrder, setting_subjects};
 use crate::shard::skipped::ShardFailures;
 use crate::shard::snapshot::ShardSnapshotCoordinator;
 use crate::shard::tally::ClearingTally;
@@ -70,6 +71,8 @@ struct QueuedCommand {
     principal: Option<LoggedIdentity>,
     waiter: ResponseWaiter,
     queued_at: Instant,
+    /// For a setting, the term in which it was admitted. It is not proposed in any other.
+    required_term: Option<u64>,
 }
 
 impl QueuedCommand {
@@ -132,6 +135,7 @@ pub struct ProposerState {
     /// Used to avoid proposing commands that are known to fail.
     failed_commands: ShardFailures,
     archive_check: ArchiveCheck,
+    setting_order: SettingOrder,
 }
 
 impl Proposer {
@@ -186,6 +190,7 @@ impl Proposer {
             repair_signal: Arc::default(),
             failed_commands,
             archive_check,
+            setting_order: SettingOrder::default(),
         }));
         task::spawn(advance_clock_when_idle(
             proposer.client_command_queue.downgrade(),
@@ -342,20 +347,46 @@ impl Proposer {
             _snapshot_exclusion_guard: step,
             id_announcement: new_ids,
         };
-        match queue.try_send(QueuedCommand { command, principal, waiter, queued_at: Instant::now() }) {
-            Ok(()) => {
-                let response = receiver.await;
-                let response = response.map_err(|_| ServeError::not_ready("the shard has stopped"))??;
-                // Retryable: a customer who is moving will shortly be found on the other shard, and missing
-                // grants will shortly arrive.
-                if &response[..] == WRONG_SHARD_RESPONSE {
-                    return Err(ServeError::Busy);
-                }
-                parse_denial(&response).map_or(Ok(response), Err)
-            }
+        self.enqueue(
+            queue,
+            QueuedCommand { command, principal, waiter, queued_at: Instant::now(), required_term: None },
+        )?;
+        let response = receiver.await;
+        let response = response.map_err(|_| ServeError::not_ready("the shard has stopped"))??;
+        // Retryable: a customer who is moving will shortly be found on the other shard, and missing
+        // grants will shortly arrive.
+        if &response[..] == WRONG_SHARD_RESPONSE {
+            return Err(ServeError::Busy);
+        }
+        parse_denial(&response).map_or(Ok(response), Err)
+    }
+
+    /// Queues a command. A setting is checked only here, because a later one can overtake it during any earlier wait.
+    fn enqueue(&self, queue: &mpsc::Sender<QueuedCommand>, queued: QueuedCommand) -> Result<(), ServeError> {
+        let subjects = setting_subjects(&queued.command);
+        let send = |required_term| match queue.try_send(QueuedCommand { required_term, ..queued }) {
+            Ok(()) => Ok(()),
             Err(mpsc::error::TrySendError::Full(_)) => Err(ServeError::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => Err(ServeError::not_ready("the shard has stopped")),
-        }
+        };
+        if subjects.is_empty() { send(None) } else { self.admit_setting(&subjects, send)? }
+    }
+
+    /// Issues a token for a setting that a peer is about to forward.
+    pub(crate) fn issue_ordering_token(&self) -> OrderingToken {
+        self.setting_order.issue_token(self.raft_group.leader_term())
+    }
+
+    /// Admits the current task's setting, and calls `enqueue` with the term of its admission. If its token is no longer valid,
+    /// returns `NotLeader`, on which the router retries.
+    pub(crate) fn admit_setting<T>(
+        &self,
+        subjects: &[u128],
+        enqueue: impl FnOnce(Option<u64>) -> T,
+    ) -> Result<T, ServeError> {
+        let (token, term) = (OrderingToken::current(self.raft_group.id()), self.raft_group.leader_term());
+        let admitted = self.setting_order.admit(token, term, subjects, || enqueue(term));
+        admitted.ok_or_else(|| ServeError::NotLeader(self.raft_group.status().leader))
     }
 
     /// Returns the shard's secondary indexes, if it has any and they have not been closed.
@@ -464,6 +495,7 @@ async fn advance_clock_when_idle(
                     command,
                     principal: None,
                     queued_at: Instant::now(),
+                    required_term: None,
                     waiter: ResponseWaiter {
                         reply: response,
                         _memory_permit: None,

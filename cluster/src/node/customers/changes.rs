@@ -73,6 +73,22 @@ pub(super) fn missing_name_error(customer: u64) -> ServeError {
     ServeError::invalid_field("name", format!("customer {customer} has no name"))
 }
 
+/// Returns the customers or the payment whose records a request overwrites; see `shard/setting_order.rs`.
+fn change_subjects(request: &CustomerRequest) -> Vec<u128> {
+    match request {
+        CustomerRequest::Change(changes) => {
+            changes.iter().map(|(customer, _)| u128::from(*customer)).collect()
+        }
+        CustomerRequest::Erase(customer) => vec![u128::from(*customer)],
+        CustomerRequest::SetPaymentPurpose { payment, .. } => vec![u128::from(*payment)],
+        CustomerRequest::Names(_)
+        | CustomerRequest::ReadPaymentPurposes(_)
+        | CustomerRequest::Find { .. }
+        | CustomerRequest::Read(_)
+        | CustomerRequest::ExportBucket(_) => Vec::new(),
+    }
+}
+
 impl NodeContext {
     /// Serves a `CustomerLeaderRequest::Change`.
     pub(super) async fn change_records(
@@ -85,6 +101,9 @@ impl NodeContext {
         let changing = state.record_change_lock.lock().await;
         let view = self.read_records_as_leader(group).await?;
         if !view.records.has_applied_command(id) {
+            // The lock and the condition on the records' versions keep this order until the change is applied.
+            let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;
+            proposer.admit_setting(&change_subjects(request), |_term| ())?;
             let mut plan = match request {
                 CustomerRequest::Change(changes) => {
                     let changes = changes.iter().map(|(customer, fields)| {

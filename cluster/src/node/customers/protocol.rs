@@ -74,3 +74,17 @@ pub(super) fn decode_entries(text: &str) -> Result<Vec<SealedEntry>, ServeError>
     let bytes = BASE64.decode(text.as_bytes()).map_err(|_| malformed_message_error())?;
     SealedEntry::decode_all(&bytes).map_err(|_| malformed_message_error())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shard::setting_order::is_customer_change;
+
+    #[test]
+    fn router_distinguishes_changes_from_queries() {
+        let change = CustomerLeaderRequest::Change { id: 1, request: CustomerRequest::Erase(7) };
+        assert!(is_customer_change(&encode(&change)));
+        let query = CustomerLeaderRequest::Query { request: CustomerRequest::Read(7), slots: 1 };
+        assert!(!is_customer_change(&encode(&query)));
+    }
+}

@@ -3,13 +3,15 @@
 use super::ShardRouter;
 use crate::clock::ProposalClock;
 use crate::directory::{
-    DirectoryChange, registry_batch_with_log_time, registry_batch_with_requester, registry_entry_batch,
+    DirectoryChange, DirectoryMachine, registry_batch_with_log_time, registry_batch_with_requester,
+    registry_entry_batch,
 };
 use crate::error::ServeError;
 use crate::node::disk_reports::DiskReport;
 use crate::peer_request::{MembershipRequest, PeerRequest};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
+use crate::shard::setting_order::{GROUP_SUBJECT, OrderingToken};
 use crate::shard::snapshot::CHUNK_BYTES_MAX;
 use bytes::Bytes;
 use fen_api::payment_files::{
@@ -19,7 +21,7 @@ use fen_api::{ErrorCause, records, wire};
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchOperation, Batches, InstructionFilter};
 use fen_net::NodeId;
-use fen_raft::{EntryBatch, GroupError, ReplicationGroup};
+use fen_raft::{EntryBatch, GroupError, GroupId, ReplicationGroup};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use prost::Message;
@@ -108,6 +110,24 @@ impl ShardRouter {
         Bytes::from(parts.concat())
     }
 
+    /// Proposes a change, unless it was forwarded and a later one has overtaken it; see `shard/setting_order.rs`.
+    async fn propose_in_setting_order(
+        &self,
+        group: &ReplicationGroup<DirectoryMachine>,
+        subject: u128,
+        entry_batch: EntryBatch,
+    ) -> Result<Bytes, DirectoryRequestError> {
+        let (token, term) = (OrderingToken::current(GroupId::DIRECTORY), group.leader_term());
+        if self.directory_setting_order.admit(token, term, &[subject], || ()).is_none() {
+            return Err(ServeError::NotLeader(group.status().leader).into());
+        }
+        let proposal = match term {
+            Some(term) => group.propose_in_term(entry_batch, term),
+            None => group.propose(entry_batch),
+        };
+        Ok(proposal.await?.0)
+    }
+
     async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, DirectoryRequestError> {
         let group = self.directory_group().ok_or(GroupError::NotLeader { leader: None })?;
         match request {
@@ -115,16 +135,15 @@ impl ShardRouter {
             PeerRequest::ChangeClusterDirectory(change) => {
                 DirectoryChange::decode(&change).map_err(ServeError::invalid_input)?;
                 // A directory change has no timestamp of its own, so the field holds the entry's log time.
-                Ok(group
-                    .propose(EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body: change })
-                    .await?
-                    .0)
+                let entry_batch =
+                    EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body: change };
+                self.propose_in_setting_order(&group, GROUP_SUBJECT, entry_batch).await
             }
             PeerRequest::PaymentFileCommand(command) => {
                 if let Some(reason) = self.read_only_reason() {
                     return Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason).into());
                 }
-                BatchOperation::decode(&command).map_err(ServeError::invalid_input)?;
+                let file_key = BatchOperation::decode(&command).map_err(ServeError::invalid_input)?.key();
                 let (now, log_time) =
                     (self.peer_clock_monitor.now(), self.peer_clock_monitor.next_log_time());
                 let caller = Caller::current().filter(|_| self.directory().behaviour_version >= GRANTS_SINCE);
@@ -135,7 +154,7 @@ impl ShardRouter {
                 } else {
                     registry_entry_batch(now, &command)
                 };
-                Ok(group.propose(entry_batch).await?.0)
+                self.propose_in_setting_order(&group, file_key, entry_batch).await
             }
             PeerRequest::ListPaymentFiles(query) => {
                 let listed = group

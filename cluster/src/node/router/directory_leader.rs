@@ -44,19 +44,30 @@ impl ShardRouter {
         address: &str,
         request: &PeerRequest,
     ) -> Result<Bytes, ServeError> {
-        match self.request_directory_node(node, address, self.encode_request(&attach_caller(request))).await {
+        match self.forward_to_directory_node(node, address, request).await {
             Err(ServeError::NotLeader(Some(leader))) if leader != node && leader != self.node => {
                 let directory = self.directory();
                 let entry = directory.node_entry(leader).ok_or(ServeError::NotLeader(Some(leader)))?;
-                self.request_directory_node(
-                    leader,
-                    &entry.peer_address,
-                    self.encode_request(&attach_caller(request)),
-                )
-                .await
+                self.forward_to_directory_node(leader, &entry.peer_address, request).await
             }
             response => response,
         }
+    }
+
+    /// Forwards a directory request to one node, with its caller and, for a change, an ordering token.
+    async fn forward_to_directory_node(
+        &self,
+        node: NodeId,
+        address: &str,
+        request: &PeerRequest,
+    ) -> Result<Bytes, ServeError> {
+        let mut encoded = self.encode_request(&attach_caller(request));
+        if self.needs_ordering_token(request) {
+            let link = self.peer_connections.link_to(node, address, StreamKind::ForwardedRequests);
+            encoded =
+                self.attach_ordering_token((node, &link), GroupId::DIRECTORY, encoded, PEER_TIMEOUT).await?;
+        }
+        self.request_directory_node(node, address, encoded).await
     }
 
     /// Sends a request for the directory group to a specific node.

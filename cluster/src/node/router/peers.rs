@@ -6,7 +6,6 @@ pub(super) mod late_commands;
 use super::ShardRouter;
 use super::read_authorisation::{AuthorisedRead, can_return_customer_data};
 use super::relay::RelayedRequest;
-use crate::clock::ProposalClock as _;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::log_time;
@@ -20,7 +19,7 @@ use fen_api::node_reports::NodeReport;
 use fen_book::behaviour::Behaviour;
 use fen_net::{NodeId, PeerRejection, StreamKind};
 use fen_raft::{ForwardHandler, ForwardHandlerError, GroupId};
-use late_commands::{SEND_TIME_BEHAVIOUR_MIN, can_undo_later_change};
+use late_commands::{is_token_request, split_ordering_token};
 use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
@@ -124,24 +123,8 @@ impl ShardRouter {
 
     /// Encodes a request in the same way for a peer that uses `protocol`.
     pub(super) fn encode_request_for_protocol(&self, peer_request: &PeerRequest, protocol: u16) -> Bytes {
-        let clocks = self.clocks();
-        let log_time = self.uses_log_time().then(|| {
-            if can_undo_later_change(peer_request) {
-                clocks.next_log_time()
-            } else {
-                clocks.log_time().latest()
-            }
-        });
+        let log_time = self.uses_log_time().then(|| self.peer_clock_monitor.log_time().latest());
         peer_request.encode_for_protocol(protocol, log_time)
-    }
-
-    /// Returns whether a peer's request is a delayed command that could undo a later change; see `peers/late_commands.rs`.
-    fn is_late_command(&self, peer_request: &PeerRequest, log_time: Option<u64>) -> bool {
-        let clocks = self.clocks();
-        can_undo_later_change(peer_request)
-            && self.directory().behaviour_version >= SEND_TIME_BEHAVIOUR_MIN
-            && log_time
-                .is_some_and(|sent_at| self.transit_limit.rejects(sent_at, clocks.now(), clocks.log_time()))
     }
 
     async fn serve_peer_request(
@@ -242,6 +225,12 @@ impl ForwardHandler for ShardRouter {
                 let response = Box::pin(router.serve_as_relay(group, relayed)).await;
                 return Ok(response.unwrap_or_else(|error| router.encode_response(None, &Err(error))));
             }
+            if is_token_request(&request) {
+                return Ok(router.encode_response(None, &router.issue_ordering_token(group)));
+            }
+            if let Some((token, request)) = split_ordering_token(&request) {
+                return token.run_in_scope(group, router.serve(group, request)).await;
+            }
             let (log_time, request) = peer_request::split_log_time(request);
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
             let local_protocol =
@@ -261,9 +250,6 @@ impl ForwardHandler for ShardRouter {
                         && router.uses_log_time() =>
                 {
                     Err(ServeError::Busy)
-                }
-                Ok(peer_request) if router.is_late_command(&peer_request, log_time) => {
-                    Err(ServeError::timed_out())
                 }
                 Ok(PeerRequest::RemittanceTexts(peer_request)) => {
                     Box::pin(router.serve_texts_request(peer_request)).await
@@ -311,64 +297,42 @@ impl ForwardHandler for ShardRouter {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::clock::SystemClock;
     use crate::directory::Directory;
     use crate::shard::kind;
     use fen_net::{ClusterId, LinkPool, SecurityMode};
     use tokio::sync::watch;
 
-    struct FixedClock(u64);
-
-    impl crate::clock::ProposalClock for FixedClock {
-        fn now(&self) -> u64 {
-            self.0
-        }
-
-        fn may_jump(&self) -> bool {
-            true
-        }
-    }
-
-    /// Returns the router of a node whose clock shows this second. It hosts no replica, and shard 1 is on nodes 1 to 3.
-    fn router_at(node: u64, seconds: u64, behaviour_version: u16) -> ShardRouter {
+    /// Returns the router of node 1. It hosts no replica, and shard 1 is on nodes 1 to 3.
+    fn router_at_version(behaviour_version: u16) -> ShardRouter {
         let mut directory = Directory::default();
         let shard = r#"{"group": 1, "founders": [1, 2, 3], "holders": [1, 2, 3]}"#;
         directory.shards.push(serde_json::from_str(shard).unwrap());
         directory.behaviour_version = behaviour_version;
         let (_sender, receiver) = watch::channel(Arc::new(directory));
-        let links = LinkPool::new(ClusterId(1), NodeId(node), SecurityMode::Plaintext);
-        ShardRouter::new(NodeId(node), links, receiver, Arc::new(FixedClock(seconds * 1_000_000_000)))
-    }
-
-    /// Returns whether a command passes the recipient's checks, after which it finds no replica.
-    async fn is_accepted(sender: &ShardRouter, recipient: &ShardRouter, kind: u16) -> bool {
-        let request = PeerRequest::SubmitCommand(PackedCommand { kind, body: Bytes::new() });
-        let response = recipient.serve(GroupId(1), sender.encode_request(&request)).await.unwrap();
-        matches!(sender.decode_response(response), Err(ServeError::NotLeader(None)))
+        let links = LinkPool::new(ClusterId(1), NodeId(1), SecurityMode::Plaintext);
+        ShardRouter::new(NodeId(1), links, receiver, Arc::new(SystemClock))
     }
 
     #[tokio::test]
-    async fn delayed_setting_is_rejected_and_its_retry_is_accepted_despite_clock_skew() {
-        for (kind, delay_seconds, version, expected) in [
-            (kind::SET_LIMITS, 2, SEND_TIME_BEHAVIOUR_MIN, true),
-            (kind::SET_LIMITS, 3, SEND_TIME_BEHAVIOUR_MIN, false),
-            (kind::AGREEMENTS, 3, SEND_TIME_BEHAVIOUR_MIN, false),
-            (kind::CREATE_TRANSFERS, 3, SEND_TIME_BEHAVIOUR_MIN, true),
-            (kind::SET_LIMITS, 3, SEND_TIME_BEHAVIOUR_MIN - 1, true),
+    async fn only_settings_need_a_token_and_only_once_all_nodes_issue_them() {
+        let (upgraded, upgrading) = (router_at_version(6), router_at_version(5));
+        let command = |kind| PeerRequest::SubmitCommand(PackedCommand { kind, body: vec![1; 128].into() });
+        for (request, is_setting) in [
+            (command(kind::SET_LIMITS), true),
+            (PeerRequest::ChangeClusterDirectory(Bytes::new()), true),
+            (PeerRequest::PaymentFileCommand(Bytes::new()), true),
+            (command(kind::CREATE_TRANSFERS), false),
+            (PeerRequest::ReadIndex, false),
         ] {
-            let (sender, recipient) =
-                (router_at(1, 100, version), router_at(2, 100 + delay_seconds, version));
-            assert_eq!(
-                is_accepted(&sender, &recipient, kind).await,
-                expected,
-                "{kind} after {delay_seconds} s"
-            );
-            assert!(is_accepted(&sender, &recipient, kind).await, "retry of {kind}");
+            assert_eq!(upgraded.needs_ordering_token(&request), is_setting, "{request:?}");
+            assert!(!upgrading.needs_ordering_token(&request), "{request:?}");
         }
     }
 
     #[tokio::test(start_paused = true)]
     async fn node_is_isolated_only_while_no_peer_responds() {
-        let (router, shard) = (router_at(1, 100, SEND_TIME_BEHAVIOUR_MIN), GroupId(1));
+        let (router, shard) = (router_at_version(6), GroupId(1));
         for replica in [2, 3] {
             while !router.clocks().is_unresponsive(replica) {
                 assert!(!router.is_isolated_from_shard(shard));

@@ -18,7 +18,8 @@
 //!
 //! **Limits.** Raft messages and clock probes are not relayed: a follower that is cut off from its leader falls behind. A
 //! request that was sent on the broken link can arrive after its relayed retry, until TCP closes that connection. Requests
-//! whose late copy could [undo a later change](can_undo_later_change) are therefore relayed only after that.
+//! whose late copy could [undo a later change](can_undo_later_change) are therefore relayed only after that, unless they carry an
+//! ordering token, as they do from behaviour version 6.
 
 use super::peers::late_commands::can_undo_later_change;
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, ShardRouter};
@@ -173,6 +174,7 @@ impl ShardRouter {
             match relay {
                 None => fen_raft::forward_to_leader(link, group, request, timeout).await,
                 Some(relay) => {
+                    // A request with an ordering token does not decode here, and need not wait.
                     let (_log_time, encoded) = peer_request::split_log_time(request.clone());
                     if PeerRequest::decode(encoded).is_ok_and(|decoded| can_undo_later_change(&decoded)) {
                         Box::pin(wait_until_drained(link)).await?;

@@ -11,8 +11,8 @@
 //! The credits of a paced round arrive a few milliseconds apart, and much further apart from congested shards. An entry
 //! batch that holds only credits therefore waits for further ones. Any other command ends that wait.
 //!
-//! An entry batch with announced ids is proposed only in the term of their announcement. Otherwise all its commands
-//! return `NotLeader`, and the router retries them.
+//! An entry batch with announced ids or settings is proposed only in the term in which they were announced or admitted.
+//! Otherwise all its commands return `NotLeader`, and the router retries them.
 //!
 //! On a fenced site, only clock pulses are proposed. A command can wait for seconds after its admission, for example for
 //! other shards. It must not be logged after the site has recorded the time of its last write, because the site that
@@ -164,8 +164,8 @@ struct BatchBuilder {
     has_writes: bool,
     /// The caller of the last command.
     last_caller: Option<LoggedIdentity>,
-    /// The earliest term in which any of the commands announced ids. Terms only increase, so if that is the current
-    /// term, all announcements are valid.
+    /// The earliest term in which any of the commands announced ids or was admitted as a setting. Terms only increase,
+    /// so if that is the current term, all announcements and admissions are valid.
     required_term: Option<u64>,
 }
 
@@ -196,7 +196,8 @@ impl BatchBuilder {
             && !steps::kind::is_from_another_shard(queued.command.kind);
         self.has_only_credits &= queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET;
         self.has_writes |= queued.command.kind != kind::PULSE;
-        if let Some(term) = queued.waiter.id_announcement.as_ref().map(IdAnnouncementGuard::term) {
+        let announced_in = queued.waiter.id_announcement.as_ref().map(IdAnnouncementGuard::term);
+        for term in announced_in.into_iter().chain(queued.required_term) {
             self.required_term = Some(self.required_term.map_or(term, |earliest| earliest.min(term)));
         }
         self.packer.add_command(&queued.command);
@@ -348,7 +349,16 @@ mod tests {
             id_announcement: None,
         };
         let command = PackedCommand { kind, body: vec![0; bytes].into() };
-        (QueuedCommand { command, principal: None, waiter, queued_at: Instant::now() }, caller)
+        (
+            QueuedCommand {
+                command,
+                principal: None,
+                waiter,
+                queued_at: Instant::now(),
+                required_term: None,
+            },
+            caller,
+        )
     }
 
     /// Starts a batch with a command of `first_bytes`, while three clients are expected and commands of `later_bytes`
@@ -374,6 +384,16 @@ mod tests {
         let started = Instant::now();
         builder.fill_until_batch_ready(&mut queue, 3, Duration::from_millis(last_commit_ms)).await;
         (builder.client_command_count, started.elapsed().as_millis())
+    }
+
+    #[test]
+    fn setting_binds_its_entry_batch_to_the_term_of_its_admission() {
+        let (queued, _caller) = queued_command(kind::SET_LIMITS, 32);
+        let setting = QueuedCommand { required_term: Some(3), ..queued };
+        assert_eq!(
+            BatchBuilder::from_first_command(setting, EntryBatchPacker::default()).required_term,
+            Some(3)
+        );
     }
 
     #[tokio::test(start_paused = true)]

@@ -6,26 +6,36 @@
 //! | place | protection |
 //! |---|---|
 //! | the socket of a paused node | The node delays it, and cancels it on finding that its client has disconnected (`pause_detector.rs`). |
-//! | a broken link between two nodes | Its log time is its send time, and the recipient rejects it after [`TRANSIT_NS_MAX`]. |
-//! | the queue or log of a leader | Later commands queue behind it, and a deposed leader commits nothing. |
+//! | a link between two nodes, or a relay | It carries an ordering token, and the leader rejects it after a later change (`shard/setting_order.rs`). |
+//! | the queue or log of a leader | Later commands queue behind it, and it is proposed only in the term of its admission. |
 //!
-//! **Invariant.** Neither rule keeps a waiting client from succeeding. The first only delays. The second causes a retry, which is
-//! accepted even if the link is slow or the sender's clock is behind; see [`TransitLimit`].
+//! ```text
+//! request for a token:  TOKEN_REQUEST_TAG
+//! ordered request:      ORDERED_REQUEST_TAG, the token, the encoded request
+//! ```
 //!
-//! **Limits.** This bounds the delay and does not recognise duplicates. `docs/concepts/consistency.md` lists the remaining cases.
+//! **Cost.** Forwarding such a command takes one more round trip to the leader. A token needs no quorum and no log entry.
+//!
+//! **Limits.** A node obtains a new token for each attempt, for as long as it believes that its client is waiting. Only an id from
+//! the client could identify a copy that is delayed before then. `docs/concepts/consistency.md` lists those cases.
 
-use crate::log_time::LogTime;
+use crate::error::ServeError;
+use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::caller::Caller;
+use crate::shard::setting_order::{OrderingToken, is_customer_change, setting_subjects};
 use crate::shard::{kind, slot_check};
-use std::sync::atomic::{AtomicU64, Ordering};
+use bytes::Bytes;
+use fen_net::{Link, NodeId};
+use fen_raft::GroupId;
+use std::time::Duration;
 
-/// The first behaviour version in which all nodes put the send time on these commands.
-pub(super) const SEND_TIME_BEHAVIOUR_MIN: u16 = 6;
-/// The longest accepted time between two nodes. It is twice the clock skew that a node tolerates.
-const TRANSIT_NS_MAX: u64 = 2_000_000_000;
-/// How long after a rejection the commands that were sent since then are exempt from that limit.
-const EXEMPTION_NS: u64 = 30_000_000_000;
+/// The first behaviour version in which all nodes issue and check ordering tokens.
+const ORDERING_TOKENS_BEHAVIOUR_MIN: u16 = 6;
+/// The only byte of a request for an ordering token. No [`PeerRequest`] has this tag.
+const TOKEN_REQUEST_TAG: u8 = 201;
+/// The first byte of a request that carries an ordering token. No [`PeerRequest`] has this tag.
+const ORDERED_REQUEST_TAG: u8 = 202;
 
 /// Returns whether a request can overwrite a setting without an id by which a late copy would be recognised. Examples are
 /// limits, holds, spending rules and certificate revocation lists.
@@ -46,32 +56,59 @@ pub(in crate::node::router) async fn delay_setting_after_pause(request: &PeerReq
     }
 }
 
-/// Rejects the commands that have been in transit for too long.
-///
-/// On a slow link or an overloaded node, every retry would be late too. A rejection therefore starts a period in which newer
-/// commands are exempt. The copies that waited on a broken link are all older than the first rejection.
-#[derive(Default)]
-pub(in crate::node::router) struct TransitLimit {
-    exemption_start_ns: AtomicU64,
+/// Returns whether a peer's message is a request for an ordering token.
+pub(super) fn is_token_request(message: &[u8]) -> bool {
+    matches!(message, [TOKEN_REQUEST_TAG])
 }
 
-impl TransitLimit {
-    /// Returns whether a command with this send time must be rejected. `now_ns` is the recipient's clock.
-    pub(super) fn rejects(&self, sent_at_ns: u64, now_ns: u64, log_time: &LogTime) -> bool {
-        if now_ns.saturating_sub(sent_at_ns) <= TRANSIT_NS_MAX {
-            return false;
+/// Splits a peer's message into its ordering token and its request. Returns `None` unless it has exactly one token.
+pub(super) fn split_ordering_token(message: &Bytes) -> Option<(OrderingToken, Bytes)> {
+    let (token, request) = OrderingToken::decode(message.strip_prefix(&[ORDERED_REQUEST_TAG])?)?;
+    (*request.first()? != ORDERED_REQUEST_TAG).then(|| (token, message.slice_ref(request)))
+}
+
+fn prepend_token(token: &[u8], request: &[u8]) -> Bytes {
+    Bytes::from([&[ORDERED_REQUEST_TAG][..], token, request].concat())
+}
+
+impl ShardRouter {
+    /// Returns whether a request must be forwarded with an ordering token.
+    pub(in crate::node::router) fn needs_ordering_token(&self, request: &PeerRequest) -> bool {
+        let is_setting = if let PeerRequest::SubmitCommand(command) = request {
+            !setting_subjects(command).is_empty()
+        } else if let PeerRequest::CustomerRecords(message) = request {
+            is_customer_change(message)
+        } else {
+            can_undo_later_change(request)
+        };
+        is_setting && self.directory().behaviour_version >= ORDERING_TOKENS_BEHAVIOUR_MIN
+    }
+
+    /// Obtains an ordering token from a peer, and prefixes an encoded request for that peer with it.
+    pub(in crate::node::router) async fn attach_ordering_token(
+        &self,
+        peer: (NodeId, &Link),
+        group: GroupId,
+        request: Bytes,
+        timeout: Duration,
+    ) -> Result<Bytes, ServeError> {
+        match self.forward_to_peer(peer, group, Bytes::from_static(&[TOKEN_REQUEST_TAG]), timeout).await {
+            Ok(response) => Ok(prepend_token(&self.decode_response(response)?, &request)),
+            Err(error) if error.is_overloaded() => Err(ServeError::Busy),
+            Err(error) => Err(ServeError::peer_unreachable(error)),
         }
-        let restart_if_ended =
-            |start_ns: u64| (now_ns.saturating_sub(start_ns) > EXEMPTION_NS).then_some(now_ns);
-        if let Err(start_ns) =
-            self.exemption_start_ns.fetch_update(Ordering::AcqRel, Ordering::Acquire, restart_if_ended)
-            && sent_at_ns >= start_ns
-        {
-            return false;
-        }
-        // The response carries this time to the sender, so the send time of its retry is not earlier.
-        log_time.observe(now_ns);
-        true
+    }
+
+    /// Issues a token to a peer. A follower issues an invalid one, so that the request itself gets the redirect, or the more
+    /// specific error of a full disk or a read-only site.
+    pub(super) fn issue_ordering_token(&self, group: GroupId) -> Result<Bytes, ServeError> {
+        let token = if group == GroupId::DIRECTORY {
+            let leader_term = self.directory_group().and_then(|directory| directory.leader_term());
+            self.directory_setting_order.issue_token(leader_term)
+        } else {
+            self.proposer(group).ok_or(ServeError::NotLeader(None))?.issue_ordering_token()
+        };
+        Ok(token.encode().into())
     }
 }
 
@@ -79,9 +116,9 @@ impl TransitLimit {
 mod tests {
     use super::*;
     use crate::entry_batch::PackedCommand;
-    use bytes::Bytes;
+    use crate::peer_request::PeerRequestError;
+    use crate::shard::setting_order::SettingOrder;
     use std::sync::Arc;
-    use std::time::Duration;
     use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]
@@ -99,15 +136,16 @@ mod tests {
     }
 
     #[test]
-    fn retries_on_a_slow_link_are_accepted_and_older_copies_are_not() {
-        const SECOND_NS: u64 = 1_000_000_000;
-        let (limit, log_time) = (TransitLimit::default(), LogTime::default());
-        let rejects = |sent_at: u64, now: u64| limit.rejects(sent_at * SECOND_NS, now * SECOND_NS, &log_time);
-        assert!(rejects(100, 103));
-        assert!(rejects(101, 104), "a copy that was sent before the first rejection");
-        assert!(!rejects(103, 106), "the retry of the first command");
-        assert!(!rejects(104, 107), "the retry of the second command");
-        assert!(rejects(110, 140), "the exemption has ended");
-        assert!(!rejects(140, 143));
+    fn ordered_requests_round_trip_and_differ_from_all_others() {
+        let token = SettingOrder::default().issue_token(Some(3));
+        let request = PeerRequest::ReadIndex.encode_for_protocol(0, Some(77));
+        assert_eq!(split_ordering_token(&request), None);
+        let message = prepend_token(&token.encode(), &request);
+        assert_eq!(split_ordering_token(&message), Some((token, request)));
+        assert_eq!(split_ordering_token(&message.slice(..9)), None);
+        assert_eq!(split_ordering_token(&prepend_token(&token.encode(), &message)), None);
+        for tag in [TOKEN_REQUEST_TAG, ORDERED_REQUEST_TAG] {
+            assert_eq!(PeerRequest::decode(vec![tag].into()), Err(PeerRequestError::UnknownQueryNumber(tag)));
+        }
     }
 }
