@@ -339,6 +339,12 @@ impl ShardRouter {
                 {
                     return Err(error.attribute_to_shard(group));
                 }
+                // The leader has stopped waiting for another shard that the command needs.
+                ServeError::ShardUnavailable { shard, .. }
+                    if is_command && *shard != group.0 && Caller::current_fails_fast() =>
+                {
+                    return Err(error);
+                }
                 ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
                     Duration::ZERO
@@ -384,7 +390,7 @@ impl ShardRouter {
 
     /// Serves a request on this node. The response to a stale read is prefixed with its staleness.
     async fn serve_locally(&self, group: GroupId, request: PeerRequest) -> Result<Bytes, ServeError> {
-        let proposer = self.proposer(group).ok_or(ServeError::NotLeader(None))?;
+        let proposer = self.proposer(group).ok_or_else(|| self.missing_replica_error(group, &request))?;
         if let PeerRequest::SubmitCommand(command) = request {
             return self.submit_if_writable(&proposer, command).await;
         }
