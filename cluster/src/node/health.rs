@@ -48,7 +48,7 @@ pub(crate) struct HealthProbeState {
     latest_backup: Mutex<Option<wire::BackupCompletedRequest>>,
     host_resources: Option<HostResources>,
     /// The free and total bytes that the file system last reported.
-    last_disk_usage: Mutex<Option<(u64, u64)>>,
+    last_disk_usage: Arc<Mutex<Option<(u64, u64)>>>,
     /// Held while the file system is queried, so that a hung one occupies only one thread.
     disk_usage_query_lock: Arc<Mutex<()>>,
 }
@@ -85,7 +85,7 @@ impl HealthProbeState {
         Self {
             latest_backup: Mutex::new(backup),
             host_resources,
-            last_disk_usage: Mutex::new(disk_usage),
+            last_disk_usage: Arc::new(Mutex::new(disk_usage)),
             ..Self::default()
         }
     }
@@ -96,19 +96,17 @@ impl HealthProbeState {
         let data_dir = self.host_resources.as_ref()?.data_dir.clone();
         let query = async {
             let guard = self.disk_usage_query_lock.clone().lock_owned().await;
+            let last = self.last_disk_usage.clone();
+            // The thread stores the result, so that a query that outlasts the timeout still updates the values.
             let read = move || {
                 let usage = read_disk_usage(&data_dir);
+                *last.blocking_lock() = usage;
                 drop(guard);
-                usage
             };
             task::spawn_blocking(read).await
         };
-        let result = tokio::time::timeout(DISK_USAGE_TIMEOUT, query).await;
-        let mut last = self.last_disk_usage.lock().await;
-        if let Ok(Ok(usage)) = result {
-            *last = usage;
-        }
-        *last
+        let _result = tokio::time::timeout(DISK_USAGE_TIMEOUT, query).await;
+        *self.last_disk_usage.lock().await
     }
 
     /// Records a backup for metrics and status.
@@ -371,6 +369,7 @@ mod tests {
     use super::*;
     use crate::clock::ProposalClock;
     use crate::node::clocks::ClockSample;
+    use futures_util::FutureExt as _;
 
     const SECOND_NS: u64 = 1_000_000_000;
     const SYSTEM_TIME_NS: u64 = 5_000 * SECOND_NS;
@@ -422,5 +421,15 @@ mod tests {
         assert_eq!(probe.free_and_total_disk_bytes().await, Some((1, 2)));
         drop(hung_query);
         assert!(probe.free_and_total_disk_bytes().await.is_some_and(|(_, total)| total > 2));
+    }
+
+    #[tokio::test]
+    async fn query_that_outlasts_its_caller_updates_the_disk_usage() {
+        let host = HostResources { data_dir: std::env::temp_dir(), credentials: None };
+        let probe = HealthProbeState::from_host_resources(Some(host));
+        *probe.last_disk_usage.lock().await = Some((1, 2));
+        let _abandoned = probe.free_and_total_disk_bytes().now_or_never();
+        let _finished = probe.disk_usage_query_lock.lock().await;
+        assert!(probe.last_disk_usage.lock().await.is_some_and(|(_, total)| total > 2));
     }
 }
