@@ -132,13 +132,7 @@ async fn refresh_loop(
     loop {
         let started_at = Instant::now();
         let read = match issuer_keys_url(&config.jwks_path_or_url) {
-            Some(address) => {
-                let request = tokio::time::timeout(
-                    ISSUER_KEY_FETCH_TIMEOUT,
-                    fetch_issuer_keys(&address, config.jwks_ca_certificate_path.as_deref()),
-                );
-                request.await.unwrap_or(Err(IssuerKeysError::Timeout))
-            }
+            Some(address) => fetch_issuer_keys(&address, config.jwks_ca_certificate_path.as_deref()).await,
             None => {
                 let path = config.jwks_path_or_url.clone();
                 run_blocking(move || std::fs::read_to_string(path)).await.map_err(IssuerKeysError::Io)
@@ -172,15 +166,25 @@ async fn run_blocking<T: Send + 'static>(
 }
 
 async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<String, IssuerKeysError> {
-    let host = address.host().ok_or(IssuerKeysError::MissingHost)?;
+    let name = address.host().ok_or(IssuerKeysError::MissingHost)?.trim_matches(['[', ']']);
     let is_tls = address.scheme() == Some(&Scheme::HTTPS);
     let port = address.port_u16().unwrap_or(if is_tls { 443 } else { 80 });
-    let name = host.trim_matches(['[', ']']);
-    let stream = TcpStream::connect((name, port)).await?;
-    if !is_tls {
-        return send_http_get(address, stream).await;
-    }
-    let ca_file = ca_file.ok_or(IssuerKeysError::MissingCa)?;
+    // The timeout excludes reading the CA file. Otherwise each retry would leave another thread blocked on a hung disk.
+    let connector = if is_tls {
+        Some(build_tls_connector(ca_file.ok_or(IssuerKeysError::MissingCa)?).await?)
+    } else {
+        None
+    };
+    let request = async {
+        let stream = TcpStream::connect((name, port)).await?;
+        let Some(connector) = connector else { return send_http_get(address, stream).await };
+        let stream = connector.connect(ServerName::try_from(name.to_owned())?, stream).await?;
+        send_http_get(address, stream).await
+    };
+    tokio::time::timeout(ISSUER_KEY_FETCH_TIMEOUT, request).await.unwrap_or(Err(IssuerKeysError::Timeout))
+}
+
+async fn build_tls_connector(ca_file: &Path) -> Result<TlsConnector, IssuerKeysError> {
     let path = ca_file.to_owned();
     let pem = run_blocking(move || std::fs::read(path))
         .await
@@ -197,9 +201,7 @@ async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<Stri
         .with_safe_default_protocol_versions()?
         .with_root_certificates(roots)
         .with_no_client_auth();
-    let name = ServerName::try_from(name.to_owned())?;
-    let stream = TlsConnector::from(Arc::new(config)).connect(name, stream).await?;
-    send_http_get(address, stream).await
+    Ok(TlsConnector::from(Arc::new(config)))
 }
 
 async fn send_http_get(
