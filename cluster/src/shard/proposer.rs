@@ -369,22 +369,26 @@ impl Proposer {
             Err(mpsc::error::TrySendError::Full(_)) => Err(ServeError::Busy),
             Err(mpsc::error::TrySendError::Closed(_)) => Err(ServeError::not_ready("the shard has stopped")),
         };
-        if subjects.is_empty() { send(None) } else { self.admit_setting(&subjects, send)? }
+        if subjects.is_empty() {
+            return send(None);
+        }
+        self.admit_setting(OrderingToken::current(self.raft_group.id()), &subjects, send)?
     }
 
-    /// Issues a token for a setting that a peer is about to forward.
+    /// Issues a token for a setting that is about to be forwarded or to wait for its admission.
     pub(crate) fn issue_ordering_token(&self) -> OrderingToken {
         self.setting_order.issue_token(self.raft_group.leader_term())
     }
 
-    /// Admits the current task's setting, and calls `enqueue` with the term of its admission. If its token is no longer valid,
+    /// Admits a setting, and calls `enqueue` with the term of its admission. If its token is no longer valid,
     /// returns `NotLeader`, on which the router retries.
     pub(crate) fn admit_setting<T>(
         &self,
+        token: Option<OrderingToken>,
         subjects: &[u128],
         enqueue: impl FnOnce(Option<u64>) -> T,
     ) -> Result<T, ServeError> {
-        let (token, term) = (OrderingToken::current(self.raft_group.id()), self.raft_group.leader_term());
+        let term = self.raft_group.leader_term();
         let admitted = self.setting_order.admit(token, term, subjects, || enqueue(term));
         admitted.ok_or_else(|| ServeError::NotLeader(self.raft_group.status().leader))
     }

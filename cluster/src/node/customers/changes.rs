@@ -16,6 +16,7 @@ use crate::shard::customer_records::{
     CustomerRecordId, CustomerRecords, CustomerRecordsCommand, EncryptedCustomerRecord, RECORDS_COMMAND_KIND,
     RecordWrite, VERSION_CONFLICT_RESPONSE,
 };
+use crate::shard::setting_order::OrderingToken;
 use bytes::Bytes;
 use fen_customers::{
     CustomerDetails, CustomerReply, CustomerRequest, DetailField, SealedEntry, build_payment_purpose_entry,
@@ -97,13 +98,16 @@ impl NodeContext {
         id: u128,
         request: &CustomerRequest,
     ) -> Result<Option<CustomerReply>, ServeError> {
+        // A change from this node is numbered before it waits, or it would supersede the forwarded ones that queue behind it.
+        let token = OrderingToken::current(group)
+            .or_else(|| Some(self.shard_router.proposer(group)?.issue_ordering_token()));
         let state = self.customer_record_state.leader_state(group);
         let changing = state.record_change_lock.lock().await;
         let view = self.read_records_as_leader(group).await?;
         if !view.records.has_applied_command(id) {
             // The lock and the condition on the records' versions keep this order until the change is applied.
             let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;
-            proposer.admit_setting(&change_subjects(request), |_term| ())?;
+            proposer.admit_setting(token, &change_subjects(request), |_term| ())?;
             let mut plan = match request {
                 CustomerRequest::Change(changes) => {
                     let changes = changes.iter().map(|(customer, fields)| {
