@@ -18,7 +18,9 @@
 //! and overtake each other, and the one with the highest number is always admitted.
 //!
 //! **Limits.** Nothing here orders the copies that a client sends to different nodes; see `node/router/peers/late_commands.rs`.
+//! Retries have no priority, so a setting can time out while nearer nodes change its subject more than once per round trip.
 
+use super::new_ids::OwningCustomer;
 use super::{kind, slot_check};
 use crate::command_subjects::iter_packed_records;
 use crate::entry_batch::PackedCommand;
@@ -160,12 +162,21 @@ pub(crate) fn setting_subjects(command: &PackedCommand) -> Vec<u128> {
             Ok(AgreementCommand::Orders(operations)) => operations
                 .iter()
                 .filter(|operation| !has_idempotency_key(operation))
-                .map(|operation| operation.account_id.get())
+                .map(operation_subject)
                 .collect(),
             Ok(AgreementCommand::PutProduct(_)) => vec![GROUP_SUBJECT],
             Ok(AgreementCommand::Lend(_)) | Err(_) => Vec::new(),
         },
         _other => Vec::new(),
+    }
+}
+
+/// Returns an operation's account, or its customer if any account of that customer addresses the same setting.
+fn operation_subject(operation: &AgreementOperation) -> u128 {
+    if matches!(operation.act, AgreementAction::SetCustomer(_)) {
+        u128::from(OwningCustomer::from_account(operation.account_id).0)
+    } else {
+        operation.account_id.get()
     }
 }
 
@@ -185,7 +196,8 @@ pub(crate) fn is_customer_change(request: &[u8]) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::{AccountId, Amount, BusinessDate};
+    use fen_book::customer::{CustomerRecord, CustomerState};
+    use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
     use zerocopy::IntoBytes;
 
     const TERM: Option<u64> = Some(3);
@@ -226,6 +238,29 @@ mod tests {
         assert_eq!(order.lock().last_admitted_by_subject.len(), 1);
         assert!(!admits(&order, delayed, &[1]));
         assert!(admits(&order, Some(order.issue_token(TERM)), &[1]));
+    }
+
+    #[test]
+    fn customer_record_is_one_subject_for_all_accounts_of_the_customer() {
+        let record = CustomerRecord {
+            state: CustomerState::Closed,
+            level: 0,
+            ledger: LedgerCode::default(),
+            day_max: None,
+            year_max: None,
+            balance_max: None,
+            owed_max: None,
+            shares_facts: false,
+            reference: 0,
+        };
+        for account in [7, (7 << 64) + 1, (7 << 64) + 2] {
+            let operation = AgreementOperation {
+                account_id: AccountId::new(account),
+                effective_on: BusinessDate::new(1),
+                act: AgreementAction::SetCustomer(Box::new(record.clone())),
+            };
+            assert_eq!(operation_subject(&operation), 7);
+        }
     }
 
     #[test]
