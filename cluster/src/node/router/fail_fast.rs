@@ -36,6 +36,10 @@ const OUTAGE_LIFETIME: Duration = Duration::from_secs(3);
 const ELECTION_TIMEOUTS_PER_FAILOVER: u32 = 3;
 /// The least time allowed for a failover, because a busy node takes longer than its election timeouts suggest.
 const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+/// The most events in an applied batch that is rejected without delay.
+const SMALL_BATCH_EVENTS_MAX: usize = 256;
+/// The delay for each event of a larger batch. It limits the retries that a node's rejections cause to 8 MB of log per second.
+const REJECTION_DELAY_PER_EVENT: Duration = Duration::from_micros(16);
 
 tokio::task_local! {
     /// Set while a task's requests wait for their shards regardless of the caller's preference.
@@ -53,6 +57,8 @@ pub(crate) struct FailFastLimiter {
     election_timeout_max: OnceLock<Duration>,
     /// The shards that have had a slow request.
     probes_by_shard: Mutex<BTreeMap<GroupId, ShardProbes>>,
+    /// Held while the rejection of a large batch is delayed.
+    large_batch_rejection: tokio::sync::Mutex<()>,
 }
 
 struct ShardProbes {
@@ -142,6 +148,16 @@ impl FailFastLimiter {
             } else {
                 self.record_failed_probe(group, started_at);
             }
+        }
+    }
+
+    /// Delays the rejection of a batch that its payers' shard has applied. Each retry writes the batch to that healthy shard's
+    /// log again, so large batches are rejected one at a time.
+    async fn pace_rejection(&self, event_count: usize) {
+        if event_count > SMALL_BATCH_EVENTS_MAX {
+            let _guard = self.large_batch_rejection.lock().await;
+            sleep(REJECTION_DELAY_PER_EVENT.saturating_mul(u32::try_from(event_count).unwrap_or(u32::MAX)))
+                .await;
         }
     }
 

@@ -33,10 +33,12 @@ pub(crate) trait OutageMonitor: Sync {
     fn has_any_outage(&self) -> bool;
 
     /// Returns once a batch must stop waiting for the payee's shard of one of these events. The error names that shard.
+    /// `batch_event_count` is the size of the whole batch, which a retry submits again.
     fn wait_for_rejection<'a>(
         &'a self,
         proposer: &'a Proposer,
         events: Vec<Transfer>,
+        batch_event_count: usize,
     ) -> BoxFuture<'a, ServeError>;
 }
 
@@ -147,7 +149,7 @@ async fn wait_until_aborted(
     if !is_outage_known {
         tokio::time::sleep_until(first_poll_at).await;
     }
-    let rejection = outages.wait_for_rejection(proposer, round.waiting_events());
+    let rejection = outages.wait_for_rejection(proposer, round.waiting_events(), round.events.len());
     tokio::select! {
         biased;
         error = interruption => error,

@@ -47,6 +47,7 @@ impl OutageMonitor for ShardRouter {
         &'a self,
         proposer: &'a Proposer,
         events: Vec<Transfer>,
+        batch_event_count: usize,
     ) -> BoxFuture<'a, ServeError> {
         Box::pin(async move {
             let read = proposer.group().read_local(move |machine| find_payees(machine.books(), &events));
@@ -59,7 +60,9 @@ impl OutageMonitor for ShardRouter {
             if rejections.is_empty() {
                 return std::future::pending().await;
             }
-            select_all(rejections).await.0
+            let rejection = select_all(rejections).await.0;
+            self.fail_fast_limiter().pace_rejection(batch_event_count).await;
+            rejection
         })
     }
 }

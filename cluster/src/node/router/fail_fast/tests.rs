@@ -124,3 +124,16 @@ async fn shard_without_traffic_is_probed_before_requests_are_rejected() {
         assert_eq!(results.iter().filter(|result| result.is_ok()).count(), expected_successes);
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn large_batches_are_rejected_at_a_limited_rate_and_delay_no_small_ones() {
+    let (limiter, started) = (&FailFastLimiter::default(), Instant::now());
+    let reject = |event_count| async move {
+        limiter.pace_rejection(event_count).await;
+        started.elapsed()
+    };
+    let delays = join_all([8_000, 8_000, 8_000, SMALL_BATCH_EVENTS_MAX].map(reject)).await;
+    assert!(delays[0] < PROBE_INTERVAL, "{delays:?}");
+    assert!(delays[2] >= REJECTION_DELAY_PER_EVENT * 24_000, "{delays:?}");
+    assert_eq!(delays[3], Duration::ZERO);
+}
