@@ -333,8 +333,8 @@ impl ShardRouter {
                 | ServeError::Forbidden(_)
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. } => return Err(error),
-                // The leader cannot read its archive. Retries would delay the requests that were merged with this one.
-                ServeError::Unavailable(_)
+                // A leader cannot read its archive. Retries would delay the requests that were merged with this one.
+                ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. }
                     if is_command && error.cause() == Some(&ErrorCause::StorageFailure) =>
                 {
                     return Err(error.attribute_to_shard(group));
