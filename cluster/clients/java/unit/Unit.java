@@ -37,6 +37,8 @@ public final class Unit {
     /** The mock nodes always respond to a transfer with this id with {@link #SHARD}. */
     private static final byte LOST = 4;
     private static final String SHARD = "shard_unavailable";
+    /** Like {@link #SHARD}, but for another shard. */
+    private static final String OTHER_SHARD = "other_shard";
     /** The node closes the connection without a response. */
     private static final String DROP = "drop";
     /** Like {@link #DROP}, but at the call's deadline. */
@@ -102,6 +104,8 @@ public final class Unit {
                 Unit::onlyTheFailingCallTriesOtherNodesUntilOneSucceeds,
                 Unit::unreachablePreferredNodeIsReplacedDuringAnOutage,
                 Unit::timeoutNamesTheShardAfterUnreachableNodes,
+                Unit::shortAttemptDoesNotChangeTheShardInTheError,
+                Unit::attemptWithEnoughTimeChangesTheShardInTheError,
                 Unit::timeoutBeforeASecondNodeMovesThePreferredNode,
                 Unit::attemptCutShortByTheDeadlineKeepsThePreferredNode,
                 Unit::feedTriesOtherNodesLikeACall,
@@ -217,6 +221,14 @@ public final class Unit {
     private void timeoutNamesTheShardAfterUnreachableNodes() {
         payBesideHealthyCalls(true, SHARD, DROP, DROP);
         expectVisits("abc", "aaaa");
+    }
+
+    private void shortAttemptDoesNotChangeTheShardInTheError() {
+        expectShardAfterLastAttempt(Duration.ofMillis(999), "shard 7");
+    }
+
+    private void attemptWithEnoughTimeChangesTheShardInTheError() {
+        expectShardAfterLastAttempt(Duration.ofMinutes(1), "shard 8");
     }
 
     private void timeoutBeforeASecondNodeMovesThePreferredNode() {
@@ -385,6 +397,18 @@ public final class Unit {
         payHealthy();
     }
 
+    /** The first attempt of a call is rejected for shard 7, and the last one, which has {@code timeLeft}, for shard 8. */
+    private void expectShardAfterLastAttempt(Duration timeLeft, String shard) {
+        errors.addAll(List.of(SHARD, OTHER_SHARD));
+        onWait = () -> {
+            call.startedNs = System.nanoTime() - TIMEOUT.toNanos() + (errors.isEmpty() ? 0 : timeLeft.toNanos());
+            return CompletableFuture.completedFuture(null);
+        };
+        Throwable error = submitter.sendAlone(Records.Kind.TRANSFERS, transfer(SCRIPTED), call)
+                .handle((results, thrown) -> thrown == null ? null : Futures.unwrap(thrown)).join();
+        expect(error instanceof FenException.Unreachable && error.getMessage().contains(shard), "the error is " + error);
+    }
+
     private void pay(String... codes) {
         errors.addAll(List.of(codes));
         Client.check(batcher.submit(transfer(SCRIPTED), true).join());
@@ -432,6 +456,8 @@ public final class Unit {
                 exchange.getResponseHeaders().set("Fen-Outcome-Unknown", "true");
             }
             respond(exchange, 507, "{\"error\": {\"field\": \"\", \"reason\": \"mock\", \"code\": \"disk_full\"}}");
+        } else if (code.equals(OTHER_SHARD)) {
+            respond(exchange, 503, "{\"error\": {\"field\": \"\", \"reason\": \"shard 8 is unavailable\", \"code\": \"" + SHARD + "\"}}");
         } else {
             String reason = code.equals(SHARD) ? "shard 7 is unavailable" : "mock";
             exchange.getResponseHeaders().set("Fen-Retry-Ms", "50");

@@ -18,6 +18,8 @@ const HEALTHY = 2n;
 /** The mock nodes hold a transfer with this id, or reject it at once if the request has `Fen-Fail-Fast`. */
 const LOST = 3n;
 const SHARD = "shard_unavailable";
+/** Like `SHARD`, but for another shard. */
+const OTHER_SHARD = "other_shard";
 /** The node closes the connection without a response. */
 const DROP = "drop";
 /** Like `DROP`, but at the call's deadline. */
@@ -85,6 +87,8 @@ class MockCluster {
     } else if (code === FULL || code === MARKED) {
       response.writeHead(507, code === MARKED ? { "fen-outcome-unknown": "true" } : {});
       response.end(JSON.stringify({ error: { field: "", reason: "mock", code: FULL } }));
+    } else if (code === OTHER_SHARD) {
+      response.writeHead(503).end(JSON.stringify({ error: { field: "", reason: "shard 8 is unavailable", code: SHARD } }));
     } else {
       const reason = code === SHARD ? "shard 7 is unavailable" : "mock";
       response.writeHead(503, { "fen-retry-ms": 50 }).end(JSON.stringify({ error: { field: "", reason, code } }));
@@ -218,6 +222,19 @@ for (const [name, errors, expires, visited, healthyVisited] of [
     await (expires ? assert.rejects(pay(client), { name: "Unreachable", message: /shard 7/ }) : pay(client));
     await pay(client, HEALTHY);
     assert.deepEqual([cluster.visited, cluster.healthyVisited], [visited, healthyVisited]);
+  });
+}
+
+for (const [name, lastAttemptMs, message] of [
+  ["a short attempt does not change the shard in the error", 999, /shard 7/],
+  ["an attempt with enough time changes the shard in the error", ATTEMPT_MS, /shard 8/],
+] as const) {
+  testWithCluster(name, async (client, cluster) => {
+    cluster.errors = [SHARD, OTHER_SHARD];
+    onWait = async () => {
+      nowMs += TIMEOUT_MS - lastAttemptMs;
+    };
+    await assert.rejects(pay(client), { name: "Unreachable", message });
   });
 }
 
