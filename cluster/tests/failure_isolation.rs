@@ -5,7 +5,7 @@
 use crate::test_cluster::{PRODUCT, TestCluster, execute_status, wait_until};
 use fen_book::home::{Home, home};
 use fen_book::operations::{RoutingKey, WriteOperation};
-use fen_book::{AccountId, TransferId};
+use fen_book::{AccountId, Amount, Code, EVENTS_MAX, LedgerCode, Transfer, TransferId};
 use fen_json::report::{Report, ReportParameters, ReportSubject};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -24,6 +24,10 @@ const EXPECTED_FAILURE_TIMEOUT: Duration = Duration::from_secs(3);
 /// The number of fail-fast requests that may wait for a lost shard on one node, and the timeout of those that do.
 const WAITING_REQUESTS_MAX: u32 = 16;
 const WAITING_TIMEOUT: Duration = Duration::from_mins(1);
+/// The number of transfers waiting for one shard at which backpressure starts.
+const IN_FLIGHT_TRANSFERS_MAX: u128 = 65_536;
+/// A timeout that ends during a later attempt to divide a product's quotas.
+const QUOTA_FAILURE_TIMEOUT: Duration = Duration::from_secs(7);
 
 /// Returns the short ids, from `first`, whose home slot is on a shard.
 pub(crate) fn ids_homed_on_shard(
@@ -379,6 +383,32 @@ async fn payment_to_a_lost_shard_names_that_shard_and_not_the_payers() {
     let outcomes =
         join_all([0, 1, 2].map(|node| send(&cluster, node, &payment, EXPECTED_FAILURE_TIMEOUT))).await;
     assert_eq!(outcomes, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
+
+    // Backpressure rejects the same payment before it waits for any shard.
+    let transfer = |id| Transfer {
+        id: TransferId::new(id),
+        debit_account_id: AccountId::new(payer.parse().unwrap()),
+        credit_account_id: AccountId::new(payee.parse().unwrap()),
+        amount: Amount::new(1),
+        ledger: LedgerCode::new(156),
+        code: Code::new(1),
+        ..Transfer::default()
+    };
+    let backlog: Vec<Transfer> = (2..=IN_FLIGHT_TRANSFERS_MAX).map(transfer).collect();
+    let batches = join_all(backlog.chunks(EVENTS_MAX).map(|batch| cluster.client.create_transfers(batch)));
+    let lookup = json!({"op": "lookup_accounts", "ids": [payer]});
+    let is_backlog_full = async || {
+        let account = send(&cluster, 2, &lookup, EXPECTED_SUCCESS_TIMEOUT).await.unwrap();
+        account["debits_pending"].as_str() == Some(IN_FLIGHT_TRANSFERS_MAX.to_string().as_str())
+    };
+    tokio::select! {
+        results = batches => panic!("no batch can complete: {:?}", results[0].as_ref().err()),
+        () = wait_until("the backlog is full", is_backlog_full) => {}
+    }
+    let requests = [(0, false), (1, true), (2, false)].map(|(node, fails_fast): (usize, bool)| {
+        send_to(cluster.configs[node].client_address, &payment, EXPECTED_FAILURE_TIMEOUT, fails_fast)
+    });
+    assert_eq!(join_all(requests).await, [Err(LOST_SHARD), Err(LOST_SHARD), Err(LOST_SHARD)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -548,6 +578,15 @@ async fn reversal_beyond_a_quota_succeeds_in_an_outage_and_counts_after_it() {
         tokio::time::timeout(WAITING_TIMEOUT, wait).await.unwrap();
     };
     wait_for_excess(true).await;
+    // Concurrent loans need the quotas divided, with or without the header.
+    let loans: Vec<Value> = ids_homed_on_shard(&cluster, HEALTHY_SHARD, 1_000)
+        .take(6)
+        .map(|id| disburse(id, healthy[0], 1))
+        .collect();
+    let requests = loans.iter().enumerate().map(|(index, loan)| {
+        send_to(cluster.configs[index % 3].client_address, loan, QUOTA_FAILURE_TIMEOUT, index < 3)
+    });
+    assert_eq!(join_all(requests).await, vec![Err(LOST_SHARD); loans.len()]);
     for node in [0, 1] {
         cluster.stop(node).await;
         let data_dir = &cluster.configs[node].data_dir;

@@ -57,6 +57,8 @@ const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for a batch with bulk priority, which may wait for two paced rounds.
 const BULK_PEER_TIMEOUT: Duration = Duration::from_secs(4);
+/// The delay before a command is sent again after its leader found another shard unavailable. Each attempt may be logged.
+const OTHER_SHARD_RETRY_DELAY: Duration = Duration::from_millis(500);
 /// The interval at which a call waiting for a leader checks for a leadership change.
 const LEADER_POLL_INTERVAL: Duration = Duration::from_millis(200);
 /// A replica serves no follower reads while a log write has been waiting for the disk this long.
@@ -288,6 +290,7 @@ impl ShardRouter {
     ) -> Result<RoutedResponse, ServeError> {
         delay_setting_after_pause(request).await;
         let mut disk_full_nodes = BTreeSet::new();
+        let mut other_shard_error = None;
         let mut attempt = 0_usize;
         let is_command =
             matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..));
@@ -340,10 +343,12 @@ impl ShardRouter {
                     return Err(error.attribute_to_shard(group));
                 }
                 // The leader has stopped waiting for another shard that the command needs.
-                ServeError::ShardUnavailable { shard, .. }
-                    if is_command && *shard != group.0 && Caller::current_fails_fast() =>
-                {
-                    return Err(error);
+                ServeError::ShardUnavailable { shard, .. } if is_command && *shard != group.0 => {
+                    if Caller::current_fails_fast() {
+                        return Err(error);
+                    }
+                    other_shard_error = Some(error.clone());
+                    OTHER_SHARD_RETRY_DELAY
                 }
                 ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
@@ -357,7 +362,8 @@ impl ShardRouter {
                 },
             };
             if Instant::now() + delay >= deadline {
-                return Err(self.shard_failure_error(group, error));
+                // The deadline may have cut short an attempt that was waiting for that other shard again.
+                return Err(other_shard_error.unwrap_or_else(|| self.shard_failure_error(group, error)));
             }
             // A follower redirects at once. A late `NotLeader` comes from a deposed leader, which may have
             // replicated the command.

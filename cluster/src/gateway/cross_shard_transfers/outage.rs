@@ -3,6 +3,9 @@
 //! The gateway waits only for the payers' shard, which in turn waits for the payees' shards. Shortly before the deadline
 //! it therefore probes them all, so that the error does not blame a healthy payers' shard.
 //!
+//! Backpressure rejects a batch at once, whether its payees' shard is slow or lost. The gateway checks those shards before it
+//! returns `Busy`, which names no shard.
+//!
 //! A post or void does not name its payee's shard, so the gateway reads it from the clearing account of the reservation.
 //! A split may have moved the payee since then, always to a shard with a higher number. Those shards are probed if the
 //! original one is available.
@@ -44,11 +47,22 @@ pub(super) async fn submit_to_source(
     priority: Priority,
     deadline: Instant,
 ) -> Result<Bytes, ServeError> {
-    tokio::select! {
+    let result = tokio::select! {
         biased;
         rejection = wait_for_rejection(router, &batch), if Caller::current_fails_fast() => Err(rejection),
         result = submit_and_name_unavailable_shard(router, source, batch.clone(), priority, deadline) => result,
+    };
+    if matches!(result, Err(ServeError::Busy)) {
+        // Boxed so that the future of an ordinary batch stays small.
+        Box::pin(router.require_available_shards(new_transfer_targets(&batch), deadline)).await?;
     }
+    result
+}
+
+/// Returns the payees' shards of a batch's new cross-shard transfers.
+fn new_transfer_targets(batch: &[u8]) -> BTreeSet<GroupId> {
+    let events = steps::iter_unaligned_records::<Transfer>(batch).into_iter().flatten();
+    events.filter_map(|event| Some(GroupId(steps::unmark_cross_shard(&event)?.1))).collect()
 }
 
 /// Returns whether a batch does not already count towards the gateway's limit on waiting requests.
@@ -115,8 +129,7 @@ async fn probe_targets(
     let events = steps::copy_unaligned_records::<Transfer>(batch)?;
     let lookup_deadline = deadline - deadline.saturating_duration_since(Instant::now()) / 2;
     let reservation_targets = look_up_reservation_targets(router, source, &events, lookup_deadline).await;
-    let mut targets: BTreeSet<GroupId> =
-        events.iter().filter_map(|event| Some(GroupId(steps::unmark_cross_shard(event)?.1))).collect();
+    let mut targets = new_transfer_targets(batch);
     targets.extend(&reservation_targets);
     if let Some(error) = find_unavailable_targets(router, source, targets, deadline).await {
         return Some(error);

@@ -11,6 +11,7 @@
 //! A shard without traffic is not probed, so it can recover unnoticed. The first probe after such a pause therefore has
 //! [`PROBE_INTERVAL`] to succeed before any request is rejected.
 
+mod availability;
 mod payee_shards;
 
 use super::{PEER_TIMEOUT, ShardRouter};

@@ -22,7 +22,7 @@ use crate::shard::proposer::Proposer;
 use crate::shard::slot_check::unwrap_command;
 use bytes::Bytes;
 use fen_raft::GroupId;
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::time::Instant;
@@ -139,14 +139,19 @@ impl ShardRouter {
         mut demands: Vec<QuotaDemand>,
     ) -> Result<Bytes, ServeError> {
         let group = proposer.group().id();
+        self.require_other_shards(group).await?;
         let _turn = if let Ok(turn) = self.lending_quota_lock.try_lock() {
             turn
         } else {
             // The round in progress may leave enough quota for this command, so retry it before starting another round.
             demands.clear();
-            // While a shard is down every round fails, and without a timeout the waiting commands would accumulate.
+            // If a shard is lost meanwhile, every round fails, and without a timeout the waiting commands would accumulate.
             let turn = tokio::time::timeout(LENDING_QUOTA_ROUND_TIMEOUT, self.lending_quota_lock.lock());
-            turn.await.map_err(|_elapsed| ServeError::timed_out().to_unavailable(QUOTA_ROUND_FAILURE))?
+            let Ok(turn) = turn.await else {
+                self.require_other_shards(group).await?;
+                return Err(ServeError::timed_out().to_unavailable(QUOTA_ROUND_FAILURE));
+            };
+            turn
         };
         for attempt in 0..LENDING_QUOTA_ROUNDS_MAX {
             for demand in &demands {
@@ -160,6 +165,16 @@ impl ShardRouter {
             tokio::time::sleep(round_backoff(group, attempt)).await;
         }
         Err(ServeError::Busy)
+    }
+
+    /// Returns an error that names the lost shards, without which no round can succeed.
+    async fn require_other_shards(&self, local: GroupId) -> Result<(), ServeError> {
+        let mut shards: BTreeSet<GroupId> =
+            self.directory().shards.iter().map(|shard| GroupId(shard.group)).collect();
+        shards.remove(&local);
+        let result =
+            self.require_available_shards(shards, Instant::now() + LENDING_QUOTA_ROUND_TIMEOUT).await;
+        result.map_err(|error| error.in_remote_step(QUOTA_ROUND_FAILURE))
     }
 
     /// Runs one round, which grants the demand to `requester`, if there is one. Returns whether it revoked the earlier
