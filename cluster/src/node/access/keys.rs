@@ -131,12 +131,11 @@ async fn refresh_loop(
 ) {
     loop {
         let started_at = Instant::now();
-        let read = match issuer_keys_url(&config.jwks_path_or_url) {
-            Some(address) => fetch_issuer_keys(&address, config.jwks_ca_certificate_path.as_deref()).await,
-            None => {
-                let path = config.jwks_path_or_url.clone();
-                run_blocking(move || std::fs::read_to_string(path)).await.map_err(IssuerKeysError::Io)
-            }
+        let read = if let Some(address) = issuer_keys_url(&config.jwks_path_or_url) {
+            fetch_issuer_keys(&address, config.jwks_ca_certificate_path.as_deref()).await
+        } else {
+            let path = config.jwks_path_or_url.clone();
+            run_blocking(move || std::fs::read_to_string(path)).await.map_err(IssuerKeysError::Io)
         };
         let Some(issuer) = issuer.upgrade() else { return };
         let loaded = read.and_then(|keys| issuer.set_keys(&keys).map_err(IssuerKeysError::InvalidKeys));
