@@ -316,7 +316,11 @@ impl ShardRouter {
                     self.recent_shard_outages.record_response(group);
                     return Ok(RoutedResponse { bytes, leader: target });
                 }
-                Ok(Err(error)) => error,
+                Ok(Err(error)) => {
+                    // The other shard may have recovered, and this one may have failed since.
+                    other_shard_error = None;
+                    error
+                }
                 Err(_elapsed) => ServeError::timed_out(),
             };
             if matches!(error, ServeError::DiskFull(_)) {
@@ -347,6 +351,8 @@ impl ShardRouter {
                     if Caller::current_fails_fast() {
                         return Err(error);
                     }
+                    // Return to the leader, because a redirect or a stopped follower would replace its error.
+                    hint = Some(target);
                     other_shard_error = Some(error.clone());
                     OTHER_SHARD_RETRY_DELAY
                 }
