@@ -119,7 +119,14 @@ impl ShardRouter {
     ) -> Result<Bytes, DirectoryRequestError> {
         let (token, term) = (OrderingToken::current(GroupId::DIRECTORY), group.leader_term());
         if self.directory_setting_order.admit(token, term, &[subject], || ()).is_none() {
-            return Err(ServeError::NotLeader(group.status().leader).into());
+            // The sender retries on either error, and returns the last one to its client.
+            let error = match term {
+                Some(_) => ServeError::concurrent_change(
+                    "other changes of the cluster directory overtook this one: retry it, or send it to the directory's leader",
+                ),
+                None => ServeError::NotLeader(group.status().leader),
+            };
+            return Err(error.into());
         }
         let proposal = match term {
             Some(term) => group.propose_in_term(entry_batch, term),
