@@ -347,10 +347,15 @@ impl Proposer {
             _snapshot_exclusion_guard: step,
             id_announcement: new_ids,
         };
-        self.enqueue(
-            queue,
-            QueuedCommand { command, principal, waiter, queued_at: Instant::now(), required_term: None },
-        )?;
+        let subjects = setting_subjects(&command);
+        let queued =
+            QueuedCommand { command, principal, waiter, queued_at: Instant::now(), required_term: None };
+        if subjects.is_empty() {
+            enqueue(queue, queued)?;
+        } else {
+            // Boxed so that the future of a payment stays small.
+            Box::pin(self.enqueue_setting(queue, queued, subjects)).await?;
+        }
         let response = receiver.await;
         let response = response.map_err(|_| ServeError::not_ready("the shard has stopped"))??;
         // Retryable: a customer who is moving will shortly be found on the other shard, and missing
@@ -361,18 +366,24 @@ impl Proposer {
         parse_denial(&response).map_or(Ok(response), Err)
     }
 
-    /// Queues a command. A setting is checked only here, because a later one can overtake it during any earlier wait.
-    fn enqueue(&self, queue: &mpsc::Sender<QueuedCommand>, queued: QueuedCommand) -> Result<(), ServeError> {
-        let subjects = setting_subjects(&queued.command);
-        let send = |required_term| match queue.try_send(QueuedCommand { required_term, ..queued }) {
-            Ok(()) => Ok(()),
-            Err(mpsc::error::TrySendError::Full(_)) => Err(ServeError::Busy),
-            Err(mpsc::error::TrySendError::Closed(_)) => Err(ServeError::not_ready("the shard has stopped")),
+    /// Queues a setting in its turn. It is checked only here, because a later one can overtake it during any earlier wait.
+    async fn enqueue_setting(
+        &self,
+        queue: &mpsc::Sender<QueuedCommand>,
+        queued: QueuedCommand,
+        subjects: Vec<u128>,
+    ) -> Result<(), ServeError> {
+        let (token, term) = (OrderingToken::current(self.raft_group.id()), self.raft_group.leader_term());
+        let send = move || {
+            enqueue(queue, QueuedCommand { queued_at: Instant::now(), required_term: term, ..queued })
         };
-        if subjects.is_empty() {
-            return send(None);
-        }
-        self.admit_setting(OrderingToken::current(self.raft_group.id()), &subjects, send)?
+        let admitted = self.setting_order.admit_in_turn(token, term, &subjects, send).await;
+        admitted.ok_or_else(|| self.invalid_token_error())?
+    }
+
+    /// Returns the order of this shard's settings.
+    pub(crate) fn setting_order(&self) -> &SettingOrder {
+        &self.setting_order
     }
 
     /// Issues a token for a setting that is about to be forwarded or to wait for its admission.
@@ -380,17 +391,15 @@ impl Proposer {
         self.setting_order.issue_token(self.raft_group.leader_term())
     }
 
-    /// Admits a setting, and calls `enqueue` with the term of its admission. If its token is no longer valid,
-    /// returns `NotLeader`, on which the router retries.
-    pub(crate) fn admit_setting<T>(
-        &self,
-        token: Option<OrderingToken>,
-        subjects: &[u128],
-        enqueue: impl FnOnce(Option<u64>) -> T,
-    ) -> Result<T, ServeError> {
-        let term = self.raft_group.leader_term();
-        let admitted = self.setting_order.admit(token, term, subjects, || enqueue(term));
-        admitted.ok_or_else(|| ServeError::NotLeader(self.raft_group.status().leader))
+    /// Admits a setting that has already waited for its turn, and that its caller keeps in order until it is applied.
+    pub(crate) fn admit_setting(&self, token: OrderingToken, subjects: &[u128]) -> Result<(), ServeError> {
+        let admitted = self.setting_order.admit(Some(token), self.raft_group.leader_term(), subjects, || ());
+        admitted.ok_or_else(|| self.invalid_token_error())
+    }
+
+    /// Returns the error for a setting whose token is no longer valid. The router retries on it.
+    fn invalid_token_error(&self) -> ServeError {
+        ServeError::NotLeader(self.raft_group.status().leader)
     }
 
     /// Returns the shard's secondary indexes, if it has any and they have not been closed.
@@ -460,6 +469,14 @@ impl Proposer {
         let result = self.executor.run_blocking(read).await;
         let result = result.map_err(ServeError::internal)?;
         result.map_err(ServeError::unreadable)
+    }
+}
+
+fn enqueue(queue: &mpsc::Sender<QueuedCommand>, queued: QueuedCommand) -> Result<(), ServeError> {
+    match queue.try_send(queued) {
+        Ok(()) => Ok(()),
+        Err(mpsc::error::TrySendError::Full(_)) => Err(ServeError::Busy),
+        Err(mpsc::error::TrySendError::Closed(_)) => Err(ServeError::not_ready("the shard has stopped")),
     }
 }
 

@@ -17,8 +17,14 @@
 //! A rejected sender that is still waiting retries with a new token. Concurrent settings conflict only if they share a subject
 //! and overtake each other, and the one with the highest number is always admitted.
 //!
+//! **Fairness.** Nearer nodes could overtake every retry. For [`CONTENTION_PERIOD`] after a setting was overtaken, settings therefore
+//! proceed in token order: each waits until every lower token has been released or is older than [`TOKEN_WAIT_MAX`]. A token is
+//! released when its setting is admitted or its request ends. Outside that period nothing waits, so a distant node or a lost token
+//! delays no other setting. Time decides only who waits; the invariants do not depend on it.
+//!
 //! **Limits.** Nothing here orders the copies that a client sends to different nodes; see `node/router/peers/late_commands.rs`.
-//! Retries have no priority, so a setting can time out while nearer nodes change its subject more than once per round trip.
+//! A token does not name its subjects, so contention for one subject makes all settings of the group wait. A sender whose round
+//! trip exceeds [`TOKEN_WAIT_MAX`] can still be overtaken until it times out.
 
 use super::new_ids::OwningCustomer;
 use super::{kind, slot_check};
@@ -31,12 +37,22 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::future::Future;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::Instant;
 use uuid::Uuid;
 
 /// The subject of the settings that concern a whole group. No account, customer or payment file has this id.
 pub(crate) const GROUP_SUBJECT: u128 = u128::MAX;
 /// The number of subjects above which all are forgotten. It holds several full batches.
 const SUBJECTS_MAX: usize = 1 << 15;
+/// The age at which a token stops delaying later settings. It leaves time to commit within the one-second timeout of a
+/// forwarded directory change.
+const TOKEN_WAIT_MAX: Duration = Duration::from_millis(750);
+/// How long settings proceed in token order after one was overtaken.
+const CONTENTION_PERIOD: Duration = Duration::from_secs(10);
+/// The number of outstanding tokens above which the oldest is released.
+const OUTSTANDING_TOKENS_MAX: usize = 1 << 12;
 
 tokio::task_local! {
     /// The token of the forwarded request that this task serves, and the group that the request addresses.
@@ -91,12 +107,51 @@ struct TokenNumbers {
     last_admitted_by_subject: BTreeMap<u128, u64>,
     /// The highest number of any subject that has been forgotten.
     forgotten_max: u64,
+    outstanding: BTreeMap<u64, OutstandingToken>,
+    last_overtaken_at: Option<Instant>,
+}
+
+/// A token that has been issued and not released.
+struct OutstandingToken {
+    wait_deadline: Instant,
+    /// Never sends. Dropping it wakes the settings that wait for this token.
+    release_signal: watch::Sender<()>,
+}
+
+/// Releases a token when dropped, so that later settings stop waiting for it. The token remains valid.
+#[must_use]
+pub(crate) struct TokenGuard<'a> {
+    order: &'a SettingOrder,
+    token: OrderingToken,
+}
+
+impl Drop for TokenGuard<'_> {
+    fn drop(&mut self) {
+        if self.token.issuer == self.order.issuer {
+            self.order.lock().outstanding.remove(&self.token.number);
+        }
+    }
 }
 
 impl TokenNumbers {
     fn issue(&mut self) -> u64 {
         self.last_issued += 1;
         self.last_issued
+    }
+
+    fn add_outstanding(&mut self, number: u64) {
+        let token = OutstandingToken {
+            wait_deadline: Instant::now() + TOKEN_WAIT_MAX,
+            release_signal: watch::channel(()).0,
+        };
+        self.outstanding.insert(number, token);
+        if self.outstanding.len() > OUTSTANDING_TOKENS_MAX {
+            self.outstanding.pop_first();
+        }
+    }
+
+    fn is_contended(&self) -> bool {
+        self.last_overtaken_at.is_some_and(|overtaken_at| overtaken_at.elapsed() < CONTENTION_PERIOD)
     }
 
     fn is_superseded(&self, number: u64, subjects: &[u128]) -> bool {
@@ -123,7 +178,52 @@ impl Default for SettingOrder {
 impl SettingOrder {
     /// Issues a token. `leader_term` is the current term if this node is the group's leader.
     pub(crate) fn issue_token(&self, leader_term: Option<u64>) -> OrderingToken {
-        OrderingToken { issuer: self.issuer, term: leader_term.unwrap_or(0), number: self.lock().issue() }
+        let mut numbers = self.lock();
+        let number = numbers.issue();
+        if leader_term.is_some() {
+            numbers.add_outstanding(number);
+        }
+        OrderingToken { issuer: self.issuer, term: leader_term.unwrap_or(0), number }
+    }
+
+    /// Returns a guard that releases a token.
+    pub(crate) fn release_on_drop(&self, token: OrderingToken) -> TokenGuard<'_> {
+        TokenGuard { order: self, token }
+    }
+
+    /// Waits for the lower tokens, if the group is contended. Later settings wait until the guard or this future is dropped.
+    pub(crate) async fn wait_for_turn(&self, token: OrderingToken) -> TokenGuard<'_> {
+        let guard = self.release_on_drop(token);
+        while let Some((deadline, mut release_signal)) = self.preceding_token(token) {
+            let _released_or_elapsed = tokio::time::timeout_at(deadline, release_signal.changed()).await;
+        }
+        guard
+    }
+
+    /// Returns the deadline and release signal of the nearest token for which this one must wait. Lower ones have earlier deadlines.
+    fn preceding_token(&self, token: OrderingToken) -> Option<(Instant, watch::Receiver<()>)> {
+        let numbers = self.lock();
+        let (_, preceding) = numbers.outstanding.range(..token.number).next_back()?;
+        let must_wait =
+            token.issuer == self.issuer && numbers.is_contended() && Instant::now() < preceding.wait_deadline;
+        must_wait.then(|| (preceding.wait_deadline, preceding.release_signal.subscribe()))
+    }
+
+    /// Like [`Self::admit`], but first waits for the setting's turn. A setting from this node has no token.
+    pub(crate) async fn admit_in_turn<T>(
+        &self,
+        token: Option<OrderingToken>,
+        leader_term: Option<u64>,
+        subjects: &[u128],
+        enqueue: impl FnOnce() -> T,
+    ) -> Option<T> {
+        let needs_turn = leader_term.is_some() && self.lock().is_contended();
+        let token = token.or_else(|| needs_turn.then(|| self.issue_token(leader_term)));
+        let _turn = match token {
+            Some(token) => Some(self.wait_for_turn(token).await),
+            None => None,
+        };
+        self.admit(token, leader_term, subjects, enqueue)
     }
 
     /// Admits a setting and returns the result of `enqueue`, or returns `None` if its token is no longer valid. Calls of
@@ -141,6 +241,7 @@ impl SettingOrder {
         let mut numbers = self.lock();
         let number = token.map_or_else(|| numbers.issue(), |token| token.number);
         if numbers.is_superseded(number, subjects) {
+            numbers.last_overtaken_at = Some(Instant::now());
             return None;
         }
         numbers.record(number, subjects);
@@ -198,12 +299,82 @@ mod tests {
     use super::*;
     use fen_book::customer::{CustomerRecord, CustomerState};
     use fen_book::{AccountId, Amount, BusinessDate, LedgerCode};
+    use futures_util::FutureExt as _;
+    use futures_util::future::{join, join3};
+    use tokio::time::sleep;
     use zerocopy::IntoBytes;
 
     const TERM: Option<u64> = Some(3);
+    const ROUND_TRIP: Duration = Duration::from_millis(200);
 
     fn admits(order: &SettingOrder, token: Option<OrderingToken>, subjects: &[u128]) -> bool {
         order.admit(token, TERM, subjects, || ()).is_some()
+    }
+
+    async fn admits_in_turn(order: &SettingOrder, token: Option<OrderingToken>) -> bool {
+        order.admit_in_turn(token, TERM, &[1], || ()).await.is_some()
+    }
+
+    /// Returns the order of a group in which a setting has just been overtaken.
+    async fn contended_order() -> SettingOrder {
+        let order = SettingOrder::default();
+        let overtaken = Some(order.issue_token(TERM));
+        assert_eq!(
+            admits_in_turn(&order, None).now_or_never(),
+            Some(true),
+            "nothing waits without contention"
+        );
+        assert!(!admits_in_turn(&order, overtaken).await);
+        order
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn retry_from_a_distant_node_is_not_overtaken() {
+        let (order, started_at) = (contended_order().await, Instant::now());
+        let [distant, near] = [(); 2].map(|()| Some(order.issue_token(TERM)));
+        let retry = async {
+            sleep(ROUND_TRIP).await;
+            admits_in_turn(&order, distant).await
+        };
+        let admitted = join3(admits_in_turn(&order, None), admits_in_turn(&order, near), retry).await;
+        assert_eq!(admitted, (true, true, true));
+        assert_eq!(started_at.elapsed(), ROUND_TRIP);
+        assert!(order.lock().outstanding.is_empty());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn lost_tokens_delay_settings_for_a_limited_time_and_only_under_contention() {
+        let (order, started_at) = (contended_order().await, Instant::now());
+        let lost = [(); 3].map(|()| Some(order.issue_token(TERM)));
+        assert!(admits_in_turn(&order, None).await);
+        assert_eq!(started_at.elapsed(), TOKEN_WAIT_MAX);
+        assert!(!admits_in_turn(&order, lost[0]).await, "a late copy is still rejected");
+        sleep(CONTENTION_PERIOD).await;
+        order.issue_token(TERM);
+        assert_eq!(admits_in_turn(&order, None).now_or_never(), Some(true));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn failed_or_cancelled_request_releases_only_its_own_token() {
+        let (order, started_at) = (contended_order().await, Instant::now());
+        let token = order.issue_token(TERM);
+        drop(order.release_on_drop(OrderingToken { issuer: !token.issuer, ..token }));
+        assert_eq!(admits_in_turn(&order, None).now_or_never(), None, "cancelled while it waits");
+        let failing_request = async {
+            let _guard = order.release_on_drop(token);
+            sleep(ROUND_TRIP).await;
+        };
+        assert!(join(admits_in_turn(&order, None), failing_request).await.0);
+        assert_eq!(started_at.elapsed(), ROUND_TRIP);
+    }
+
+    #[test]
+    fn outstanding_tokens_are_bounded() {
+        let order = SettingOrder::default();
+        for _ in 0..=OUTSTANDING_TOKENS_MAX {
+            order.issue_token(TERM);
+        }
+        assert_eq!(order.lock().outstanding.len(), OUTSTANDING_TOKENS_MAX);
     }
 
     #[test]

@@ -98,16 +98,14 @@ impl NodeContext {
         id: u128,
         request: &CustomerRequest,
     ) -> Result<Option<CustomerReply>, ServeError> {
-        // A change from this node is numbered before it waits, or it would supersede the forwarded ones that queue behind it.
-        let token = OrderingToken::current(group)
-            .or_else(|| Some(self.shard_router.proposer(group)?.issue_ordering_token()));
         let state = self.customer_record_state.leader_state(group);
+        let token = self.wait_for_change_turn(group).await?;
         let changing = state.record_change_lock.lock().await;
         let view = self.read_records_as_leader(group).await?;
         if !view.records.has_applied_command(id) {
             // The lock and the condition on the records' versions keep this order until the change is applied.
             let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;
-            proposer.admit_setting(token, &change_subjects(request), |_term| ())?;
+            proposer.admit_setting(token, &change_subjects(request))?;
             let mut plan = match request {
                 CustomerRequest::Change(changes) => {
                     let changes = changes.iter().map(|(customer, fields)| {
@@ -143,6 +141,16 @@ impl NodeContext {
         Ok(Some(CustomerReply::Done {
             missing: self.destroy_keys_on_replicas(group, *customer, version).await,
         }))
+    }
+
+    /// Waits for the turn of a change, and returns its token. The token is already released, because the record lock is fair and
+    /// other settings must not wait for the changes that hold it.
+    async fn wait_for_change_turn(&self, group: GroupId) -> Result<OrderingToken, ServeError> {
+        let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;
+        // A change from this node is numbered before it waits, or it would supersede the forwarded ones that queue behind it.
+        let token = OrderingToken::current(group).unwrap_or_else(|| proposer.issue_ordering_token());
+        drop(proposer.setting_order().wait_for_turn(token).await);
+        Ok(token)
     }
 
     /// Returns the current time as a record version, in the format that the nodes' local customer files and their

@@ -118,7 +118,18 @@ impl ShardRouter {
         entry_batch: EntryBatch,
     ) -> Result<Bytes, DirectoryRequestError> {
         let (token, term) = (OrderingToken::current(GroupId::DIRECTORY), group.leader_term());
-        if self.directory_setting_order.admit(token, term, &[subject], || ()).is_none() {
+        let start_proposal = move || {
+            let mut proposal = match term {
+                Some(term) => group.propose_in_term(entry_batch, term),
+                None => group.propose(entry_batch),
+            };
+            // The first poll fixes the proposal's position in the log, so it must precede the next admission.
+            let early_result = tokio::task::coop::unconstrained(&mut proposal).now_or_never();
+            (early_result, proposal)
+        };
+        let admitted =
+            self.directory_setting_order.admit_in_turn(token, term, &[subject], start_proposal).await;
+        let Some((early_result, proposal)) = admitted else {
             // The sender retries on either error, and returns the last one to its client.
             let error = match term {
                 Some(_) => ServeError::concurrent_change(
@@ -127,12 +138,12 @@ impl ShardRouter {
                 None => ServeError::NotLeader(group.status().leader),
             };
             return Err(error.into());
-        }
-        let proposal = match term {
-            Some(term) => group.propose_in_term(entry_batch, term),
-            None => group.propose(entry_batch),
         };
-        Ok(proposal.await?.0)
+        let result = match early_result {
+            Some(result) => result,
+            None => proposal.await,
+        };
+        Ok(result?.0)
     }
 
     async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, DirectoryRequestError> {

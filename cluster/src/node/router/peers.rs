@@ -229,7 +229,8 @@ impl ForwardHandler for ShardRouter {
                 return Ok(router.encode_response(None, &router.issue_ordering_token(group)));
             }
             if let Some((token, request)) = split_ordering_token(&request) {
-                return token.run_in_scope(group, router.serve(group, request)).await;
+                return Box::pin(router.run_with_ordering_token(group, token, router.serve(group, request)))
+                    .await;
             }
             let (log_time, request) = peer_request::split_log_time(request);
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());

@@ -23,11 +23,13 @@ use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::caller::Caller;
+use crate::shard::proposer::Proposer;
 use crate::shard::setting_order::{OrderingToken, is_customer_change, setting_subjects};
 use crate::shard::{kind, slot_check};
 use bytes::Bytes;
 use fen_net::{Link, NodeId};
 use fen_raft::GroupId;
+use std::future::Future;
 use std::time::Duration;
 
 /// The first behaviour version in which all nodes issue and check ordering tokens.
@@ -109,6 +111,23 @@ impl ShardRouter {
             self.proposer(group).ok_or(ServeError::NotLeader(None))?.issue_ordering_token()
         };
         Ok(token.encode().into())
+    }
+
+    /// Serves a request that carries a token, and releases the token even if the request ends before its admission.
+    pub(super) async fn run_with_ordering_token<T>(
+        &self,
+        group: GroupId,
+        token: OrderingToken,
+        work: impl Future<Output = T>,
+    ) -> T {
+        let proposer = self.proposer(group);
+        let order = if group == GroupId::DIRECTORY {
+            Some(&self.directory_setting_order)
+        } else {
+            proposer.as_ref().map(Proposer::setting_order)
+        };
+        let _guard = order.map(|order| order.release_on_drop(token));
+        token.run_in_scope(group, work).await
     }
 }
 
