@@ -12,7 +12,8 @@
 //! batch that holds only credits therefore waits for further ones. Any other command ends that wait.
 //!
 //! An entry batch with announced ids or settings is proposed only in the term in which they were announced or admitted.
-//! Otherwise all its commands return `NotLeader`, and the router retries them.
+//! Otherwise all its commands return `NotLeader`, and the router retries them. Such batches are proposed in queue order; others
+//! can overtake each other.
 //!
 //! On a fenced site, only clock pulses are proposed. A command can wait for seconds after its admission, for example for
 //! other shards. It must not be logged after the site has recorded the time of its last write, because the site that
@@ -36,9 +37,12 @@ use fen_net::NodeId;
 use fen_raft::task;
 use fen_raft::{EntryBatch, MachineResponse, ReplicationGroup};
 use fen_store::disk_space::DiskSpace;
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
+use tokio::task::coop::unconstrained;
 use tokio::time::Instant;
 
 /// Maximum number of entry batches in flight.
@@ -132,7 +136,7 @@ pub(super) async fn run_batcher(
         }
         let entry_batch = EntryBatch { timestamp: clock.now(), body };
         let group = group.clone();
-        task::spawn(async move {
+        let propose_and_respond = async move {
             let proposed_at = Instant::now();
             let proposal = match required_term {
                 Some(term) => group.propose_in_term(entry_batch, term),
@@ -145,7 +149,19 @@ pub(super) async fn run_batcher(
             // Release the permits before responding, because clients may send their next command immediately.
             drop((batch_permit, small_permit));
             send_responses(result, waiters);
-        });
+        };
+        if required_term.is_some() {
+            spawn_in_order(propose_and_respond.boxed());
+        } else {
+            task::spawn(propose_and_respond);
+        }
+    }
+}
+
+/// Polls a proposal once before spawning it. That fixes its position in the log, whereas tasks can start in any order.
+fn spawn_in_order(mut proposal: BoxFuture<'static, ()>) {
+    if unconstrained(&mut proposal).now_or_never().is_none() {
+        task::spawn(proposal);
     }
 }
 
@@ -498,6 +514,15 @@ mod tests {
             outcomes.push((error, exists.await.unwrap()));
         }
         outcomes
+    }
+
+    #[tokio::test]
+    async fn ordered_proposal_takes_its_turn_before_its_task_starts() {
+        let log = Arc::new(Mutex::new(Vec::new()));
+        let (earlier_turn, proposal_log) = (log.lock().await, log.clone());
+        spawn_in_order(async move { proposal_log.lock().await.push(1) }.boxed());
+        drop(earlier_turn);
+        assert_eq!(*log.lock().await, [1]);
     }
 
     /// A node that has lost and regained leadership finds commands of its earlier term in the queue.
