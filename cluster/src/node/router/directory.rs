@@ -110,26 +110,28 @@ impl ShardRouter {
         Bytes::from(parts.concat())
     }
 
-    /// Proposes a change, unless it was forwarded and a later one has overtaken it; see `shard/setting_order.rs`.
+    /// Proposes a change, unless it was forwarded and a later one has overtaken it; see `shard/setting_order.rs`. The entry is
+    /// built after the wait for its turn, so that its timestamps and checks are current.
     async fn propose_in_setting_order(
         &self,
         group: &ReplicationGroup<DirectoryMachine>,
         subject: u128,
-        entry_batch: EntryBatch,
+        build_entry: impl FnOnce() -> Result<EntryBatch, ServeError> + Send,
     ) -> Result<Bytes, DirectoryRequestError> {
         let (token, term) = (OrderingToken::current(GroupId::DIRECTORY), group.leader_term());
         let start_proposal = move || {
+            let entry_batch = build_entry()?;
             let mut proposal = match term {
                 Some(term) => group.propose_in_term(entry_batch, term),
                 None => group.propose(entry_batch),
             };
             // The first poll fixes the proposal's position in the log, so it must precede the next admission.
             let early_result = tokio::task::coop::unconstrained(&mut proposal).now_or_never();
-            (early_result, proposal)
+            Ok::<_, ServeError>((early_result, proposal))
         };
         let admitted =
             self.directory_setting_order.admit_in_turn(token, term, &[subject], start_proposal).await;
-        let Some((early_result, proposal)) = admitted else {
+        let Some((early_result, proposal)) = admitted.transpose()? else {
             // The sender retries on either error, and returns the last one to its client.
             let error = match term {
                 Some(_) => ServeError::concurrent_change(
@@ -146,6 +148,25 @@ impl ShardRouter {
         Ok(result?.0)
     }
 
+    fn check_registry_is_writable(&self) -> Result<(), ServeError> {
+        self.read_only_reason()
+            .map_or(Ok(()), |reason| Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason)))
+    }
+
+    /// Builds the log entry of a payment file command, unless the site has become read-only.
+    fn build_registry_entry(&self, command: &[u8]) -> Result<EntryBatch, ServeError> {
+        self.check_registry_is_writable()?;
+        let (now, log_time) = (self.peer_clock_monitor.now(), self.peer_clock_monitor.next_log_time());
+        let caller = Caller::current().filter(|_| self.directory().behaviour_version >= GRANTS_SINCE);
+        Ok(if let Some(caller) = caller.and_then(|caller| caller.logged_identity()) {
+            registry_batch_with_requester(log_time, now, caller.name(), command)
+        } else if self.uses_log_time() {
+            registry_batch_with_log_time(log_time, now, command)
+        } else {
+            registry_entry_batch(now, command)
+        })
+    }
+
     async fn handle_directory_request(&self, request: PeerRequest) -> Result<Bytes, DirectoryRequestError> {
         let group = self.directory_group().ok_or(GroupError::NotLeader { leader: None })?;
         match request {
@@ -153,26 +174,16 @@ impl ShardRouter {
             PeerRequest::ChangeClusterDirectory(change) => {
                 DirectoryChange::decode(&change).map_err(ServeError::invalid_input)?;
                 // A directory change has no timestamp of its own, so the field holds the entry's log time.
-                let entry_batch =
-                    EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body: change };
-                self.propose_in_setting_order(&group, GROUP_SUBJECT, entry_batch).await
+                let build_entry = move || {
+                    Ok(EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body: change })
+                };
+                self.propose_in_setting_order(&group, GROUP_SUBJECT, build_entry).await
             }
             PeerRequest::PaymentFileCommand(command) => {
-                if let Some(reason) = self.read_only_reason() {
-                    return Err(ServeError::invalid(ErrorCause::ReadOnlySite, reason).into());
-                }
+                self.check_registry_is_writable()?;
                 let file_key = BatchOperation::decode(&command).map_err(ServeError::invalid_input)?.key();
-                let (now, log_time) =
-                    (self.peer_clock_monitor.now(), self.peer_clock_monitor.next_log_time());
-                let caller = Caller::current().filter(|_| self.directory().behaviour_version >= GRANTS_SINCE);
-                let entry_batch = if let Some(caller) = caller.and_then(|caller| caller.logged_identity()) {
-                    registry_batch_with_requester(log_time, now, caller.name(), &command)
-                } else if self.uses_log_time() {
-                    registry_batch_with_log_time(log_time, now, &command)
-                } else {
-                    registry_entry_batch(now, &command)
-                };
-                self.propose_in_setting_order(&group, file_key, entry_batch).await
+                self.propose_in_setting_order(&group, file_key, move || self.build_registry_entry(&command))
+                    .await
             }
             PeerRequest::ListPaymentFiles(query) => {
                 let listed = group
