@@ -206,7 +206,8 @@ impl PeerSession {
                 // the connection.
                 let (replica, commits_are_durable) = (self.replica(group)?, self.announces_durable_commits);
                 task::spawn(async move {
-                    match replica.handle_request(frame_kind, message, commits_are_durable).await {
+                    let request = pin!(replica.handle_request(frame_kind, message, commits_are_durable));
+                    match replica.stop_flag.unless_set(request).await.flatten() {
                         Ok(body) => drop(reply.send(frame_kind, body).await),
                         Err(error) => reply.send_failure(&error.to_string()).await,
                     }
@@ -380,20 +381,23 @@ impl SnapshotReceiver {
 /// Handlers for requests from peers.
 impl Replica {
     async fn append(&self, requests: mpsc::Receiver<AppendEntriesRequest<RaftTypes>>, reply: ReplyTarget) {
-        let input = stream::unfold(requests, |mut requests| async move {
-            let request = requests.recv().await?;
-            Some((request, requests))
-        });
+        let input =
+            stream::unfold((requests, self.stop_flag.clone()), |(mut requests, stop_flag)| async move {
+                let request = requests.recv().await?;
+                if stop_flag.is_set() { None } else { Some((request, (requests, stop_flag))) }
+            });
         let mut results = pin!(self.raft.stream_append(input));
-        while let Some(result) = results.next().await {
-            match result {
-                Ok(result) => {
+        loop {
+            match self.stop_flag.unless_set(results.next()).await {
+                Ok(None) => return,
+                Ok(Some(Ok(result))) => {
                     self.record_leader_contact(&result);
                     if !reply.send(kind::APPEND, codec::encode_append_result(&result)).await {
                         return;
                     }
                 }
-                Err(fatal) => return reply.send_failure(&fatal.to_string()).await,
+                Ok(Some(Err(fatal))) => return reply.send_failure(&fatal.to_string()).await,
+                Err(stopped) => return reply.send_failure(&stopped.to_string()).await,
             }
         }
     }
@@ -441,8 +445,7 @@ impl Replica {
                     return Err(codec::malformed_message_error("heartbeat contains entries"));
                 }
                 self.check_leader_log(&request, commits_are_durable)?;
-                // Peers keep sending briefly while a node shuts down; the Raft library would treat that as an
-                // error.
+                // Peers keep sending to a replica that has failed, and the Raft library would log an error each time.
                 if self.raft.metrics().borrow_watched().running_state.is_err() {
                     return Err(io::Error::other("this replica has stopped"));
                 }
@@ -519,7 +522,8 @@ impl Replica {
     async fn install_snapshot(&self, vote: Vote, snapshot: RaftSnapshot) -> io::Result<Vote> {
         let last = snapshot.meta.last_log_id;
         self.verify_leader_log(&vote, last, last.map(LogPosition::from_log_id))?;
-        let response = self.raft.install_full_snapshot(vote, snapshot).await;
+        let installation = pin!(self.raft.install_full_snapshot(vote, snapshot));
+        let response = self.stop_flag.unless_set(installation).await?;
         Ok(response.map_err(io::Error::other)?.vote)
     }
 

@@ -4,6 +4,7 @@
 //! that defines a state machine.
 
 mod disk_stall;
+mod stop;
 
 use crate::adapter::StateMachineAdapter;
 use crate::any_result::AnyResult;
@@ -43,6 +44,7 @@ use std::io;
 use std::sync::atomic::AtomicUsize;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+use stop::StopFlag;
 use tokio::sync::{Mutex, MutexGuard, watch};
 
 /// The retry interval for a due snapshot that is blocked by the previous one.
@@ -71,6 +73,7 @@ pub(crate) struct Replica {
     pub(crate) heartbeat_activity: HeartbeatActivity,
     /// The reason why this replica halted itself.
     halt_reason: Arc<OnceLock<String>>,
+    pub(crate) stop_flag: StopFlag,
 }
 
 /// An in-flight request to a replica.
@@ -150,6 +153,7 @@ impl Replica {
                 leader_contact,
                 heartbeat_activity,
                 halt_reason: Arc::default(),
+                stop_flag: StopFlag::default(),
             };
             task::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
             task::spawn(purge_pinning_entries(
@@ -401,6 +405,11 @@ impl Replica {
 
     pub(crate) fn stop(&self) -> BoxFuture<'_, ()> {
         Box::pin(async move {
+            // After a failure, requests must finish and report it. One of them may also be joining the library's task,
+            // which is not cancellation safe.
+            if self.is_running() {
+                self.stop_flag.set();
+            }
             // A task that panicked has also stopped.
             let _stopped = self.raft.shutdown().await;
         })
