@@ -19,6 +19,7 @@ const CLUSTER_VERIFY_TIMEOUT: Duration = Duration::from_mins(2);
 
 /// The advice printed if errors were found.
 const CLUSTER_FAILURE_ADVICE: &str = "VERIFICATION FAILED. If a replica did not respond or payments kept arriving, verify again. If a \
+     replica cannot start or is paused, fix the cause given above and verify again: its node keeps retrying. If a \
      replica has stopped, fen cluster status shows why: it may hold the only copy of acknowledged \
      payments, so follow the runbook FenReplicaStopped. If a running replica differs from the others, \
      keep its disk and replace the node: fen cluster replace-node.";
@@ -71,6 +72,24 @@ async fn find_stalled_replicas(reach: &ClusterArgs) -> Vec<Finding> {
     join_all(requests).await.into_iter().flatten().flatten().collect()
 }
 
+/// Rewrites the error of each replica that was not verified because it is blocked, so that it gives the cause that its
+/// node reports. Returns the other `stalled` findings, so that no cause is printed twice.
+fn merge_blocked_replicas(errors: &mut [String], findings: &[Finding], stalled: &[Finding]) -> Vec<Finding> {
+    let mut unmerged = Vec::new();
+    for cause in stalled {
+        let unverified = findings.iter().find(|finding| {
+            cause.code == FindingCode::ReplicaBlocked
+                && finding.code == FindingCode::ReplicaUnresponsive
+                && (finding.node, finding.shard) == (cause.node, cause.shard)
+        });
+        match unverified.and_then(|finding| errors.iter().position(|error| *error == finding.message)) {
+            Some(index) => errors[index] = format!("cannot verify a replica on {}", cause.message),
+            None => unmerged.push(cause.clone()),
+        }
+    }
+    unmerged
+}
+
 /// Converts the error of a verification request, and names any stalled replicas as its likely cause.
 async fn request_failure(reach: &ClusterArgs, error: ClientError) -> Failure {
     let is_rejected = matches!(error, ClientError::Refused(_));
@@ -104,10 +123,11 @@ pub(super) fn run(
         Ok((reply, notes, findings, stalled))
     });
     bar.finish_and_clear();
-    let (reply, mut notes, mut findings, stalled) = reply?;
+    let (mut reply, mut notes, mut findings, stalled) = reply?;
+    let unmerged = merge_blocked_replicas(&mut reply.faults, &findings, &stalled);
     let (mut audit, digest) =
-        merge_replica_audits(&reply).map_err(|failure| with_stalled_replicas(failure, &stalled))?;
-    notes.extend(stalled.iter().map(|finding| finding.message.clone()));
+        merge_replica_audits(&reply).map_err(|failure| with_stalled_replicas(failure, &unmerged))?;
+    notes.extend(unmerged.into_iter().map(|finding| finding.message));
     findings.extend(stalled);
     audit.faults.extend(history);
     let skipped: Vec<SkippedCommandReport> = reply.passed_over.iter().map(skipped_command).collect();
@@ -193,6 +213,25 @@ fn add_ledger_totals(sum: &mut LedgerTotals, part: &wire::LedgerTotals) -> Optio
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cause_of_a_blocked_replica_is_printed_once() {
+        use FindingCode::{ReplicaBlocked, ReplicaUnresponsive};
+        let finding =
+            |code, node, message: &str| Finding::new(code, message.to_owned()).on_node(node).in_shard(1);
+        let findings = [
+            finding(ReplicaUnresponsive, 2, "timed out"),
+            finding(ReplicaUnresponsive, 3, "it cannot start: why"),
+        ];
+        let stalled = [
+            finding(ReplicaBlocked, 3, "node 3: shard 1 cannot start: why"),
+            finding(ReplicaBlocked, 4, "node 4: shard 1 is paused"),
+        ];
+        let mut errors = findings.clone().map(|finding| finding.message);
+        let unmerged = merge_blocked_replicas(&mut errors, &findings, &stalled);
+        assert_eq!(errors, ["timed out", "cannot verify a replica on node 3: shard 1 cannot start: why"]);
+        assert_eq!(unmerged, &stalled[1..]);
+    }
 
     #[test]
     fn hung_disk_explains_only_an_incomplete_comparison() {
