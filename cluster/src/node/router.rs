@@ -555,28 +555,4 @@ fn peer_timeout(request: &PeerRequest) -> Duration {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::clock::SystemClock;
-    use fen_net::{ClusterId, SecurityMode};
-
-    #[tokio::test]
-    async fn unresponsive_replica_is_tried_last_and_named_in_errors() {
-        let mut directory = Directory::default();
-        let shard = r#"{"group": 1, "founders": [2, 3, 4], "holders": [2, 3, 4]}"#;
-        directory.shards.push(serde_json::from_str(shard).unwrap());
-        let (_sender, receiver) = watch::channel(Arc::new(directory));
-        let links = LinkPool::new(ClusterId(1), NodeId(5), SecurityMode::Plaintext);
-        let router = ShardRouter::new(NodeId(5), links, receiver, Arc::new(SystemClock));
-        let order = || [0_usize, 1, 2].map(|mut attempt| router.next_replica(GroupId(1), &mut attempt).0);
-        assert_eq!(order(), [2, 3, 4]);
-        router.clocks().record_probe(2, false);
-        assert_eq!(order(), [3, 4, 2]);
-        assert_eq!(
-            router.shard_failure_error(GroupId(1), ServeError::timed_out()).to_string(),
-            "shard 1 is unavailable: the request timed out; node 5 gets no response from node 2"
-        );
-        router.clocks().record_probe(2, true);
-        assert_eq!(order(), [2, 3, 4]);
-    }
-}
+mod tests;

@@ -1,0 +1,128 @@
+//! Tests the choice of replicas and the errors that remain after retries.
+
+use super::*;
+use crate::clock::SystemClock;
+use crate::directory::NodeEntry;
+use crate::shard::kind;
+use fen_net::{
+    Acceptor, BoxedStream, ClusterId, Frame, FrameBody, Hello, PeerListener, ResponseQueue, SecurityMode,
+    Session, SessionFactory, Transport, TransportFuture,
+};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use tokio::io::DuplexStream;
+
+const LEADER_ADDRESS: SocketAddr = SocketAddr::new(IpAddr::V4(Ipv4Addr::LOCALHOST), 1);
+
+/// One end of a single in-memory connection. Unlike a socket, it works with a paused clock.
+struct Pipe(Mutex<Option<DuplexStream>>);
+
+impl Pipe {
+    fn new(stream: Option<DuplexStream>) -> Self {
+        Self(Mutex::new(stream))
+    }
+
+    fn take(&self) -> Option<DuplexStream> {
+        self.0.lock().unwrap().take()
+    }
+}
+
+impl Transport for Pipe {
+    fn listen(&self, _bind_address: SocketAddr) -> TransportFuture<'_, Box<dyn Acceptor>> {
+        let acceptor: Box<dyn Acceptor> = Box::new(Self::new(self.take()));
+        Box::pin(async move { Ok(acceptor) })
+    }
+
+    fn dial<'a>(&'a self, _to: &'a str) -> TransportFuture<'a, BoxedStream> {
+        let stream: BoxedStream = Box::new(self.take().unwrap());
+        Box::pin(async move { Ok(stream) })
+    }
+}
+
+impl Acceptor for Pipe {
+    fn address(&self) -> SocketAddr {
+        LEADER_ADDRESS
+    }
+
+    fn accept(&mut self) -> TransportFuture<'_, (BoxedStream, SocketAddr)> {
+        let Some(stream) = self.take() else { return Box::pin(std::future::pending()) };
+        let stream: BoxedStream = Box::new(stream);
+        Box::pin(async move { Ok((stream, LEADER_ADDRESS)) })
+    }
+}
+
+/// A leader that returns these errors in order, and then stops responding.
+struct ScriptedLeader(Vec<ServeError>);
+
+struct ScriptedSession {
+    errors: std::vec::IntoIter<ServeError>,
+    responses: ResponseQueue,
+}
+
+impl SessionFactory for ScriptedLeader {
+    fn open(&self, _hello: &Hello, responses: ResponseQueue) -> Box<dyn Session> {
+        Box::new(ScriptedSession { errors: self.0.clone().into_iter(), responses })
+    }
+}
+
+impl Session for ScriptedSession {
+    fn receive(&mut self, frame: Frame) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            let Some(error) = self.errors.next() else { return };
+            let body = FrameBody::from(peer_request::encode_response_for_peer(None, true, &Err(error)));
+            assert!(self.responses.send(Frame { body, ..frame }).await);
+        })
+    }
+}
+
+/// Sends a command to shard 1, whose only replica is a [`ScriptedLeader`], and returns the shard in the final error.
+async fn unavailable_shard_after(errors: Vec<ServeError>) -> Option<u32> {
+    let (cluster, node, leader) = (ClusterId(1), NodeId(1), NodeId(2));
+    let (near, far) = tokio::io::duplex(64 << 10);
+    let (near, far) = (Pipe::new(Some(near)), Pipe::new(Some(far)));
+    let listener =
+        PeerListener::bind_with_transport(&far, LEADER_ADDRESS, cluster, leader, SecurityMode::Plaintext);
+    let _listener = listener.await.unwrap().serve(Arc::new(ScriptedLeader(errors))).unwrap();
+    let mut directory = Directory::default();
+    directory.shards.push(serde_json::from_str(r#"{"group": 1, "founders": [2], "holders": [2]}"#).unwrap());
+    let entry = NodeEntry { peer_address: LEADER_ADDRESS.to_string(), client_address: String::new() };
+    directory.nodes.insert(leader.0, entry);
+    let (_sender, receiver) = watch::channel(Arc::new(directory));
+    let links = LinkPool::with_transport(Arc::new(near), cluster, node, SecurityMode::Plaintext);
+    let router = ShardRouter::new(node, links, receiver, Arc::new(SystemClock));
+    let command = PackedCommand { kind: kind::CREATE_TRANSFERS, body: vec![1; 128].into() };
+    let (request, deadline) =
+        (PeerRequest::SubmitCommand(command), Instant::now() + OTHER_SHARD_RETRY_DELAY * 2);
+    let error = router.request_from_leader(GroupId(1), &request, deadline).await.err()?;
+    if let ServeError::ShardUnavailable { shard, .. } = error { Some(shard) } else { None }
+}
+
+#[tokio::test(start_paused = true)]
+async fn other_shard_is_named_only_until_a_later_attempt_fails() {
+    let other_shard = || ServeError::timed_out().attribute_to_shard(GroupId(2));
+    assert_eq!(
+        unavailable_shard_after(vec![other_shard()]).await,
+        Some(2),
+        "the deadline interrupts the retry"
+    );
+    assert_eq!(unavailable_shard_after(vec![other_shard(), ServeError::NotLeader(None)]).await, Some(1));
+}
+
+#[tokio::test]
+async fn unresponsive_replica_is_tried_last_and_named_in_errors() {
+    let mut directory = Directory::default();
+    let shard = r#"{"group": 1, "founders": [2, 3, 4], "holders": [2, 3, 4]}"#;
+    directory.shards.push(serde_json::from_str(shard).unwrap());
+    let (_sender, receiver) = watch::channel(Arc::new(directory));
+    let links = LinkPool::new(ClusterId(1), NodeId(5), SecurityMode::Plaintext);
+    let router = ShardRouter::new(NodeId(5), links, receiver, Arc::new(SystemClock));
+    let order = || [0_usize, 1, 2].map(|mut attempt| router.next_replica(GroupId(1), &mut attempt).0);
+    assert_eq!(order(), [2, 3, 4]);
+    router.clocks().record_probe(2, false);
+    assert_eq!(order(), [3, 4, 2]);
+    assert_eq!(
+        router.shard_failure_error(GroupId(1), ServeError::timed_out()).to_string(),
+        "shard 1 is unavailable: the request timed out; node 5 gets no response from node 2"
+    );
+    router.clocks().record_probe(2, true);
+    assert_eq!(order(), [2, 3, 4]);
+}
