@@ -231,13 +231,15 @@ impl Replica {
     ) -> ReplicaFuture<'a, MachineResponse> {
         Box::pin(async move {
             self.wake_and_await_quorum().await;
-            drop(turn);
             let Some(term) = required_term else {
+                drop(turn);
                 return Ok(self.raft.client_write(entry_batch).await.map_err(write_error)?.data);
             };
             let (responder, response) = OneshotResponder::<RaftTypes, _>::new_pair();
             let write = self.raft.write(entry_batch).with_leader(CommittedLeader::new(term));
             write.responder(responder).await.map_err(group_stopped_error)?;
+            // Raft has queued the entry, so no later proposal can overtake it.
+            drop(turn);
             let result = response.await.map_err(group_stopped_error)?;
             Ok(result.map_err(|error| write_error(RaftError::APIError(error)))?.data)
         })
