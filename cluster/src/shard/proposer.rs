@@ -397,7 +397,7 @@ impl Proposer {
         admitted.ok_or_else(|| self.invalid_token_error())
     }
 
-    /// Returns the error for a setting whose token is no longer valid. The router retries on it.
+    /// Returns the error for a setting whose token is superseded or from another term. The router retries on it.
     fn invalid_token_error(&self) -> ServeError {
         ServeError::NotLeader(self.raft_group.status().leader)
     }

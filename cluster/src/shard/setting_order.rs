@@ -226,7 +226,7 @@ impl SettingOrder {
         self.admit(token, leader_term, subjects, enqueue)
     }
 
-    /// Admits a setting and returns the result of `enqueue`, or returns `None` if its token is no longer valid. Calls of
+    /// Admits a setting and returns the result of `enqueue`, or returns `None` if its token is invalid or superseded. Calls of
     /// `enqueue` are in the order of admission. The setting must be proposed only in `leader_term`, if there is one.
     pub(crate) fn admit<T>(
         &self,
