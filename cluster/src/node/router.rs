@@ -102,7 +102,7 @@ pub struct RouterState {
     fail_fast_limiter: fail_fast::FailFastLimiter,
     relays: relay::RelayTable,
     /// Orders the changes of the cluster directory while this node is its leader.
-    directory_setting_order: SettingOrder,
+    directory_setting_order: Arc<SettingOrder>,
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
     /// Held while this node divides the limits of a loan product, so that its own shards do not compete.
     lending_quota_lock: Arc<tokio::sync::Mutex<()>>,
@@ -142,7 +142,7 @@ impl ShardRouter {
             recent_shard_outages: gather::RecentShardOutages::default(),
             fail_fast_limiter: fail_fast::FailFastLimiter::default(),
             relays: relay::RelayTable::default(),
-            directory_setting_order: SettingOrder::default(),
+            directory_setting_order: Arc::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),
             quota_correction_deadlines: Mutex::default(),

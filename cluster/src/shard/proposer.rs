@@ -135,7 +135,7 @@ pub struct ProposerState {
     /// Used to avoid proposing commands that are known to fail.
     failed_commands: ShardFailures,
     archive_check: ArchiveCheck,
-    setting_order: SettingOrder,
+    setting_order: Arc<SettingOrder>,
 }
 
 impl Proposer {
@@ -190,7 +190,7 @@ impl Proposer {
             repair_signal: Arc::default(),
             failed_commands,
             archive_check,
-            setting_order: SettingOrder::default(),
+            setting_order: Arc::default(),
         }));
         task::spawn(advance_clock_when_idle(
             proposer.client_command_queue.downgrade(),
@@ -382,11 +382,11 @@ impl Proposer {
     }
 
     /// Returns the order of this shard's settings.
-    pub(crate) fn setting_order(&self) -> &SettingOrder {
+    pub(crate) fn setting_order(&self) -> &Arc<SettingOrder> {
         &self.setting_order
     }
 
-    /// Issues a token for a setting that is about to be forwarded or to wait for its admission.
+    /// Issues a token for a setting that is about to wait for its admission.
     pub(crate) fn issue_ordering_token(&self) -> OrderingToken {
         self.setting_order.issue_token(self.raft_group.leader_term())
     }

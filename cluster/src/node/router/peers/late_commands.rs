@@ -23,13 +23,13 @@ use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::caller::Caller;
-use crate::shard::proposer::Proposer;
-use crate::shard::setting_order::{OrderingToken, is_customer_change, setting_subjects};
+use crate::shard::setting_order::{OrderingToken, SettingOrder, is_customer_change, setting_subjects};
 use crate::shard::{kind, slot_check};
 use bytes::Bytes;
 use fen_net::{Link, NodeId};
 use fen_raft::GroupId;
 use std::future::Future;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// The first behaviour version in which all nodes issue and check ordering tokens.
@@ -101,16 +101,22 @@ impl ShardRouter {
         }
     }
 
+    /// Returns the order of a group's settings, and the current term if this node is its leader. Returns `None` for a shard that
+    /// this node does not hold.
+    fn setting_order_and_term(&self, group: GroupId) -> Option<(Arc<SettingOrder>, Option<u64>)> {
+        if group == GroupId::DIRECTORY {
+            let leader_term = self.directory_group().and_then(|directory| directory.leader_term());
+            return Some((Arc::clone(&self.directory_setting_order), leader_term));
+        }
+        let proposer = self.proposer(group)?;
+        Some((Arc::clone(proposer.setting_order()), proposer.group().leader_term()))
+    }
+
     /// Issues a token to a peer. A follower issues an invalid one, so that the request itself gets the redirect, or the more
     /// specific error of a full disk or a read-only site.
     pub(super) fn issue_ordering_token(&self, group: GroupId) -> Result<Bytes, ServeError> {
-        let token = if group == GroupId::DIRECTORY {
-            let leader_term = self.directory_group().and_then(|directory| directory.leader_term());
-            self.directory_setting_order.issue_token(leader_term)
-        } else {
-            self.proposer(group).ok_or(ServeError::NotLeader(None))?.issue_ordering_token()
-        };
-        Ok(token.encode().into())
+        let (order, leader_term) = self.setting_order_and_term(group).ok_or(ServeError::NotLeader(None))?;
+        Ok(order.issue_token(leader_term).encode().into())
     }
 
     /// Serves a request that carries a token, and releases the token even if the request ends before its admission.
@@ -120,13 +126,8 @@ impl ShardRouter {
         token: OrderingToken,
         work: impl Future<Output = T>,
     ) -> T {
-        let proposer = self.proposer(group);
-        let order = if group == GroupId::DIRECTORY {
-            Some(&self.directory_setting_order)
-        } else {
-            proposer.as_ref().map(Proposer::setting_order)
-        };
-        let _guard = order.map(|order| order.release_on_drop(token));
+        let order = self.setting_order_and_term(group).map(|(order, _leader_term)| order);
+        let _guard = order.as_ref().map(|order| order.release_on_drop(token));
         token.run_in_scope(group, work).await
     }
 }
@@ -136,8 +137,6 @@ mod tests {
     use super::*;
     use crate::entry_batch::PackedCommand;
     use crate::peer_request::PeerRequestError;
-    use crate::shard::setting_order::SettingOrder;
-    use std::sync::Arc;
     use tokio::time::Instant;
 
     #[tokio::test(start_paused = true)]
