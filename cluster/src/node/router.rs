@@ -291,6 +291,7 @@ impl ShardRouter {
         delay_setting_after_pause(request).await;
         let mut disk_full_nodes = BTreeSet::new();
         let mut other_shard_error = None;
+        let mut has_retried_on_leader = false;
         let mut attempt = 0_usize;
         let is_command =
             matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..));
@@ -358,6 +359,13 @@ impl ShardRouter {
                 }
                 ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
+                    Duration::ZERO
+                }
+                // A leader names itself when a setting was overtaken, and then admits the retry in token order. Return to
+                // it only once, because a replica that has stopped can also name itself.
+                ServeError::NotLeader(Some(_)) if !has_retried_on_leader => {
+                    has_retried_on_leader = true;
+                    hint = Some(target);
                     Duration::ZERO
                 }
                 ServeError::NotLeader(_)

@@ -74,8 +74,9 @@ impl Session for ScriptedSession {
     }
 }
 
-/// Sends a command to shard 1, whose only replica is a [`ScriptedLeader`], and returns the shard in the final error.
-async fn unavailable_shard_after(errors: Vec<ServeError>) -> Option<u32> {
+/// Sends a command for shard 1 to node 2, a [`ScriptedLeader`], and returns the final error. Attempts without a leader hint go to
+/// `listed_replica`, the shard's only replica in the directory.
+async fn final_error_after(errors: Vec<ServeError>, listed_replica: u64) -> Option<ServeError> {
     let (cluster, node, leader) = (ClusterId(1), NodeId(1), NodeId(2));
     let (near, far) = tokio::io::duplex(64 << 10);
     let (near, far) = (Pipe::new(Some(near)), Pipe::new(Some(far)));
@@ -84,6 +85,7 @@ async fn unavailable_shard_after(errors: Vec<ServeError>) -> Option<u32> {
     let _listener = listener.await.unwrap().serve(Arc::new(ScriptedLeader(errors))).unwrap();
     let mut directory = Directory::default();
     directory.shards.push(serde_json::from_str(r#"{"group": 1, "founders": [2], "holders": [2]}"#).unwrap());
+    directory.shards[0].replica_nodes = vec![listed_replica];
     let entry = NodeEntry { peer_address: LEADER_ADDRESS.to_string(), client_address: String::new() };
     directory.nodes.insert(leader.0, entry);
     let (_sender, receiver) = watch::channel(Arc::new(directory));
@@ -92,8 +94,21 @@ async fn unavailable_shard_after(errors: Vec<ServeError>) -> Option<u32> {
     let command = PackedCommand { kind: kind::CREATE_TRANSFERS, body: vec![1; 128].into() };
     let (request, deadline) =
         (PeerRequest::SubmitCommand(command), Instant::now() + OTHER_SHARD_RETRY_DELAY * 2);
-    let error = router.request_from_leader(GroupId(1), &request, deadline).await.err()?;
+    router.request_with_leader_hint(Some(leader), GroupId(1), &request, deadline).await.err()
+}
+
+/// Returns the shard in the final error, if the [`ScriptedLeader`] is the only replica.
+async fn unavailable_shard_after(errors: Vec<ServeError>) -> Option<u32> {
+    let error = final_error_after(errors, 2).await?;
     if let ServeError::ShardUnavailable { shard, .. } = error { Some(shard) } else { None }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_that_names_itself_gets_one_retry() {
+    let overtaken = || ServeError::NotLeader(Some(NodeId(2)));
+    assert_eq!(final_error_after(vec![overtaken(), ServeError::Busy], 3).await, Some(ServeError::Busy));
+    let error = final_error_after(vec![overtaken(), overtaken(), ServeError::Busy], 3).await;
+    assert!(matches!(error, Some(ServeError::ShardUnavailable { shard: 1, .. })), "{error:?}");
 }
 
 #[tokio::test(start_paused = true)]
