@@ -414,21 +414,21 @@ impl ShardRouter {
         if let PeerRequest::SubmitCommand(command) = request {
             return self.submit_if_writable(&proposer, command).await;
         }
-        // Boxed so that the future of a plain command stays small.
+        self.check_writable(&request).inspect_err(|error| self.fence_proposer_if_fenced(&proposer, error))?;
+        // Boxed so that the future of a plain command stays small, and separately so that the future of a read does too.
+        if let PeerRequest::SubmitCrossShardBatch(batch, priority) = request {
+            return Box::pin(self.serve_cross_shard_batch(&proposer, batch, priority)).await;
+        }
         Box::pin(self.serve_other_request(proposer, request)).await
     }
 
-    /// Serves a request other than a plain command on this node.
+    /// Serves a request other than a plain command or a cross-shard batch on this node.
     async fn serve_other_request(
         &self,
         proposer: Proposer,
         request: PeerRequest,
     ) -> Result<Bytes, ServeError> {
         let group = proposer.group().id();
-        self.check_writable(&request).inspect_err(|error| self.fence_proposer_if_fenced(&proposer, error))?;
-        if let PeerRequest::SubmitCrossShardBatch(batch, priority) = request {
-            return self.serve_cross_shard_batch(&proposer, batch, priority).await;
-        }
         if let PeerRequest::CustomerRecords(request) = request {
             return self.serve_customers(group, request).await;
         }

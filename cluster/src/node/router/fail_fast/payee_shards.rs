@@ -28,7 +28,7 @@ impl ShardRouter {
     ) -> Result<Bytes, ServeError> {
         let events = self.mark_closed_payees(proposer, batch.events).await?;
         let outages = batch.fails_fast.then_some::<&dyn OutageMonitor>(self);
-        Box::pin(submit_cross_shard(proposer, events, priority, outages)).await
+        submit_cross_shard(proposer, events, priority, outages).await
     }
 
     /// Returns the shards that currently own these accounts.
