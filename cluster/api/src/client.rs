@@ -1,8 +1,11 @@
 //! The cluster client: starts from a few known nodes, finds the leader, and retries until it gets a response.
 //!
-//! Retries are safe because ids make every command idempotent: an event that was posted by the first attempt
+//! Ids make the retry of an event idempotent: an event that was posted by the first attempt
 //! returns `exists` on the second, with the original timestamp. A caller of [`Client::create_transfers`]
 //! should therefore treat `exists` as success.
+//!
+//! Settings such as limits, holds and customer details have no id. Each of their attempts can take effect, even after the
+//! call has returned; see `docs/concepts/consistency.md`.
 
 mod admin;
 mod ledger_calls;
@@ -83,7 +86,7 @@ impl Default for ClientOptions {
 }
 
 /// A cluster client. It starts from a few known nodes, finds the leader, and retries until it gets a
-/// response. Retries are safe, because an operation that already succeeded returns `exists`. Cheap to clone;
+/// response. The retry of an event is safe, because one that already succeeded returns `exists`. Cheap to clone;
 /// all clones share the connections.
 #[derive(Clone)]
 pub struct Client {
