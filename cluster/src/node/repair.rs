@@ -71,8 +71,9 @@ fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
     holders.iter().copied().map(NodeId).filter(|holder| *holder != router.node()).collect()
 }
 
-/// Scrubs a shard's segments in turn, and its index after each pass, for as long as this node serves the
-/// shard, and repairs any corruption. After an audit finds a problem, one full pass runs without pauses and
+/// Scrubs a shard's segments in turn, each with its share of the index, for as long as this node serves the
+/// shard, and repairs any corruption. Reading the whole index at once would use up a CPU quota and stall payments.
+/// After an audit finds a problem, the whole index is checked first, and one full pass runs without pauses and
 /// verifies every hash.
 pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
@@ -85,10 +86,13 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
         };
         if next >= journal.sealed_chunk_count() {
             next = 0;
-            let for_thread = journal.clone();
-            if let Ok(Err(error)) = executor.run_blocking(move || for_thread.repair_index()).await {
-                tracing::error!(group = group.0, fault = %error, "index repair failed");
-            }
+        }
+        let (for_thread, checks_whole_index) = (journal.clone(), next == 0 && unthrottled > 0);
+        let scrub_index = move || {
+            if checks_whole_index { for_thread.repair_index() } else { for_thread.scrub_index_share(next) }
+        };
+        if let Ok(Err(error)) = executor.run_blocking(scrub_index).await {
+            tracing::error!(group = group.0, fault = %error, "index repair failed");
         }
         for error in journal.take_repaired_errors() {
             tracing::warn!(group = group.0, fault = %error, "index repaired");

@@ -449,6 +449,14 @@ impl Journal {
         self.sealed_snapshot().index_runs.iter().filter_map(|run| run.verify().err()).collect()
     }
 
+    /// Reads one segment's share of the index, and runs [`Journal::repair_index`] if it is corrupt. Returns the number of
+    /// corrupt runs. Calling it for every segment checks the whole index in small steps.
+    pub fn scrub_index_share(&self, segment: u32) -> Result<u32, JournalError> {
+        let view = self.sealed_snapshot();
+        let run = view.index_runs.iter().find(|run| run.segment_range().contains(&segment));
+        if run.is_some_and(|run| run.verify_share(segment).is_err()) { self.repair_index() } else { Ok(0) }
+    }
+
     /// Reads the whole index and rebuilds corrupt runs from the segments. Returns the number of corrupt runs.
     /// Each is replaced atomically, so concurrent queries never miss a record.
     pub fn repair_index(&self) -> Result<u32, JournalError> {

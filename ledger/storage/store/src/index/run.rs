@@ -297,6 +297,16 @@ impl JournalIndexRun {
         self.read_filter().map(drop)
     }
 
+    /// Reads and verifies the share of the blocks that falls to one of the run's segments. The last segment's share
+    /// includes the filter, so all shares together check the same as [`Self::verify`].
+    pub(crate) fn verify_share(&self, segment: u32) -> Result<(), JournalError> {
+        let blocks_per_share = self.block_count().div_ceil(self.segment_count());
+        let first = (segment - self.metadata.segments.start()) * blocks_per_share;
+        let end = (first + blocks_per_share).min(self.block_count());
+        (first..end).try_for_each(|number| self.read_block(number).map(drop))?;
+        if segment == *self.metadata.segments.end() { self.read_filter().map(drop) } else { Ok(()) }
+    }
+
     /// Returns whether the key is within the run's id range for its role.
     #[inline]
     pub(crate) fn may_contain(&self, key: IndexKey) -> bool {

@@ -395,6 +395,14 @@ fn index_runs_are_rebuilt_from_segments() {
 }
 
 #[test]
+fn index_run_is_repaired_when_its_segment_is_scrubbed() {
+    let fixture = build_fixture(2, 40, TransferIdOrder::Random);
+    flip_bit_in_file(&fixture.disk, "00000001-00000001.run", 300);
+    let repaired_counts = [0, 2, 1, 1].map(|segment| fixture.journal.scrub_index_share(segment).unwrap());
+    assert_eq!(repaired_counts, [0, 0, 1, 0]);
+}
+
+#[test]
 fn lookup_succeeds_if_another_thread_repairs_the_index_first() {
     let fixture = build_fixture(1, 40, TransferIdOrder::Random);
     let ids: Vec<TransferId> = fixture.records().step_by(53).map(|(_, record, _)| record.id).collect();
@@ -420,6 +428,14 @@ fn merging_changes_no_result() {
     );
     while fixture.journal.merge_once(u32::MAX).unwrap() {}
     assert_eq!(run_files(&fixture.disk), ["00000000-00000007.run", "00000008-00000008.run"]);
+    // An early block, one in the middle and the filter each belong to the share of one segment.
+    let merged = fixture.journal.sealed_snapshot().index_runs[0].clone();
+    for (permille, segment) in [(1, 0), (450, 4), (950, 7)] {
+        flip_bit_in_file(&fixture.disk, "00000000-00000007.run", permille);
+        let corrupt: Vec<u32> = (0..8).filter(|segment| merged.verify_share(*segment).is_err()).collect();
+        assert_eq!(corrupt, [segment]);
+        flip_bit_in_file(&fixture.disk, "00000000-00000007.run", permille);
+    }
     assert_eq!(fixture.journal.find_transfers(&ids).unwrap(), expected);
     assert_eq!(open(&fixture.disk).find_transfers(&ids).unwrap(), expected);
 }
