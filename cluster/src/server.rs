@@ -350,6 +350,7 @@ fn periodic_tasks(
     archiver: Option<LogArchiver>,
     sampled_context: Option<Arc<NodeContext>>,
 ) -> Vec<BoxFuture<'static, ()>> {
+    let day_end_payments = gateway.clone().resume_day_end_payments().boxed();
     let pay_for_receivables: reconciler::PayForReceivables = Box::new(move |group, timeout| {
         let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
         async move { gateway.pay_for_receivables_of_shard(group, &call).await }.boxed()
@@ -366,6 +367,7 @@ fn periodic_tasks(
         .boxed(),
         zone::report_node_zone(router.clone(), config.zone).boxed(),
         security_courier::run_outbox_delivery(router.clone()).boxed(),
+        day_end_payments,
         router.clone().run_quota_corrections().boxed(),
         router.clone().maintain_relays().boxed(),
         clock_monitor::monitor_clock_skew(router.clone(), disk_reports).boxed(),

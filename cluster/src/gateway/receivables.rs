@@ -8,6 +8,9 @@
 //! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
 //! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale on
 //! the same shard, or by day-end: payments that day-end ordered before the shard's next chunk, and sales after it.
+//! The shard's leader also resumes the payments that day-end ordered (`receivables/resumption.rs`).
+
+mod resumption;
 
 use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects;
@@ -34,7 +37,7 @@ use fen_book::{
 };
 use fen_json::receivables::{AssignmentResponse, ReceivableResponse};
 use fen_json::report::report_query;
-use fen_raft::GroupId;
+use fen_raft::{GroupId, task};
 use fen_terms::Day;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -420,8 +423,14 @@ impl Gateway {
                     continue;
                 }
                 count += due.len();
-                let settlement = self.pay_and_settle_due_receivables(group, &due, call);
-                payments.extend(Arc::new(Caller::cluster_internal()).run_in_scope(settlement).await?);
+                // A separate task, because a paid remainder leaves the shard's list. If the call were cancelled
+                // then, nothing would set its value date.
+                let (gateway, task_call) = (self.clone(), call.with_leader_only_reads());
+                let settlement = task::spawn(async move {
+                    let work = gateway.pay_and_settle_due_receivables(group, &due, &task_call);
+                    Arc::new(Caller::cluster_internal()).run_in_scope(work).await
+                });
+                payments.extend(settlement.await.map_err(ServeError::internal)??);
             }
             if count == 0 {
                 return Ok(payments);

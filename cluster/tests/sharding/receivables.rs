@@ -66,12 +66,13 @@ async fn underfunded_debtor_pays_holders_as_on_a_single_shard() {
 }
 
 /// The receivable is due on 2 May and takes all of the debtor's funds, so the instalment of 4 May finds none. If 2 May
-/// is the last day to close, the reconciler sends the only chunk itself. A second chunk comes from a concurrent day-end
-/// that checked for payments before the first chunk ordered one.
+/// is the last day to close, the reconciler sends the only chunk itself, or else that chunk leaves no day-end to resume.
+/// A second chunk comes from a concurrent day-end that checked for payments before the first chunk ordered one.
 #[tokio::test(flavor = "multi_thread")]
 async fn interrupted_day_end_pays_a_receivable_before_it_continues() {
     const MAY_2: i32 = 20_575;
-    for (day, chunks_sent, client_retries) in [(6, 1, true), (6, 2, true), (6, 1, false), (2, 0, false)] {
+    let cases = [(6, 1, true), (6, 2, true), (6, 1, false), (2, 0, false), (2, 1, false)];
+    for (day, chunks_sent, client_retries) in cases {
         let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
         let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 1_000).await;
         run(&mut clusters, day_end("2026-04-30")).await;
