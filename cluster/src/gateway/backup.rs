@@ -11,8 +11,9 @@ use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::ErrorCause;
 use fen_api::wire::{self, BackupSnapshotStep};
 use fen_net::NodeId;
-use fen_raft::GroupId;
+use fen_raft::{GroupId, task};
 use std::time::Duration;
+use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 /// The maximum number of attempts while leaders or the cluster directory change.
@@ -22,6 +23,34 @@ const BACKUP_ATTEMPTS_MAX: u32 = 10;
 const BACKUP_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(4);
 /// The delay between attempts.
 const BACKUP_RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// Ends the pause of one snapshot on all shards, even if the call is cancelled. Otherwise cross-shard steps would stay
+/// paused until each leader's own timeout.
+#[must_use]
+pub(super) struct ResumeGuard<'a> {
+    gateway: &'a Gateway,
+    snapshot_id: u64,
+    is_resumed: bool,
+}
+
+impl ResumeGuard<'_> {
+    /// Resumes all shards. Fails unless each of them stayed paused under one leader.
+    pub(super) async fn resume(mut self) -> Result<(), ServeError> {
+        let result = self.gateway.resume_shards(self.snapshot_id).await;
+        self.is_resumed = true;
+        result
+    }
+}
+
+impl Drop for ResumeGuard<'_> {
+    fn drop(&mut self) {
+        // There may be no runtime while the node stops.
+        if !self.is_resumed && Handle::try_current().is_ok() {
+            let (gateway, snapshot_id) = (self.gateway.clone(), self.snapshot_id);
+            task::spawn(async move { drop(gateway.resume_shards(snapshot_id).await) });
+        }
+    }
+}
 
 impl Gateway {
     /// Takes a snapshot that can then be read in chunks.
@@ -108,6 +137,7 @@ impl Gateway {
         let run_step = |step, deadline| self.run_snapshot_step_on_shards(snapshot, step, deadline);
         run_step(BackupSnapshotStep::Prepare, deadline).await?;
         let attempt_deadline = deadline.min(Instant::now() + BACKUP_ATTEMPT_TIMEOUT);
+        let pause = self.resume_guard(snapshot);
         let taken = async {
             run_step(BackupSnapshotStep::StandStill, attempt_deadline).await?;
             let before = self.read_leader_directory(attempt_deadline).await?;
@@ -121,8 +151,8 @@ impl Gateway {
         };
         let taken = taken.await;
         // Resume the shards regardless of the outcome.
-        let resumed = run_step(BackupSnapshotStep::GoOn, Instant::now() + BACKUP_ATTEMPT_TIMEOUT).await;
-        let (directory, _) = (taken?, resumed?);
+        let resumed = pause.resume().await;
+        let (directory, ()) = (taken?, resumed?);
         let stored = DirectoryBackup::read(&directory).map_err(|_| malformed_response())?;
         if !stored.directory().shards.iter().map(|shard| GroupId(shard.group)).eq(shards.iter().copied()) {
             return Err(ServeError::concurrent_change("a shard was added during the snapshot: retry"));
@@ -142,6 +172,16 @@ impl Gateway {
         let reply =
             wire::BackupReply { cluster_id, picture: snapshot, directory, parts, ..Default::default() };
         Ok((reply, cuts))
+    }
+
+    /// Returns the guard for a pause. Create it before any shard is paused.
+    pub(super) fn resume_guard(&self, snapshot_id: u64) -> ResumeGuard<'_> {
+        ResumeGuard { gateway: self, snapshot_id, is_resumed: false }
+    }
+
+    async fn resume_shards(&self, snapshot_id: u64) -> Result<(), ServeError> {
+        let deadline = Instant::now() + BACKUP_ATTEMPT_TIMEOUT;
+        self.run_snapshot_step_on_shards(snapshot_id, BackupSnapshotStep::GoOn, deadline).await.map(drop)
     }
 
     /// Runs one snapshot step on all shard leaders concurrently.

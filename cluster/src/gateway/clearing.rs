@@ -103,6 +103,7 @@ impl Gateway {
         let cut_deadline = call.deadline.min(Instant::now() + CONSISTENT_CUT_TIMEOUT);
         let cut_call =
             CallContext::with_timeout(Some(cut_deadline.saturating_duration_since(Instant::now())), false);
+        let pause = self.resume_guard(cut_id);
         let result = async {
             self.run_snapshot_step_on_shards(cut_id, BackupSnapshotStep::StandStill, cut_deadline).await?;
             let parts = self.fetch_clearing_totals(&cut_call).await?;
@@ -118,14 +119,8 @@ impl Gateway {
             Ok::<_, ServeError>((parts, applied_steps))
         };
         let result = result.await;
-        let resumed = self
-            .run_snapshot_step_on_shards(
-                cut_id,
-                BackupSnapshotStep::GoOn,
-                Instant::now() + CONSISTENT_CUT_TIMEOUT,
-            )
-            .await;
-        let (result, _) = (result?, resumed?);
+        let resumed = pause.resume().await;
+        let (result, ()) = (result?, resumed?);
         Ok(result)
     }
 

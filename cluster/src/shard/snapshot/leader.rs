@@ -58,6 +58,23 @@ struct SnapshotCoordinatorState {
     retained_snapshot: Option<LatestSnapshot>,
 }
 
+impl SnapshotCoordinatorState {
+    /// Starts a pause, unless its snapshot was resumed while the request waited. No later request would end that pause.
+    fn start_pause(&mut self, pause: CrossShardPause) -> Result<(), ServeError> {
+        if self.last_resumed_snapshot_id == pause.snapshot_id {
+            return Err(superseded_error());
+        }
+        self.cross_shard_pause = Some(pause);
+        Ok(())
+    }
+
+    /// Ends a snapshot's pause and returns it, if it has started.
+    fn end_pause(&mut self, snapshot_id: u64) -> Option<CrossShardPause> {
+        self.last_resumed_snapshot_id = snapshot_id;
+        self.cross_shard_pause.take_if(|pause| pause.snapshot_id == snapshot_id)
+    }
+}
+
 /// Takes snapshots of one shard. Cheap to clone.
 #[derive(Clone, Default)]
 pub(crate) struct ShardSnapshotCoordinator {
@@ -115,11 +132,7 @@ impl ShardSnapshotCoordinator {
             BackupSnapshotStep::GoOn => {
                 let confirmed = group.read_index().await;
                 let status = group.status();
-                let pause = {
-                    let mut state = self.lock_state();
-                    state.last_resumed_snapshot_id = request.picture;
-                    state.cross_shard_pause.take_if(|pause| pause.snapshot_id == request.picture)
-                };
+                let pause = self.lock_state().end_pause(request.picture);
                 let term = pause.map(|pause| pause.raft_term);
                 if confirmed.is_err() || !status.is_leader || term != Some(status.term) {
                     return Err(superseded_error());
@@ -165,8 +178,8 @@ impl ShardSnapshotCoordinator {
         })?;
         // The read index also covers steps whose response was lost with an earlier leader.
         let applied_index_at_pause = group.read_index().await?;
-        self.lock_state().cross_shard_pause =
-            Some(CrossShardPause { snapshot_id, raft_term, applied_index_at_pause, _guard: guard });
+        let pause = CrossShardPause { snapshot_id, raft_term, applied_index_at_pause, _guard: guard };
+        self.lock_state().start_pause(pause)?;
         task::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
@@ -274,5 +287,26 @@ async fn expire_when_idle(state: Weak<Mutex<SnapshotCoordinatorState>>, snapshot
             state.retained_snapshot = None;
             return;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn pause_that_its_resumption_has_overtaken_does_not_start() {
+        let coordinator = ShardSnapshotCoordinator::default();
+        let start_pause = |snapshot_id| {
+            let guard = coordinator.cross_shard_step_lock.clone().try_write_owned().unwrap();
+            let pause =
+                CrossShardPause { snapshot_id, raft_term: 1, applied_index_at_pause: 1, _guard: guard };
+            coordinator.lock_state().start_pause(pause)
+        };
+        assert!(coordinator.lock_state().end_pause(7).is_none());
+        assert_eq!(start_pause(7), Err(superseded_error()));
+        assert!(coordinator.admit_cross_shard_step().is_ok());
+        assert_eq!(start_pause(8), Ok(()));
+        assert!(coordinator.admit_cross_shard_step().is_err());
     }
 }
