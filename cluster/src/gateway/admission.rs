@@ -218,6 +218,7 @@ pub(crate) async fn authorise_and_forward_call(
         CallAccess::Unrestricted | CallAccess::DependsOnRequestBody | CallAccess::UnknownCall => Ok(()),
     };
     let decision = decision.and_then(|()| sites::check_call_is_served(&context, &call));
+    let audit = control.audit_on_drop(&caller, mode, call);
     let mut response = match decision {
         Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
         Err(error) => denial_response(headers, error),
@@ -231,7 +232,7 @@ pub(crate) async fn authorise_and_forward_call(
     if caller.was_retried() {
         response.headers_mut().insert(RETRIED_METADATA_KEY, HeaderValue::from_static("true"));
     }
-    control.audit_call(&caller, mode, call, call_outcome_label(&response));
+    audit.finish(call_outcome_label(&response));
     if let Some(rejection) = control.rejection_event(&caller) {
         context.shard_router.recent_activity().record_event(EventKind::Refusal, rejection);
     }

@@ -38,6 +38,9 @@ use tokio::sync::OwnedMutexGuard;
 /// The subdirectory of a node's data directory that holds the audit stream.
 const AUDIT_DIRECTORY: &str = "audit";
 
+/// The audit log's reason for a call that ended without a response.
+const CANCELLED_CALL_REASON: &str = "the call was cancelled and may have taken effect";
+
 /// A per-user lock, so that only one call at a time reads and updates that user's daily totals.
 type DailyTotalsLock = Arc<tokio::sync::Mutex<Vec<DailyTotal>>>;
 
@@ -191,24 +194,22 @@ impl NodeAccess {
         audit.record(now_ms(), log_index);
     }
 
+    /// Returns a guard that audits a call, whether it completes or is cancelled.
+    pub(crate) fn audit_on_drop<'a>(
+        &'a self,
+        caller: &'a Caller,
+        mode: EnforcementMode,
+        api_call: String,
+    ) -> CallAuditGuard<'a> {
+        CallAuditGuard { access: self, caller, mode, api_call, outcome: None }
+    }
+
     /// Audits a call. Completed payments are omitted because the ledger records them, and so are cluster
     /// status reads, which are public.
     pub(crate) fn audit_call(&self, caller: &Caller, mode: EnforcementMode, api_call: String, outcome: &str) {
         let Some(audit) = &self.audit_log else { return };
         let notes = caller.lock_audit_details();
-        let permission = notes.operation.map(Operation::permission);
-        let is_access_operation =
-            matches!(permission, Some(Permission::GrantAccess | Permission::ReadGrantsAndAuditLog));
-        // Payments by programs are numerous and already in the ledger. Those by human users are audited,
-        // because auditors search by user and day.
-        let is_person =
-            caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
-        let is_routine = match permission {
-            Some(Permission::NoRoleRequired) => notes.operation != Some(Operation::LogIn),
-            Some(Permission::Pay) => !is_person || mode == EnforcementMode::Unrestricted,
-            None => true,
-            Some(_) => mode == EnforcementMode::Unrestricted && !is_access_operation,
-        };
+        let is_routine = is_routine_call(caller, notes.operation, mode);
         if is_routine && outcome == "answered" && notes.rejection_reason.is_empty() {
             return;
         }
@@ -230,6 +231,59 @@ impl NodeAccess {
             ..AuditEntry::default()
         };
         audit.record(now_ms(), entry);
+    }
+}
+
+/// Returns whether a call is audited only if it fails.
+fn is_routine_call(caller: &Caller, operation: Option<Operation>, mode: EnforcementMode) -> bool {
+    let permission = operation.map(Operation::permission);
+    let is_access_operation =
+        matches!(permission, Some(Permission::GrantAccess | Permission::ReadGrantsAndAuditLog));
+    // Payments by programs are numerous and already in the ledger. Those by human users are audited,
+    // because auditors search by user and day.
+    let is_person =
+        caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
+    match permission {
+        Some(Permission::NoRoleRequired) => operation != Some(Operation::LogIn),
+        Some(Permission::Pay) => !is_person || mode == EnforcementMode::Unrestricted,
+        None => true,
+        Some(_) => mode == EnforcementMode::Unrestricted && !is_access_operation,
+    }
+}
+
+/// Audits a call when it is dropped. A call that is cancelled, because its client has disconnected, may already have taken
+/// effect.
+#[must_use]
+pub(crate) struct CallAuditGuard<'a> {
+    access: &'a NodeAccess,
+    caller: &'a Caller,
+    mode: EnforcementMode,
+    api_call: String,
+    /// `None` until the call has a response.
+    outcome: Option<&'static str>,
+}
+
+impl CallAuditGuard<'_> {
+    /// Audits the call with the outcome of its response.
+    pub(crate) fn finish(mut self, outcome: &'static str) {
+        self.outcome = Some(outcome);
+    }
+}
+
+impl Drop for CallAuditGuard<'_> {
+    fn drop(&mut self) {
+        if self.outcome.is_none() {
+            let mut notes = self.caller.lock_audit_details();
+            // Clients abandon many payments and status queries during an overload.
+            if is_routine_call(self.caller, notes.operation, self.mode) {
+                return;
+            }
+            if notes.rejection_reason.is_empty() {
+                CANCELLED_CALL_REASON.clone_into(&mut notes.rejection_reason);
+            }
+        }
+        let api_call = std::mem::take(&mut self.api_call);
+        self.access.audit_call(self.caller, self.mode, api_call, self.outcome.unwrap_or("unavailable"));
     }
 }
 
@@ -336,5 +390,36 @@ pub(crate) fn reauthorise_peer_caller(
         // The peer has already enforced the approval.
         Ok(()) | Err(AccessDenial::NeedsApproval { .. }) => Ok(()),
         Err(rejection) => Err(ServeError::denied(rejection)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_access::audit::AuditQuery;
+
+    #[test]
+    fn cancelled_call_is_audited_unless_it_is_routine() {
+        let data = tempfile::tempdir().unwrap();
+        let access = NodeAccess::open(1, (data.path(), AuditFileLimits::default()), None).unwrap();
+        for (operation, outcome) in [
+            (Operation::EraseCustomer, Some("answered")),
+            (Operation::EraseCustomer, None),
+            (Operation::CreateTransfers, None),
+        ] {
+            let caller = Caller::new(Some("service/app".parse().unwrap()), "certificate", None);
+            caller.record_operation(operation, String::new);
+            let audit = access.audit_on_drop(&caller, EnforcementMode::Enforced, String::new());
+            if let Some(outcome) = outcome {
+                audit.finish(outcome);
+            }
+        }
+        let lines = access.audit().unwrap().read(&AuditQuery { limit: 10, ..AuditQuery::default() }).unwrap();
+        let lines: Vec<[&str; 3]> =
+            lines.iter().map(|line| [&*line.operation, &*line.outcome, &*line.rejection_reason]).collect();
+        assert_eq!(
+            lines,
+            [["erase_customer", "answered", ""], ["erase_customer", "unavailable", CANCELLED_CALL_REASON]]
+        );
     }
 }
