@@ -16,6 +16,7 @@
 //! | `key_ring`, `key_exchange` | this node's keys; storing and fetching keys on other nodes |
 //! | `key_sync` | makes this node's keys match its replicas' records |
 //! | `key_archive` | the copy of the live keys from which a standby or a restored cluster obtains them |
+//! | `key_archive_schedule` | when a leader updates that copy |
 //! | `local_file`, `migration` | the per-node file of earlier behaviour versions, and its import into the logs |
 //!
 //! **Invariants.** A key is on a quorum before the first record that uses it is proposed. A replica destroys a
@@ -23,6 +24,7 @@
 
 mod changes;
 pub(crate) mod key_archive;
+mod key_archive_schedule;
 mod key_exchange;
 mod key_ring;
 mod key_sync;
@@ -56,10 +58,13 @@ use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::Notify;
+use tokio::sync::{Notify, Semaphore};
 
 /// The directory of the keys, within a node's data directory.
 const CUSTOMER_KEYS_DIR: &str = "customer-keys";
+/// The maximum number of concurrent reads of the archive that this cluster continues. A hung archive blocks a thread
+/// for each.
+const SOURCE_ARCHIVE_READS_MAX: usize = 8;
 
 /// A node's state for customer records, apart from the records themselves.
 pub(crate) struct NodeCustomerRecordState {
@@ -71,6 +76,7 @@ pub(crate) struct NodeCustomerRecordState {
     local_customer_file: Arc<LocalCustomerFile>,
     /// This site's log archive, if it has one.
     log_archive_disk: Option<Arc<dyn Disk>>,
+    source_archive_read_permits: Arc<Semaphore>,
     leader_state_by_shard: Mutex<HashMap<GroupId, Arc<CustomerLeaderState>>>,
 }
 
@@ -95,6 +101,7 @@ impl NodeCustomerRecordState {
                 config.node_id,
             )),
             log_archive_disk: environment.log_archive_disk.clone(),
+            source_archive_read_permits: Arc::new(Semaphore::new(SOURCE_ARCHIVE_READS_MAX)),
             leader_state_by_shard: Mutex::default(),
         }
     }

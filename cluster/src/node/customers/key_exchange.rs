@@ -225,8 +225,7 @@ impl NodeContext {
             }
         }
         if !wanted.is_empty() {
-            let (dir, missing) = (self.customer_record_state.encryption_keys_dir.clone(), wanted.clone());
-            let archived = run_blocking(move || Ok(key_archive::read_from_source(&dir, &missing))).await?;
+            let archived = self.read_keys_from_source_archive(wanted.clone()).await?;
             found.extend(archived.into_iter().filter(|key| wanted.remove(&key.key_ref())));
         }
         if !found.is_empty() {
@@ -236,6 +235,22 @@ impl NodeContext {
             return Err(ServeError::no_quorum("the nodes with a customer's key do not respond"));
         }
         Ok(found)
+    }
+
+    async fn read_keys_from_source_archive(
+        &self,
+        wanted: BTreeSet<KeyRef>,
+    ) -> Result<Vec<StoredKey>, ServeError> {
+        let permits = self.customer_record_state.source_archive_read_permits.clone();
+        let permit = permits.acquire_owned().await.map_err(ServeError::internal)?;
+        let dir = self.customer_record_state.encryption_keys_dir.clone();
+        run_blocking(move || {
+            let keys = key_archive::read_from_source(&dir, &wanted);
+            // A read whose caller has timed out still blocks its thread, so it keeps its permit until here.
+            drop(permit);
+            Ok(keys)
+        })
+        .await
     }
 
     async fn fetch_keys_from_node(

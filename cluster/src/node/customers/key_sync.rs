@@ -6,6 +6,7 @@
 //! them here.
 
 use super::key_archive::{ArchiveSource, ArchivedKeys, KEY_FILES_PER_SHARD, key_file_number};
+use super::key_archive_schedule::{KeyArchiveSchedule, KeyArchiveUpdate};
 use super::key_exchange::needs_keys_of_slot;
 use super::key_ring::{KeyRef, StoredKey};
 use super::protocol::CustomerLeaderRequest;
@@ -16,6 +17,8 @@ use crate::node::NodeContext;
 use crate::shard::customer_records::CustomerRecords;
 use fen_book::home::Slot;
 use fen_raft::GroupId;
+use fen_store::disk::Disk;
+use futures_util::FutureExt as _;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,10 +30,9 @@ const KEY_SYNC_INTERVAL_MAX: Duration = Duration::from_secs(1);
 const KEY_SYNC_INTERVAL_MIN: Duration = Duration::from_millis(100);
 /// The longest delay between attempts to fetch keys that were not found.
 const FETCH_DELAY_MAX: Duration = Duration::from_mins(1);
-/// The interval at which a leader checks all archived keys, in case a deposed leader has rewritten a file and could
-/// not report it.
-const ARCHIVE_CHECK_INTERVAL: Duration = Duration::from_mins(10);
-/// Timeout for a deposed leader to report such a write to its successor.
+/// How long a round waits for an update of the key archive. A slow archive must not delay the destruction of keys.
+const ARCHIVE_UPDATE_WAIT_MAX: Duration = Duration::from_secs(1);
+/// Timeout for a deposed leader to report a write to the key archive to its successor.
 const ARCHIVE_CHECK_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// The interval between checks for keys of shards that are not held here.
 const KEY_HANDOVER_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -50,17 +52,14 @@ struct KeySyncBacklog {
     slots_missing_keys: BTreeSet<Slot>,
     next_fetch_at: Option<Instant>,
     fetch_delay: Duration,
-    /// The numbers of the key files in the archive that may be outdated.
-    outdated_archive_files: BTreeSet<u16>,
-    /// The time of the last check of all archived key files, with the Raft term and the shard's number of slots at
-    /// that time.
-    last_archive_check: Option<(Instant, (u64, u32))>,
+    archive_schedule: KeyArchiveSchedule,
 }
 
 impl KeySyncBacklog {
-    async fn run_round(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
+    async fn run_round(&mut self, context: &Arc<NodeContext>, group: GroupId) -> Result<(), ServeError> {
         // A replica that has stopped is reported elsewhere.
         let Ok(records) = context.read_local_replica_records(group).await.map(|view| view.records) else {
+            self.archive_schedule.wait_for_update(ARCHIVE_UPDATE_WAIT_MAX).await;
             return Ok(());
         };
         if records.has_no_applied_commands() {
@@ -68,7 +67,7 @@ impl KeySyncBacklog {
         }
         self.unchecked_slots.extend(records.changed_slots(&self.last_seen_records));
         self.last_seen_records = records;
-        self.outdated_archive_files.extend(self.unchecked_slots.iter().map(|slot| key_file_number(*slot)));
+        self.archive_schedule.mark_outdated(self.unchecked_slots.iter().map(|slot| key_file_number(*slot)));
         self.reconcile_keys_with_records(context).await?;
         let archived = self.update_archive(context, group).await;
         self.fetch_missing_keys(context, group).await?;
@@ -120,67 +119,77 @@ impl KeySyncBacklog {
         Ok(())
     }
 
-    async fn update_archive(&mut self, context: &NodeContext, group: GroupId) -> Result<(), ServeError> {
-        let status = context.shard_router.proposer(group).map(|proposer| proposer.group().status());
-        let (Some(disk), Some(status)) = (context.customer_record_state.log_archive_disk.clone(), status)
-        else {
-            return Ok(());
-        };
+    /// Starts an update of the key archive if one is due, and drives the one in flight.
+    async fn update_archive(&mut self, context: &Arc<NodeContext>, group: GroupId) -> Result<(), ServeError> {
+        let Some(disk) = context.customer_record_state.log_archive_disk.clone() else { return Ok(()) };
         let state = context.customer_record_state.leader_state(group);
         if state.is_archive_check_requested.swap(false, Ordering::AcqRel) {
-            self.outdated_archive_files.extend(0..KEY_FILES_PER_SHARD);
+            self.archive_schedule.mark_outdated(0..KEY_FILES_PER_SHARD);
         }
-        let directory = context.shard_router.directory();
-        let epoch = (status.term, directory.slot_count(group));
-        let checks_all = self
-            .last_archive_check
-            .is_none_or(|(time, checked)| checked != epoch || time.elapsed() > ARCHIVE_CHECK_INTERVAL);
-        if !status.is_leader || (!checks_all && self.outdated_archive_files.is_empty()) {
-            return Ok(());
+        // Collect an update that has completed since the last round, so that the next one starts in this round.
+        self.archive_schedule.wait_for_update(Duration::ZERO).await;
+        let status = context.shard_router.proposer(group).map(|proposer| proposer.group().status());
+        let leader_term = status.filter(|status| status.is_leader).map(|status| status.term);
+        if let Some(term) = leader_term {
+            let epoch = (term, context.shard_router.directory().slot_count(group));
+            self.archive_schedule.start_update_if_due(epoch, Instant::now(), |update| {
+                write_key_archive(context.clone(), disk, group, update).boxed()
+            });
         }
-        // A deposed leader must not write a key that its successor has erased.
-        let records = context.read_records_as_leader(group).await?.records;
-        let files: BTreeSet<u16> =
-            if checks_all { (0..KEY_FILES_PER_SHARD).collect() } else { self.outdated_archive_files.clone() };
-        let listing = context.customer_record_state.run_with_key_ring(move |ring| {
-            let mut keys: BTreeMap<u16, Vec<StoredKey>> =
-                files.iter().map(|file| (*file, Vec::new())).collect();
-            for slot in ring.slots() {
-                keys.entry(key_file_number(slot)).and_modify(|keys| keys.extend(ring.keys_in_slot(slot)));
-            }
-            Ok(keys)
-        });
-        let (keys, cluster, node) = (listing.await?, context.cluster_id.clone(), context.node_id.0);
-        let is_first_check = self.last_archive_check.is_none();
-        let writing = run_blocking(move || {
-            let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
-            if checks_all {
-                archive.remove_temporary_files()?;
-            }
-            if is_first_check && fen_objects::archive_keys()?.is_some() {
-                archive.reencrypt_files()?;
-            }
-            let is_needed = |key: &StoredKey| {
-                directory.shard_of_slot(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
-            };
-            keys.into_iter().try_for_each(|(file, keys)| archive.update(file, keys, is_needed))
-        });
-        let written = writing.await;
-        // A successor may have updated a file before this write. If the successor is this node, its next round checks
-        // all files, because the term has changed.
-        if context.read_records_as_leader(group).await.is_err() {
-            let deadline = Instant::now() + ARCHIVE_CHECK_REQUEST_TIMEOUT;
-            context
-                .request_customer_shard::<()>(group, &CustomerLeaderRequest::CheckKeyArchive, deadline)
-                .await?;
-        }
-        written?;
-        self.outdated_archive_files.clear();
-        if checks_all {
-            self.last_archive_check = Some((Instant::now(), epoch));
-        }
-        Ok(())
+        self.archive_schedule.wait_for_update(ARCHIVE_UPDATE_WAIT_MAX).await;
+        if leader_term.is_some() { self.archive_schedule.last_result() } else { Ok(()) }
     }
+}
+
+/// Reads a shard's records as its leader, with a timeout, because an update of the key archive has none.
+async fn read_leader_records(context: &NodeContext, group: GroupId) -> Result<CustomerRecords, ServeError> {
+    let read = timeout(KEY_SYNC_SHARD_TIMEOUT, context.read_records_as_leader(group)).await;
+    Ok(read.map_err(|_elapsed| ServeError::timed_out())??.records)
+}
+
+/// Makes some of a shard's key files in the archive match its records.
+async fn write_key_archive(
+    context: Arc<NodeContext>,
+    disk: Arc<dyn Disk>,
+    group: GroupId,
+    update: KeyArchiveUpdate,
+) -> Result<(), ServeError> {
+    let KeyArchiveUpdate { files, is_full_check, is_first_check, .. } = update;
+    let directory = context.shard_router.directory();
+    // A deposed leader must not write a key that its successor has erased.
+    let records = read_leader_records(&context, group).await?;
+    let slot_map = directory.clone();
+    let listing = context.customer_record_state.run_with_key_ring(move |ring| {
+        let mut keys: BTreeMap<u16, Vec<StoredKey>> = files.iter().map(|file| (*file, Vec::new())).collect();
+        for slot in ring.slots().filter(|slot| slot_map.shard_of_slot(*slot) == Some(group)) {
+            keys.entry(key_file_number(slot)).and_modify(|keys| keys.extend(ring.keys_in_slot(slot)));
+        }
+        Ok(keys)
+    });
+    let (keys, cluster, node) = (listing.await?, context.cluster_id.clone(), context.node_id.0);
+    let writing = run_blocking(move || {
+        let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
+        if is_full_check {
+            archive.remove_temporary_files()?;
+        }
+        if is_first_check && fen_objects::archive_keys()?.is_some() {
+            archive.reencrypt_files()?;
+        }
+        let is_needed = |key: &StoredKey| {
+            directory.shard_of_slot(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
+        };
+        keys.into_iter().try_for_each(|(file, keys)| archive.update(file, keys, is_needed))
+    });
+    let written = writing.await;
+    // A successor may have updated a file before this write. If the successor is this node, its next update checks
+    // all files, because the term has changed.
+    if read_leader_records(&context, group).await.is_err() {
+        let deadline = Instant::now() + ARCHIVE_CHECK_REQUEST_TIMEOUT;
+        context
+            .request_customer_shard::<()>(group, &CustomerLeaderRequest::CheckKeyArchive, deadline)
+            .await?;
+    }
+    written
 }
 
 /// Runs until the node stops.
@@ -205,7 +214,7 @@ pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
 }
 
 async fn run_key_sync_round(
-    context: &NodeContext,
+    context: &Arc<NodeContext>,
     replicas: &mut HashMap<GroupId, KeySyncBacklog>,
 ) -> Result<(), ServeError> {
     let directory = context.shard_router.directory();
@@ -226,7 +235,7 @@ async fn run_key_sync_round(
         context.customer_record_state.run_with_key_ring(|ring| Ok(ring.take_changed_slots())).await?;
     let groups: Vec<GroupId> =
         context.shard_router.proposers().iter().map(|proposer| proposer.group().id()).collect();
-    replicas.retain(|group, _| groups.contains(group));
+    replicas.retain(|group, sync| groups.contains(group) || sync.archive_schedule.has_update_in_flight());
     context.customer_record_state.drop_leader_state_except(&groups);
     for group in groups {
         let sync = replicas.entry(group).or_default();
