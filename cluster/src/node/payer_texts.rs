@@ -9,7 +9,12 @@
 //! tombstone file remains, whose name gives the key and, for a partial erasure, the range. A node never returns
 //! data for which it has a tombstone, not even from a peer that missed the erasure. Uploading a chunk
 //! is idempotent. A node that is new or was down catches up from the others (`payer_texts/catch_up.rs`), and reads
-//! go to them until then. **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
+//! go to them until then.
+//!
+//! **Cost.** The directory has an entry for every payment file ever submitted. Uploads and comparisons with peers therefore
+//! use cached summaries of its names, which are computed again only after a change.
+//!
+//! **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
 
 pub(crate) mod catch_up;
 mod routing;
@@ -58,6 +63,28 @@ pub(crate) struct RemittanceTextStore {
     write_lock: Arc<Mutex<()>>,
     /// Whether [`Self::complete_interrupted_erasures`] has succeeded.
     are_erasures_complete: Arc<AtomicBool>,
+    names_digest: Cached<Sha256Digest>,
+    /// The key, offset and length of every partial erasure.
+    partial_erasures: Cached<Arc<BTreeSet<(u128, u64, u64)>>>,
+}
+
+/// A value that is derived from the file names. Clones share it.
+#[derive(Clone, Default)]
+struct Cached<T>(Arc<Mutex<Option<T>>>);
+
+impl<T: Clone> Cached<T> {
+    /// The lock is held while the value is computed, so that an invalidation cannot be overwritten by an older value.
+    fn get_or_compute(&self, compute: impl FnOnce() -> io::Result<T>) -> io::Result<T> {
+        let mut cached = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let value = cached.take().map_or_else(compute, Ok)?;
+        *cached = Some(value.clone());
+        Ok(value)
+    }
+
+    /// Must follow every attempt to change the names, because a call that fails may have taken effect.
+    fn invalidate(&self) {
+        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = None;
+    }
 }
 
 fn path(key: u128, kind: &str) -> PathBuf {
@@ -73,6 +100,13 @@ fn tombstone_extension(offset: u64, length: u64) -> String {
 fn parse_erased_range(kind: &str) -> Option<(u64, u64)> {
     let (offset, length) = kind.strip_prefix(ERASED_EXTENSION)?.strip_prefix('-')?.split_once('-')?;
     Some((offset.parse().ok()?, length.parse().ok()?))
+}
+
+/// Parses the key, offset and length from the name of a partial erasure's tombstone.
+fn parse_partial_erasure(name: &str) -> Option<(u128, u64, u64)> {
+    let (key, kind) = name.split_once('.')?;
+    let (offset, length) = parse_erased_range(kind)?;
+    Some((u128::from_str_radix(key, 16).ok()?, offset, length))
 }
 
 fn digest_of_file_names(names: &BTreeSet<String>) -> Sha256Digest {
@@ -99,7 +133,14 @@ fn none_if_not_found<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 
 impl RemittanceTextStore {
     pub(crate) fn new(disk: Arc<dyn Disk>, executor: Executor) -> Self {
-        Self { disk, executor, write_lock: Arc::default(), are_erasures_complete: Arc::default() }
+        Self {
+            disk,
+            executor,
+            write_lock: Arc::default(),
+            are_erasures_complete: Arc::default(),
+            names_digest: Cached::default(),
+            partial_erasures: Cached::default(),
+        }
     }
 
     /// Handles a request for this node's texts.
@@ -143,10 +184,10 @@ impl RemittanceTextStore {
                 Bytes::new()
             }
             RemittanceTextsRequest::ListFileNames(peer_digest, after) => {
-                let names = self.list_stored_names()?;
-                if digest_of_file_names(&names) == peer_digest {
+                if self.digest_of_stored_names()? == peer_digest {
                     return Ok(Bytes::new());
                 }
+                let names = self.list_stored_names()?;
                 let remaining = names.range::<str, _>((Bound::Excluded(&*after), Bound::Unbounded));
                 remaining
                     .take(TEXT_KEYS_PER_RESPONSE_MAX)
@@ -243,10 +284,12 @@ impl RemittanceTextStore {
             overwrite_with_zeros(&*file, offset, length)?;
         }
         file.sync()?;
-        self.disk.rename(
+        let renamed = self.disk.rename(
             &upload_path,
             &path(key, if chunk.has_loans { LOAN_TEXTS_FILE_EXTENSION } else { PLAIN_TEXTS_FILE_EXTENSION }),
-        )?;
+        );
+        self.names_digest.invalidate();
+        renamed?;
         self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
     }
 
@@ -256,14 +299,18 @@ impl RemittanceTextStore {
         Ok(names.into_iter().filter(|name| !name.ends_with(UPLOADING_EXTENSION)).collect())
     }
 
+    fn digest_of_stored_names(&self) -> io::Result<Sha256Digest> {
+        self.names_digest.get_or_compute(|| Ok(digest_of_file_names(&self.list_stored_names()?)))
+    }
+
     /// Returns the erased ranges of a file's texts.
     fn erased_ranges(&self, key: u128) -> io::Result<Vec<(u64, u64)>> {
-        let key = format!("{key:032x}.");
-        Ok(self
-            .list_stored_names()?
-            .iter()
-            .filter_map(|name| parse_erased_range(name.strip_prefix(&key)?))
-            .collect())
+        let erasures = self.partial_erasures.get_or_compute(|| {
+            let names = self.list_stored_names()?;
+            Ok(Arc::new(names.iter().filter_map(|name| parse_partial_erasure(name)).collect()))
+        })?;
+        let of_file = erasures.range((key, 0, 0)..=(key, u64::MAX, u64::MAX));
+        Ok(of_file.map(|(_, offset, length)| (*offset, *length)).collect())
     }
 
     /// Opens a file's texts, if they are complete.
@@ -313,7 +360,9 @@ impl RemittanceTextStore {
 
     fn remove_texts(&self, key: u128) -> io::Result<()> {
         for kind in DATA_EXTENSIONS {
-            none_if_not_found(self.disk.remove(&path(key, kind)))?;
+            let removed = self.disk.remove(&path(key, kind));
+            self.names_digest.invalidate();
+            none_if_not_found(removed)?;
         }
         self.disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR))
     }
@@ -322,7 +371,10 @@ impl RemittanceTextStore {
     /// this node lacks.
     fn write_tombstone(&self, key: u128, kind: &str) -> io::Result<()> {
         self.disk.create_dir(Path::new(REMITTANCE_TEXTS_DIR))?;
-        match self.disk.create(&path(key, kind)) {
+        let created = self.disk.create(&path(key, kind));
+        self.names_digest.invalidate();
+        self.partial_erasures.invalidate();
+        match created {
             Ok(_) => {}
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
@@ -471,6 +523,39 @@ mod tests {
             );
             assert_eq!(store.read(&query).unwrap().content, remaining.as_bytes(), "{kind}");
         }
+    }
+
+    #[test]
+    fn unchanged_store_is_compared_without_listing_its_files() {
+        let disk = MemoryDisk::new();
+        let store = RemittanceTextStore::new(Arc::new(disk.clone()), Executor::Threads);
+        let erase = |length| {
+            let key = records::u128_to_wire(7);
+            store.erase(&wire::RemittanceTextQuery { key, offset: 0, length, of_loans: false }).unwrap();
+        };
+        let current_digest = || {
+            let digest = digest_of_file_names(&store.list_stored_names().unwrap());
+            assert_eq!(store.digest_of_stored_names().unwrap(), digest);
+            digest
+        };
+        current_digest();
+        store.write_chunk(&sample_chunk(0, b"AnnaLi", 6)).unwrap();
+        current_digest();
+        erase(4);
+        current_digest();
+        erase(0);
+        let digest = current_digest();
+        let compare = || store.handle_request(RemittanceTextsRequest::ListFileNames(digest, String::new()));
+        assert!(compare().unwrap().is_empty());
+        assert_eq!(store.erased_ranges(7).unwrap(), [(0, 4)]);
+
+        let effect = InjectedFaultEffect::Halt;
+        disk.inject_fault(InjectedFault { call_kind: None, calls_before_fault: 0, effect });
+        assert!(disk.sync_dir(Path::new(REMITTANCE_TEXTS_DIR)).is_err());
+        assert!(store.list_stored_names().is_err(), "any listing now fails");
+        assert!(compare().unwrap().is_empty());
+        assert_eq!(store.erased_ranges(7).unwrap(), [(0, 4)]);
+        assert!(store.erased_ranges(8).unwrap().is_empty());
     }
 
     #[test]

@@ -6,7 +6,7 @@
 
 use super::{
     CHUNK_BYTES_MAX, ERASED_EXTENSION, LOAN_TEXTS_FILE_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION,
-    digest_of_file_names, parse_erased_range,
+    RemittanceTextStore, parse_erased_range,
 };
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
@@ -56,9 +56,10 @@ struct SyncPeer<'a> {
 impl SyncPeer<'_> {
     /// Applies the peer's erasures and copies the texts that this node is missing.
     async fn sync_texts(&self) -> Result<(), ServeError> {
-        let local = self.list_local_file_names().await?;
-        let local_digest = digest_of_file_names(&local);
-        let (mut missing, mut after) = (Vec::new(), String::new());
+        let store = self.router.remittance_texts.get().ok_or_else(ServeError::still_starting)?;
+        store.run_blocking(RemittanceTextStore::complete_interrupted_erasures).await?;
+        let local_digest = store.run_blocking(RemittanceTextStore::digest_of_stored_names).await?;
+        let (mut peer_names, mut after) = (Vec::<String>::new(), String::new());
         loop {
             let lines = self
                 .router
@@ -71,13 +72,17 @@ impl SyncPeer<'_> {
             let lines = String::from_utf8_lossy(&lines).into_owned();
             let Some(last) = lines.lines().next_back() else { break };
             after = String::from(last);
-            missing.extend(lines.lines().filter(|name| !local.contains(*name)).map(str::to_owned));
+            peer_names.extend(lines.lines().map(str::to_owned));
         }
-        let kinds = missing.iter().filter_map(|name| {
+        if peer_names.is_empty() {
+            return Ok(());
+        }
+        let local = store.run_blocking(RemittanceTextStore::list_stored_names).await?;
+        let kinds = peer_names.iter().filter(|name| !local.contains(*name)).filter_map(|name| {
             let (key, kind) = name.split_once('.')?;
             Some((u128::from_str_radix(key, 16).ok()?, kind))
         });
-        let (erased, stored): (Vec<_>, Vec<_>) =
+        let (erased, stored): (BTreeSet<_>, BTreeSet<_>) =
             kinds.partition(|(_, kind)| kind.starts_with(ERASED_EXTENSION));
         for (key, kind) in &erased {
             let (offset, length) = parse_erased_range(kind).unwrap_or_default();
@@ -99,21 +104,6 @@ impl SyncPeer<'_> {
             }
         }
         Ok(())
-    }
-
-    /// Returns the names of this node's texts and tombstones.
-    async fn list_local_file_names(&self) -> Result<BTreeSet<String>, ServeError> {
-        let (mut local, mut after) = (BTreeSet::new(), String::new());
-        loop {
-            let lines = self
-                .router
-                .serve_texts_request(RemittanceTextsRequest::ListFileNames([0; 32], after))
-                .await?;
-            let lines = String::from_utf8_lossy(&lines).into_owned();
-            let Some(last) = lines.lines().next_back() else { return Ok(local) };
-            after = String::from(last);
-            local.extend(lines.lines().map(str::to_owned));
-        }
     }
 
     /// Copies a file's texts chunk by chunk.
