@@ -27,6 +27,13 @@ pub(crate) fn classify_call<'a>(
     }
 }
 
+/// Returns a call's metric label: its gRPC method or its route, or `None` if it is not served. Any other name would let
+/// callers create time series.
+pub(crate) fn call_label<'a>(path: &'a str, matched: Option<&'a str>) -> Option<&'a str> {
+    let Some(call) = path.strip_prefix("/fen.v1.") else { return matched };
+    call.split_once('/').map(|(_, method)| method).filter(|_| classify_grpc(call) != CallAccess::UnknownCall)
+}
+
 /// Classifies a gRPC call by its name in `fen.proto`.
 fn classify_grpc(call: &str) -> CallAccess {
     use Operation as Op;
@@ -109,6 +116,15 @@ fn classify_rest(method: &Method, path: &str) -> CallAccess {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_served_calls_have_a_metric_label() {
+        let service = Some("/fen.v1.Ledger/{*rest}");
+        assert_eq!(call_label("/fen.v1.Ledger/CreateTransfers", service), Some("CreateTransfers"));
+        assert_eq!(call_label("/fen.v1.Ledger/CreateTransfers2", service), None);
+        assert_eq!(call_label("/v1/accounts/7", Some("/v1/accounts/{id}")), Some("/v1/accounts/{id}"));
+        assert_eq!(call_label("/v1/unknown", None), None);
+    }
 
     /// A call that is missing from the tables would stop being served once grants are enforced.
     #[test]

@@ -16,7 +16,7 @@ use super::outcome::{UNKNOWN_CALL_LABEL, call_outcome_label};
 use crate::config::{ClientLimits, Config};
 use crate::error::NodeError;
 use crate::gateway::console::{ListenerKind, NodeConsoleHost};
-use crate::gateway::{Gateway, admission, metrics_page, rest};
+use crate::gateway::{Gateway, admission, call_operations, metrics_page, rest};
 use crate::node::{NodeContext, readiness};
 use crate::pause_detector::PauseDetector;
 use crate::traces;
@@ -253,11 +253,8 @@ async fn with_call_metrics<F: Future<Output = Response>>(
     serve: impl FnOnce(Request) -> F,
 ) -> Response {
     let started = Instant::now();
-    let path = request.uri().path();
-    let grpc_method =
-        path.strip_prefix("/fen.v1.").and_then(|rest| rest.split_once('/')).map(|(_, call)| call);
-    let rest_route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
-    let call = grpc_method.or(rest_route).unwrap_or("other").to_owned();
+    let route = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
+    let call = call_operations::call_label(request.uri().path(), route).unwrap_or("other").to_owned();
     let span = traces::client_call_span(&call, request.headers());
     let response = serve(request).instrument(span.clone()).await;
     let outcome = call_outcome_label(&response);
