@@ -95,6 +95,15 @@ fn retain_day_end_payments(due: &mut Vec<Transfer>) {
     }
 }
 
+/// Returns the shards of the customers who receive the remainders among these payments.
+fn remainder_payee_shards(directory: &Directory, payments: &[Transfer]) -> BTreeSet<GroupId> {
+    payments
+        .iter()
+        .filter(|payment| payment.code.get() == RULE_REMAINDER_TRANSFER_CODE)
+        .filter_map(|payment| directory.shard_of_slot(home(payment.credit_account_id).slot()?))
+        .collect()
+}
+
 /// Overwrites a command's result status.
 fn set_status(result: &mut wire::Result, status: AgreementStatus) {
     result.status = u32::from(status.number());
@@ -494,11 +503,11 @@ impl Gateway {
         due: &[Transfer],
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        let parts = batch_split::group_payments_by_payer_shard(
-            &self.node_context.shard_router.directory(),
-            group,
-            due,
-        )?;
+        let router = &self.node_context.shard_router;
+        let directory = router.directory();
+        // A remainder that timed out in flight would arrive later without its value date, so it waits for a lost shard.
+        router.require_available_shards(remainder_payee_shards(&directory, due), call.deadline).await?;
+        let parts = batch_split::group_payments_by_payer_shard(&directory, group, due)?;
         let responses = self.submit_sub_batches(kind::CREATE_TRANSFERS, parts, call).await?;
         let results = batch_split::merge_results(due.len(), &responses)
             .and_then(|response| records::unpack_results(&response));
