@@ -11,10 +11,10 @@
 //! cluster directory, whose leader would otherwise exchange messages with all nodes at the heartbeat rate.
 //!
 //! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
-//! election is later than with continuous ticks. The library makes that decision using its own timers. A
-//! leader that gets no response from a quorum for a second periodically suspends its heartbeats. Omitting heartbeats leaves no
-//! follower without contact for longer than a group without writes does. A leader whose disk falls a second behind a
-//! quorum of followers transfers its leadership ([`DurabilityLag`]).
+//! election is later than with continuous ticks, unless the replica is blocked on its disk. The library makes that
+//! decision using its own timers. A leader that gets no response from a quorum for a second periodically suspends its
+//! heartbeats. Omitting heartbeats leaves no follower without contact for longer than a group without writes does. A leader
+//! whose disk falls a second behind a quorum of followers transfers its leadership ([`DurabilityLag`]).
 
 use crate::adapter::StateMachineAdapter;
 use crate::context::RaftTiming;
@@ -100,9 +100,11 @@ impl HeartbeatTimer {
                     self.leader_contact.election_tick_delay(election_timeouts[0], election_timeouts[1]);
             }
             let since_contact = since_contact.filter(|since_contact| *since_contact < election_timeout);
+            // A replica with a full backlog rejects heartbeats, so their absence does not mean that its leader is gone.
+            let may_campaign =
+                is_voter && !is_leader && since_contact.is_none() && !self.leader_contact.backlog.is_full();
             // Pause ticks while the group is blocked on the disk. Otherwise they would fill the queue until
             // the library cannot send a message to itself, which would deadlock it.
-            let may_campaign = is_voter && !is_leader && since_contact.is_none();
             self.raft.runtime_config().tick(may_campaign && !is_disk_stalled);
             let is_disk_behind = is_leader && self.yield_leadership_if_disk_lags().await;
             if is_leader && !is_disk_stalled {

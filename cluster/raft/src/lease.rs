@@ -1,6 +1,7 @@
 //! Leader leases: how long a follower stays with an unresponsive leader, and how long a leader without a
 //! quorum keeps sending.
 
+use crate::peer_backlog::PeerBacklog;
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,11 +24,18 @@ pub(crate) struct LeaderContact {
     /// Microseconds since the start time, followed by one low bit that is set if the contact bypassed the
     /// Raft library. 0 means no contact yet.
     last_contact: Arc<AtomicU64>,
+    /// The requests that have no response yet, and so do not count as contact.
+    pub(crate) backlog: PeerBacklog,
 }
 
 impl LeaderContact {
     pub(crate) fn new(node_start_time: Instant, lease_duration: Duration) -> Self {
-        Self { node_start_time, lease_duration, last_contact: Arc::default() }
+        Self {
+            node_start_time,
+            lease_duration,
+            last_contact: Arc::default(),
+            backlog: PeerBacklog::default(),
+        }
     }
 
     /// Records that the Raft library received a message from a leader.

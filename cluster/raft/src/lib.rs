@@ -48,6 +48,7 @@ mod log_writer;
 pub mod mutations;
 #[cfg(not(test))]
 mod network;
+mod peer_backlog;
 mod peer_logs;
 #[cfg(not(test))]
 mod receive;

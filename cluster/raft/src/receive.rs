@@ -5,6 +5,7 @@ use crate::codec::{self, BytesReader, BytesWriter};
 use crate::group::ReplicationGroup;
 use crate::inbox::SnapshotInbox;
 use crate::network::{self, kind};
+use crate::peer_backlog::BacklogGuard;
 use crate::replica::Replica;
 use crate::state_machine::{StateMachine, StateMachineJob, StateSnapshotContent};
 use crate::task;
@@ -47,6 +48,8 @@ const STATE_SNAPSHOT_FRAMES_MAX: usize = 8;
 const LEADER_TRANSFER_CATCH_UP_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval between keepalives to the sender while a snapshot is being installed.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(1);
+/// The reason for rejecting a request to a replica that cannot respond.
+const STALLED_REASON: &str = "this replica's disk is full or does not respond";
 
 /// The error of a [`ForwardHandler`]. The peer receives its message.
 pub type ForwardHandlerError = Box<dyn std::error::Error + Send + Sync>;
@@ -201,13 +204,21 @@ impl PeerSession {
                     let _dropped = frames.send((frame_kind, message)).await;
                 }
             }
+            // Never rejected for the backlog: it does not wait, and its sender ignores a rejection.
+            kind::TERM_STARTS => {
+                self.replica(group)?.record_term_starts(message)?;
+                reply.send(frame_kind, FrameBody::EMPTY).await;
+            }
             _request => {
                 // Handled in a separate task: a vote waits for the disk and must not block other requests on
                 // the connection.
                 let (replica, commits_are_durable) = (self.replica(group)?, self.announces_durable_commits);
+                let admission = replica.admit_request()?;
                 task::spawn(async move {
                     let request = pin!(replica.handle_request(frame_kind, message, commits_are_durable));
-                    match replica.stop_flag.unless_set(request).await.flatten() {
+                    let result = replica.stop_flag.unless_set(request).await.flatten();
+                    drop(admission);
+                    match result {
                         Ok(body) => drop(reply.send(frame_kind, body).await),
                         Err(error) => reply.send_failure(&error.to_string()).await,
                     }
@@ -223,7 +234,7 @@ impl PeerSession {
         let replica = self.group_registry.replica(group).ok_or_else(unknown)?;
         // Requests to a stalled replica would pile up in memory with every retry.
         if *replica.disk_stalled.borrow() {
-            return Err(io::Error::other("this replica's disk is full or does not respond"));
+            return Err(io::Error::other(STALLED_REASON));
         }
         Ok(replica)
     }
@@ -239,7 +250,8 @@ impl PeerSession {
             }
             let (requests, queue) = mpsc::channel(STREAM_REQUESTS_MAX);
             self.append_streams.insert(id, requests);
-            task::spawn(async move { replica.append(queue, reply).await });
+            let admission = replica.leader_contact.backlog.admit_stream(&request);
+            task::spawn(async move { replica.append(queue, reply, admission).await });
         }
         if let Some(requests) = self.append_streams.get(&id) {
             // If the stream has failed, requests that the leader already sent are dropped.
@@ -258,6 +270,7 @@ impl PeerSession {
         if self.snapshot_streams.len() >= OPEN_CALLS_MAX {
             return Err(io::Error::other("too many concurrent snapshot transfers"));
         }
+        let admission = replica.admit_request()?;
         let (frames, queue) = mpsc::channel(STATE_SNAPSHOT_FRAMES_MAX);
         self.snapshot_streams.insert(reply.request_id, frames);
         let inbox = self.group_registry.snapshot_inbox.clone();
@@ -265,6 +278,7 @@ impl PeerSession {
             let result = SnapshotReceiver { replica, inbox, reply_target: reply.clone(), frames: queue }
                 .run(header)
                 .await;
+            drop(admission);
             if let Err(error) = result {
                 reply.send_failure(&error.to_string()).await;
             }
@@ -380,16 +394,35 @@ impl SnapshotReceiver {
 
 /// Handlers for requests from peers.
 impl Replica {
-    async fn append(&self, requests: mpsc::Receiver<AppendEntriesRequest<RaftTypes>>, reply: ReplyTarget) {
-        let input =
-            stream::unfold((requests, self.stop_flag.clone()), |(mut requests, stop_flag)| async move {
-                let request = requests.recv().await?;
-                if stop_flag.is_set() { None } else { Some((request, (requests, stop_flag))) }
-            });
+    fn admit_request(&self) -> io::Result<BacklogGuard> {
+        self.leader_contact.backlog.admit_request().ok_or_else(|| io::Error::other(STALLED_REASON))
+    }
+
+    /// Serves an append stream. Without an admission it drops repeated requests and lets the leader time out, because a
+    /// rejection would make the leader send its whole window again at once.
+    async fn append(
+        &self,
+        requests: mpsc::Receiver<AppendEntriesRequest<RaftTypes>>,
+        reply: ReplyTarget,
+        mut admission: Option<BacklogGuard>,
+    ) {
+        let is_admitted = admission.is_some();
+        let state = (requests, self.stop_flag.clone(), self.leader_contact.backlog.clone());
+        let input = stream::unfold(state, move |(mut requests, stop_flag, backlog)| async move {
+            let mut request = requests.recv().await?;
+            while !is_admitted && !backlog.record_if_new(&request) {
+                request = requests.recv().await?;
+            }
+            if stop_flag.is_set() { None } else { Some((request, (requests, stop_flag, backlog))) }
+        });
         let mut results = pin!(self.raft.stream_append(input));
         loop {
-            match self.stop_flag.unless_set(results.next()).await {
+            let next = self.stop_flag.unless_set(results.next()).await;
+            drop(admission.take());
+            match next {
                 Ok(None) => return,
+                // The leader expects one response for each request, so it must open a new stream.
+                Ok(Some(Ok(_))) if !is_admitted => return reply.send_failure(STALLED_REASON).await,
                 Ok(Some(Ok(result))) => {
                     self.record_leader_contact(&result);
                     if !reply.send(kind::APPEND, codec::encode_append_result(&result)).await {
@@ -488,16 +521,18 @@ impl Replica {
                 };
                 Ok(network::encode_transfer_leader_response(&response.map_err(io::Error::other)?))
             }
-            kind::TERM_STARTS => {
-                let mut reader = BytesReader(message);
-                let (vote, starts) = (reader.vote()?, TermStartIndexes::read(&mut reader)?);
-                reader.expect_end()?;
-                self.verify_leader_log(&vote, None, starts.positions())?;
-                self.log.tail().lock_state().purged_term_starts.extend(starts.positions());
-                Ok(FrameBody::EMPTY)
-            }
             _unknown => Err(codec::malformed_message_error("unknown request kind")),
         }
+    }
+
+    /// Checks and records the first index of each term that the leader's snapshot covers.
+    fn record_term_starts(&self, message: Bytes) -> io::Result<()> {
+        let mut reader = BytesReader(message);
+        let (vote, starts) = (reader.vote()?, TermStartIndexes::read(&mut reader)?);
+        reader.expect_end()?;
+        self.verify_leader_log(&vote, None, starts.positions())?;
+        self.log.tail().lock_state().purged_term_starts.extend(starts.positions());
+        Ok(())
     }
 
     /// Checks the leader's log against the locally committed entries. The Raft library assumes that they

@@ -1,7 +1,7 @@
 //! Ends the requests of peers when a replica is stopped on purpose.
 //!
-//! The Raft library responds to a heartbeat only once the preceding entries are durable, so heartbeats accumulate while
-//! the disk is full. It logs errors for every caller that is still waiting when it shuts down.
+//! The Raft library responds to a heartbeat only once the preceding entries are durable, so some heartbeats wait for as
+//! long as the disk is full. It logs errors for every caller that is still waiting when it shuts down.
 
 use futures_util::FutureExt as _;
 use std::future::poll_fn;
