@@ -278,6 +278,12 @@ impl Gateway {
             Ok((shard_for_operation(directory, &operation, account)?, operation))
         };
         let operations = operations.into_iter().map(route).collect::<Result<Vec<_>, ServeError>>()?;
+        let dated_shards: BTreeSet<GroupId> = operations
+            .iter()
+            .filter(|(_, operation)| opens(&operation) || operation.act.receivable().is_some())
+            .map(|(group, _)| *group)
+            .collect();
+        self.ensure_business_date(dated_shards, call).await?;
         let has_claims =
             operations.iter().any(|(_, operation)| matches!(operation.act, AgreementAction::Receivable(_)));
         let sales = operations.iter().enumerate().filter(|(_, (_, operation))| is_sale(operation));

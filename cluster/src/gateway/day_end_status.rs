@@ -4,7 +4,7 @@
 //! involve every shard. A gateway caches the status when all shards report the same date. Dates only advance, so the
 //! cached status is current for as long as any one shard still reports that date.
 //!
-//! **Invariant.** The cache is valid for one version of the cluster directory, because a new or recovered shard may
+//! **Invariant.** The cached status is valid for one version of the cluster directory, because a new or recovered shard may
 //! have an earlier date.
 
 use super::reports::decode_shard_response;
@@ -18,23 +18,39 @@ use fen_api::reports;
 use fen_ledger::reports::DayEndStatus;
 use fen_raft::GroupId;
 use futures_util::FutureExt;
+use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A status that all shards agreed on, with the cluster directory at that time.
 type AgreedStatus = (Arc<Directory>, DayEndStatus);
 
-/// The status that all shards last agreed on. Cheap to clone.
+/// A gateway's knowledge of the shards' business dates. Cheap to clone.
 #[derive(Clone, Default)]
-pub(super) struct DayEndStatusCache(Arc<Mutex<Option<AgreedStatus>>>);
+pub(super) struct DayEndStatusCache(Arc<CachedDates>);
+
+#[derive(Default)]
+struct CachedDates {
+    agreed_status: Mutex<Option<AgreedStatus>>,
+    /// The shards that have reported a business date.
+    dated_shards: Mutex<BTreeSet<GroupId>>,
+}
 
 impl DayEndStatusCache {
     fn get(&self, directory: &Arc<Directory>) -> Option<DayEndStatus> {
-        let entry = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let entry = self.0.agreed_status.lock().unwrap_or_else(PoisonError::into_inner);
         entry.as_ref().filter(|(cached, _)| Arc::ptr_eq(cached, directory)).map(|(_, status)| *status)
     }
 
     fn insert(&self, directory: Arc<Directory>, status: DayEndStatus) {
-        *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some((directory, status));
+        *self.0.agreed_status.lock().unwrap_or_else(PoisonError::into_inner) = Some((directory, status));
+    }
+
+    pub(super) fn has_business_date(&self, group: GroupId) -> bool {
+        self.0.dated_shards.lock().unwrap_or_else(PoisonError::into_inner).contains(&group)
+    }
+
+    pub(super) fn record_business_date(&self, group: GroupId) {
+        self.0.dated_shards.lock().unwrap_or_else(PoisonError::into_inner).insert(group);
     }
 }
 

@@ -1,6 +1,8 @@
 //! Loans across all shards. Loan commands are routed to the loan's shard. Products and closed days go through
 //! the cluster directory, so that shards added later receive them too.
 
+mod first_date;
+
 use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
 use super::split_authorisation::authorises_on_shards;
 use super::submit::BATCH_JOB_OPERATIONS_MIN;
@@ -12,7 +14,6 @@ use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
-use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::{IdKind, OwningCustomer, id_created_by_loan_event, opened_loan_id};
 use bytes::Bytes;
@@ -231,45 +232,18 @@ impl Gateway {
         match &directory.shards[..] {
             [] => Err(not_bootstrapped_error()),
             [only] => Ok(vec![GroupId(only.group); orders.len()]),
-            _several => self.route_loan_events(&directory, orders, call).await,
-        }
-    }
-
-    /// Sets the business date that all shards share, from the effective date of the first loan or deposit.
-    pub(super) async fn set_first_business_date(
-        &self,
-        directory: &Directory,
-        first: Option<BusinessDate>,
-        call: &CallContext,
-    ) -> Result<(), ServeError> {
-        if let (Some(first), None, true) = (first, directory.last_closed_day, directory.shards.len() > 1)
-            // If this node has missed the first date, a day-end would close every day up to this effective date.
-            && self.node_context.shard_router.read_latest_directory(call.deadline).await?.last_closed_day.is_none()
-            // A first loan or deposit before the first split sets a date that the directory does not record.
-            && let Some(previous_day) = self.earliest_business_date(&call.with_leader_only_reads()).await?.unwrap_or(first).get().checked_sub(1)
-        {
-            // Runs as the cluster itself, so the caller needs no permission to close days.
-            let opening = Box::pin(self.run_day_end(BusinessDate::new(previous_day), call));
-            Arc::new(Caller::cluster_internal()).run_in_scope(opening).await?;
-        }
-        self.move_allowance_to_first_business_date(call).await
-    }
-
-    /// Returns the earliest business date of the available shards, or `None` if none has one. A date from before the first
-    /// split is on every shard, so a lost one does not matter.
-    pub(super) async fn earliest_business_date(
-        &self,
-        call: &CallContext,
-    ) -> Result<Option<BusinessDate>, ServeError> {
-        let mut dates = Vec::new();
-        for (_group, response) in self.query_reachable_shards(&ShardQuery::BusinessDate, call).await? {
-            if response.is_empty() {
-                continue;
+            _several => {
+                let shards = self.route_loan_events(&directory, orders, call).await?;
+                let opening_shards: BTreeSet<GroupId> = shards
+                    .iter()
+                    .zip(orders)
+                    .filter(|(_, order)| order.act.opening().is_some())
+                    .map(|(group, _)| *group)
+                    .collect();
+                self.ensure_business_date(opening_shards, call).await?;
+                Ok(shards)
             }
-            let bytes = <[u8; 4]>::try_from(&response[..]).map_err(|_| malformed_response())?;
-            dates.push(i32::from_le_bytes(bytes));
         }
-        Ok(dates.into_iter().min().map(BusinessDate::new))
     }
 
     /// Returns the shards that would receive these events.
