@@ -2,10 +2,14 @@
 //! one fails and names the shard. The requests come from the tables of write operations and of reports, so a new
 //! row is covered without a change here.
 
-use crate::test_cluster::{PRODUCT, TestCluster, execute_status, wait_until};
+use crate::test_cluster::{CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status, wait_until};
+use fen_api::error::with_error_code;
+use fen_api::wire::FeedRequest;
+use fen_api::{Client, ClientError};
 use fen_book::home::{Home, home};
 use fen_book::operations::{RoutingKey, WriteOperation};
 use fen_book::{AccountId, Amount, Code, EVENTS_MAX, LedgerCode, Transfer, TransferId};
+use fen_cluster::peer_request::{PeerRequest, ShardQuery};
 use fen_json::report::{Report, ReportParameters, ReportSubject};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -15,6 +19,7 @@ use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::task::JoinSet;
+use tokio::time::Instant;
 
 const LOST_SHARD: u32 = 1;
 const HEALTHY_SHARD: u32 = 2;
@@ -58,6 +63,18 @@ pub(crate) async fn stop_shard(cluster: &TestCluster, shard: u32) {
         std::fs::rename(&path, config.data_dir.join(format!("lost-{shard}"))).unwrap();
         std::fs::write(&path, "").unwrap();
         router.stop_serving_shard(group).expect("the replica runs").group().stop().await;
+    }
+}
+
+/// Restarts the replicas that [`stop_shard`] has stopped, together with their nodes.
+async fn restart_shard(cluster: &mut TestCluster, shard: u32) {
+    for node in [0, 1] {
+        cluster.stop(node).await;
+        let data_dir = &cluster.configs[node].data_dir;
+        let path = data_dir.join(format!("shards/{shard}"));
+        std::fs::remove_file(&path).unwrap();
+        std::fs::rename(data_dir.join(format!("lost-{shard}")), &path).unwrap();
+        cluster.start(node).await;
     }
 }
 
@@ -280,6 +297,47 @@ async fn withdrawal_takes_effect_on_healthy_shards_and_names_the_lost_one() {
             "shared": [{"consent": "77", "record": hash}]});
         assert_eq!(execute_status(&cluster.client, &decision.to_string()).await, "consent_withdrawn");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn first_loan_and_change_feed_do_not_wait_for_a_lost_shard() {
+    let mut cluster = TestCluster::bootstrap(2, None).await;
+    let [healthy, lost] =
+        [HEALTHY_SHARD, LOST_SHARD].map(|shard| ids_homed_on_shard(&cluster, shard, 100).next().unwrap());
+    cluster.open_accounts(&[healthy, lost].map(AccountId::new)).await;
+    assert_eq!(execute_status(&cluster.client, PRODUCT).await, "created");
+    stop_shard(&cluster, LOST_SHARD).await;
+    let disburse = |id: u128| {
+        let id = id.to_string();
+        json!({"op": "disburse", "id": id, "loan_id": id, "product_id": "7", "account_id": id, "amount": 1000})
+    };
+    let mut first_loan = disburse(healthy);
+    first_loan["effective_on"] = json!("2024-10-01");
+    assert_eq!(send(&cluster, 2, &first_loan, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["status"], "created");
+    let first_date = cluster.client.day_end_status().await.unwrap().business_date;
+    assert!(first_date.is_some());
+
+    let client = Client::new(&[cluster.configs[2].client_address.to_string()], CLIENT_OPTIONS).unwrap();
+    let mut feed = client.with_unavailable_shard_timeout(Duration::ZERO).feed(FeedRequest::default());
+    let mut shards = Vec::new();
+    let read_to_end = async {
+        while let Some(page) = feed.next_page().await? {
+            shards.extend(page.changes.iter().map(|change| change.shard));
+        }
+        Ok::<(), ClientError>(())
+    };
+    let result = tokio::time::timeout(WAITING_TIMEOUT, Box::pin(with_error_code(read_to_end))).await.unwrap();
+    assert_eq!(result.unwrap_err().code.shard(), Some(LOST_SHARD));
+    shards.dedup();
+    assert_eq!(shards, [HEALTHY_SHARD]);
+
+    // The recovered shard must take the cluster's date, and not that of its clock.
+    restart_shard(&mut cluster, LOST_SHARD).await;
+    assert_eq!(execute_status(&cluster.client, &disburse(lost).to_string()).await, "created");
+    let router = &cluster.nodes[2].as_ref().unwrap().context().shard_router;
+    let (query, deadline) = (PeerRequest::Read(ShardQuery::BusinessDate), Instant::now() + WAITING_TIMEOUT);
+    let response = router.request_from_leader(GroupId(LOST_SHARD), &query, deadline).await.unwrap();
+    assert_eq!(response.bytes[..], first_date.unwrap().get().to_le_bytes());
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -587,14 +645,7 @@ async fn reversal_beyond_a_quota_succeeds_in_an_outage_and_counts_after_it() {
         send_to(cluster.configs[index % 3].client_address, loan, QUOTA_FAILURE_TIMEOUT, index < 3)
     });
     assert_eq!(join_all(requests).await, vec![Err(LOST_SHARD); loans.len()]);
-    for node in [0, 1] {
-        cluster.stop(node).await;
-        let data_dir = &cluster.configs[node].data_dir;
-        let path = data_dir.join(format!("shards/{LOST_SHARD}"));
-        std::fs::remove_file(&path).unwrap();
-        std::fs::rename(data_dir.join(format!("lost-{LOST_SHARD}")), &path).unwrap();
-        cluster.start(node).await;
-    }
+    restart_shard(&mut cluster, LOST_SHARD).await;
     wait_for_excess(false).await;
     let loan = disburse(lost[1], lost[0], 700).to_string();
     assert_eq!(execute_status(&cluster.client, &loan).await, "exceeds_exposure");

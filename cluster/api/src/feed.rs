@@ -2,7 +2,7 @@
 //! interruptions.
 
 use crate::client::{Client, is_retryable};
-use crate::error::ClientError;
+use crate::error::{ClientError, error_code_from_status};
 use crate::mapping::{MessageField as _, message_mappings};
 use crate::services::new_ledger_client;
 use crate::{records, wire};
@@ -10,6 +10,7 @@ use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
 use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest};
 use std::time::Duration;
+use tokio::time::Instant;
 use tonic::Streaming;
 
 /// Default and maximum number of changes per page of the change feed.
@@ -87,18 +88,23 @@ pub struct Feed {
     client: Client,
     request: wire::FeedRequest,
     stream: Option<Streaming<wire::FeedPage>>,
+    /// The shard that has kept the feed from reaching its end, and the time at which a node first reported it.
+    outage: Option<(u32, Instant)>,
 }
 
 impl Client {
     /// Creates a change feed reader that starts at the position in `request`. No request is sent yet.
     pub fn feed(&self, request: wire::FeedRequest) -> Feed {
-        Feed { client: self.clone(), request, stream: None }
+        Feed { client: self.clone(), request, stream: None, outage: None }
     }
 }
 
 impl Feed {
     /// Returns the next page of changes, or `None` at the end of the feed. The feed never ends if the request sets
     /// `follow`.
+    ///
+    /// While a shard is down, the feed returns the changes of the other shards. Without `follow`, it then retries for the
+    /// client's timeout, and fails with an error that names the shard. A later call resumes from the last page.
     pub async fn next_page(&mut self) -> Result<Option<wire::FeedPage>, ClientError> {
         loop {
             let stream = match &mut self.stream {
@@ -116,11 +122,21 @@ impl Feed {
                 Ok(None) => return Ok(None),
                 Ok(Some(page)) => {
                     self.request.from.clone_from(&page.position);
+                    self.outage = self
+                        .outage
+                        .filter(|(shard, _)| page.changes.iter().all(|change| change.shard != *shard));
                     return Ok(Some(page));
                 }
                 Err(status) if is_retryable(status.code()) => {
                     self.stream = None;
-                    tokio::time::sleep(REOPEN_DELAY).await;
+                    let lost_shard = error_code_from_status(&status).shard().filter(|_| !self.request.follow);
+                    if let Some(shard) = lost_shard {
+                        let since = self.outage.take().map_or_else(Instant::now, |(_, since)| since);
+                        self.client.back_off_from_unavailable_shard(&status, since).await?;
+                        self.outage = Some((shard, since));
+                    } else {
+                        tokio::time::sleep(REOPEN_DELAY).await;
+                    }
                 }
                 Err(status) => return Err(ClientError::from_non_retryable_status(&status)),
             }

@@ -10,12 +10,16 @@
 //! delivered before anything else. An idle stream sends empty pages as keep-alives. The reader is
 //! authorised again for each page, so a stream ends when its role is revoked or narrowed. A stream that does not
 //! follow reports its end only after confirming that a split has not added a shard.
+//!
+//! **A lost shard** does not hold up the others, and its position stays unchanged. A stream that follows waits for it. Any
+//! other stream delivers all changes of the healthy shards, and then ends with an error that names the lost ones.
 
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::router::backoff::RetryBackoff;
 use crate::node::router::fail_fast::without_fail_fast;
+use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use fen_access::Operation;
@@ -25,6 +29,7 @@ use fen_raft::GroupId;
 use fen_raft::task;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 use thiserror::Error;
@@ -34,7 +39,7 @@ use tokio::time::Instant;
 /// Minimum interval between empty pages, which advance the position.
 const EMPTY_FEED_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum time that a stream stays silent, even if no shard is reachable. Also the time to wait for each
-/// shard's first page.
+/// shard's first page, unless the shard is down.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum delay before retrying a busy or unavailable shard.
 const FEED_RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
@@ -44,6 +49,13 @@ const BUSY_SHARD_TIMEOUT: Duration = Duration::from_secs(10);
 const SHARD_LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
+
+/// A message from a shard's task to the merged stream.
+enum ShardUpdate {
+    Page(ShardFeedPage),
+    /// The shard is down, so the stream must not wait for its first page.
+    Down,
+}
 
 /// A reader's position on each shard.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
@@ -173,7 +185,7 @@ impl Gateway {
             ledger: request.ledger,
             is_following: request.follow,
         };
-        let merged = MergedFeed { cursor, shards, caught_up_shards: BTreeSet::new() };
+        let merged = MergedFeed::new(cursor, shards, request.follow);
         let stream = merge(merged, parts, changes, pages, checks);
         match Caller::current() {
             Some(caller) => task::spawn(caller.run_in_scope(stream)),
@@ -234,8 +246,36 @@ impl Gateway {
 
     async fn read_shard_feed_page(&self, shard: u32, request: &wire::FeedRequest) -> ShardFeedPage {
         let (query, call) = (ShardQuery::Feed(request.clone()), CallContext::with_timeout(None, false));
-        // An early error would end the feed before it has delivered the changes of the healthy shards.
+        // A stream that follows must keep waiting, and `read_next_page` decides when any other fails fast.
         peer_request::decode_message(without_fail_fast(self.read_shard(GroupId(shard), &query, &call)).await?)
+    }
+
+    /// Reads a shard's next page. If the shard is down, a stream that does not follow fails at once if its caller fails fast.
+    /// Otherwise the read continues, and an outage before the first page is reported to the merged stream.
+    async fn read_next_page(
+        &self,
+        shard: u32,
+        request: &wire::FeedRequest,
+        is_first: bool,
+        pages: &mpsc::Sender<(u32, ShardUpdate)>,
+    ) -> ShardFeedPage {
+        let fails_fast = !request.follow && Caller::current_fails_fast();
+        let mut read =
+            pin!(read_page_with_retry(request.follow, || self.read_shard_feed_page(shard, request)));
+        if is_first || fails_fast {
+            tokio::select! {
+                biased;
+                page = &mut read => return page,
+                () = self.node_context.shard_router.wait_until_shard_is_down(GroupId(shard)) => {}
+            }
+            if fails_fast {
+                return Err(ServeError::no_quorum("it has no leader with a quorum")
+                    .attribute_to_shard(GroupId(shard)));
+            }
+            // The reader may have disconnected.
+            let _send_result = pages.send((shard, ShardUpdate::Down)).await;
+        }
+        read.await
     }
 
     /// Streams one shard's changes, page by page.
@@ -243,19 +283,19 @@ impl Gateway {
         self,
         shard: u32,
         mut request: wire::FeedRequest,
-        pages: mpsc::Sender<(u32, ShardFeedPage)>,
+        pages: mpsc::Sender<(u32, ShardUpdate)>,
     ) {
         let mut last_sent_at: Option<Instant> = None;
         loop {
             let page = tokio::select! {
-                page = read_page_with_retry(request.follow, || self.read_shard_feed_page(shard, &request)) => page,
+                page = self.read_next_page(shard, &request, last_sent_at.is_none(), &pages) => page,
                 () = pages.closed() => return,
             };
             let page = match page {
                 Ok(page) => page,
                 Err(error) => {
                     // The reader may have disconnected.
-                    let _send_result = pages.send((shard, Err(error))).await;
+                    let _send_result = pages.send((shard, ShardUpdate::Page(Err(error)))).await;
                     return;
                 }
             };
@@ -266,7 +306,7 @@ impl Gateway {
                 || last_sent_at.is_none_or(|at| at.elapsed() >= EMPTY_FEED_PAGE_INTERVAL)
             {
                 last_sent_at = Some(Instant::now());
-                if pages.send((shard, Ok(page))).await.is_err() {
+                if pages.send((shard, ShardUpdate::Page(Ok(page)))).await.is_err() {
                     return;
                 }
             }
@@ -310,9 +350,41 @@ struct MergedFeed {
     shards: BTreeSet<u32>,
     /// The shards whose latest page reached the end of their feed.
     caught_up_shards: BTreeSet<u32>,
+    is_following: bool,
+    /// The errors of unavailable shards, which end the stream once the other shards have finished.
+    deferred_errors: BTreeMap<u32, ServeError>,
 }
 
 impl MergedFeed {
+    fn new(cursor: FeedCursor, shards: BTreeSet<u32>, is_following: bool) -> Self {
+        Self {
+            cursor,
+            shards,
+            caught_up_shards: BTreeSet::new(),
+            is_following,
+            deferred_errors: BTreeMap::new(),
+        }
+    }
+
+    /// Returns the page or error to deliver for a shard's update, if there is one.
+    fn apply_update(&mut self, shard: u32, update: ShardUpdate) -> Option<ShardFeedPage> {
+        match update {
+            ShardUpdate::Down => None,
+            ShardUpdate::Page(Err(error)) if !self.is_following && error.code().shard().is_some() => {
+                self.deferred_errors.insert(shard, error);
+                None
+            }
+            ShardUpdate::Page(page) => Some(page.and_then(|page| self.with_merged_cursor(shard, page))),
+        }
+    }
+
+    /// Returns an error that names every unavailable shard, if there is one.
+    fn take_deferred_error(&mut self) -> Option<ServeError> {
+        let errors: Vec<Result<(), ServeError>> =
+            std::mem::take(&mut self.deferred_errors).into_values().map(Err).collect();
+        require_all_shard_results(errors).err()
+    }
+
     /// Rewrites a shard's page to carry the positions of all shards.
     fn with_merged_cursor(&mut self, shard: u32, mut page: wire::FeedPage) -> ShardFeedPage {
         for change in &mut page.changes {
@@ -335,21 +407,21 @@ impl MergedFeed {
         wire::FeedPage { position: self.cursor.to_string(), ..wire::FeedPage::default() }
     }
 
-    /// Returns the first page of each shard, or the error if a shard rejects the request.
+    /// Returns the first page of each shard that is not down, or the error if a shard rejects the request.
     async fn receive_first_pages(
         &mut self,
-        parts: &mut mpsc::Receiver<(u32, ShardFeedPage)>,
+        parts: &mut mpsc::Receiver<(u32, ShardUpdate)>,
     ) -> Vec<ShardFeedPage> {
         let deadline = Instant::now() + KEEP_ALIVE_INTERVAL;
         let (mut awaited, mut pages) = (self.shards.clone(), Vec::new());
         while !awaited.is_empty() && pages.len() < 2 * self.shards.len() {
-            let Ok(Some((shard, page))) = tokio::time::timeout_at(deadline, parts.recv()).await else {
+            let Ok(Some((shard, update))) = tokio::time::timeout_at(deadline, parts.recv()).await else {
                 break;
             };
             awaited.remove(&shard);
-            match page.and_then(|page| self.with_merged_cursor(shard, page)) {
-                Err(error) => return vec![Err(error)],
-                page => pages.push(page),
+            match self.apply_update(shard, update) {
+                Some(Err(error)) => return vec![Err(error)],
+                page => pages.extend(page),
             }
         }
         pages
@@ -358,7 +430,7 @@ impl MergedFeed {
 
 async fn merge(
     mut merged: MergedFeed,
-    mut parts: mpsc::Receiver<(u32, ShardFeedPage)>,
+    mut parts: mpsc::Receiver<(u32, ShardUpdate)>,
     mut changes: watch::Receiver<Arc<Directory>>,
     pages: mpsc::Sender<ShardFeedPage>,
     checks: PageChecks,
@@ -370,10 +442,15 @@ async fn merge(
     }
     loop {
         let merged_page = tokio::select! {
-            part = parts.recv() => match part {
-                None => return,
-                Some((shard, page)) => page.and_then(|page| merged.with_merged_cursor(shard, page)),
-            },
+            part = parts.recv() => {
+                if let Some((shard, update)) = part {
+                    let Some(page) = merged.apply_update(shard, update) else { continue };
+                    page
+                } else {
+                    let Some(error) = merged.take_deferred_error() else { return };
+                    Err(error)
+                }
+            }
             changed = changes.changed() => {
                 let is_same = changed.is_ok() && shard_numbers(&changes.borrow()) == merged.shards;
                 if is_same {
@@ -415,6 +492,28 @@ mod tests {
         assert_eq!(read_page_with_retry(false, busy).await, Err(ServeError::Busy));
     }
 
+    #[tokio::test(start_paused = true)]
+    async fn lost_shards_neither_delay_nor_discard_the_pages_of_others() {
+        let cursor = FeedCursor::parse("1:1.1.10").unwrap();
+        let mut merged = MergedFeed::new(cursor, [1, 2, 3].into(), false);
+        let lost = |shard| ShardUpdate::Page(Err(ServeError::timed_out().attribute_to_shard(GroupId(shard))));
+        let page = wire::FeedPage { position: "3.0.7".to_owned(), is_end: true, ..wire::FeedPage::default() };
+        let (sender, mut parts) = mpsc::channel(3);
+        for part in [(3, lost(3)), (1, ShardUpdate::Down), (2, ShardUpdate::Page(Ok(page)))] {
+            assert!(sender.try_send(part).is_ok());
+        }
+        let started_at = Instant::now();
+        let pages = merged.receive_first_pages(&mut parts).await;
+        assert_eq!(started_at.elapsed(), Duration::ZERO);
+        let expected =
+            wire::FeedPage { position: "1:1.1.10,2:3.0.7".to_owned(), ..wire::FeedPage::default() };
+        assert_eq!(pages, [Ok(expected)]);
+        assert!(merged.apply_update(1, lost(1)).is_none());
+        let error = merged.take_deferred_error().unwrap();
+        assert_eq!(error.code().shard(), Some(1));
+        assert!(error.to_string().contains("shard 3 is unavailable too"), "{error}");
+    }
+
     #[test]
     fn feed_cursor_round_trips_with_a_position_per_shard() {
         let text = "1:5.2.77,3:0.0.0";
@@ -431,7 +530,7 @@ mod tests {
     #[test]
     fn each_feed_change_carries_its_resume_cursor() {
         let cursor = FeedCursor::parse("1:1.1.10").unwrap();
-        let mut merged = MergedFeed { cursor, shards: [1, 2].into(), caught_up_shards: BTreeSet::new() };
+        let mut merged = MergedFeed::new(cursor, [1, 2].into(), false);
         let change = |position: &str| wire::FeedChange {
             position: position.to_owned(),
             ..wire::FeedChange::default()

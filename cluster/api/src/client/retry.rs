@@ -161,6 +161,29 @@ impl Client {
         Ok(*reply.downcast().expect("the reply has the type of the call"))
     }
 
+    /// Waits before a stream is reopened that has reported an unavailable shard since `since`. Returns the error instead if
+    /// a call would have timed out by then.
+    pub(crate) async fn back_off_from_unavailable_shard(
+        &self,
+        status: &Status,
+        since: Instant,
+    ) -> Result<(), ClientError> {
+        let (elapsed, timeout) = (since.elapsed(), self.shared.options.patience);
+        let timeout = self.shared.unavailable_shard_timeout.map_or(timeout, |limit| limit.min(timeout));
+        let delay = elapsed.clamp(OUTAGE_BACKOFF_INITIAL, OUTAGE_BACKOFF_MAX);
+        if elapsed + delay < timeout {
+            tokio::time::sleep(delay).await;
+            return Ok(());
+        }
+        let endpoints = self.with_node_pool(|nodes| nodes.addresses().join(", "));
+        let error = ClientError::Unreachable {
+            endpoints,
+            seconds: elapsed.as_secs(),
+            last: format_status_with_causes(status),
+        };
+        Err(error.record_error_code(error_code_from_status(status), error_cause_from_status(status), true))
+    }
+
     /// Runs the retry loop as a boxed future, which keeps callers' futures small and quick to compile.
     fn run_boxed_retry_loop<'a, 'call>(
         &'a self,

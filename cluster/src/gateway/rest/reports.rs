@@ -22,9 +22,16 @@ use percent_encoding::percent_decode_str;
 use serde_json::{Value, json as value};
 use std::borrow::Cow;
 use std::fmt::Display;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// The default number of lines in a statement.
 const STATEMENT_LINES_DEFAULT: u32 = 100;
+/// How long a feed that does not follow withholds its status line while it has no changes to send. It exceeds the time that
+/// the feed waits for a lost shard, so that the response can name the shard.
+const FEED_STATUS_DELAY_MAX: Duration = Duration::from_secs(15);
+/// The pause before an error aborts a feed. Aborting discards the lines that the connection has not written yet.
+const FEED_ABORT_DELAY: Duration = Duration::from_millis(100);
 
 /// A parsed query string. Each parameter is read once, and unknown parameters are reported as errors.
 pub(super) struct ParsedQueryString<'a> {
@@ -244,7 +251,7 @@ fn feed_position_error(error: ServeError) -> ExecuteError {
 }
 
 /// Streams the change feed as one JSON object per line for as long as the client keeps reading. An invalid
-/// position yields an error response instead. While the stream is idle it sends spaces as a keep-alive, which
+/// position yields an error response instead, and so does a lost shard if the others have no changes. While the stream is idle it sends spaces as a keep-alive, which
 /// JSON parsers ignore.
 pub(super) async fn stream_change_feed(
     State(gateway): State<Gateway>,
@@ -271,7 +278,14 @@ pub(super) async fn stream_change_feed(
         Err(reason) => return error_response(&reason),
         Ok(opened) => opened,
     };
-    match pages.recv().await {
+    let (started_at, mut first) = (Instant::now(), pages.recv().await);
+    while !follows
+        && started_at.elapsed() < FEED_STATUS_DELAY_MAX
+        && matches!(&first, Some(Ok(page)) if page.changes.is_empty() && page.gaps.is_empty())
+    {
+        first = pages.recv().await;
+    }
+    match first {
         Some(Err(error)) => error_response(&feed_position_error(error)),
         first => {
             let lines = stream::unfold((first, pages), move |(first, mut pages)| async move {
@@ -279,6 +293,9 @@ pub(super) async fn stream_change_feed(
                     Some(page) => page,
                     None => pages.recv().await?,
                 };
+                if page.is_err() {
+                    tokio::time::sleep(FEED_ABORT_DELAY).await;
+                }
                 let lines = page.and_then(|page| format_feed_page(&page)).map(|lines| {
                     Bytes::from(if follows && lines.is_empty() { " ".to_owned() } else { lines })
                 });

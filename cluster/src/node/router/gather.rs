@@ -160,15 +160,6 @@ impl ShardRouter {
         &self,
         (group, read): PendingShardRead<'_>,
     ) -> Option<Result<Bytes, ServeError>> {
-        let is_down = async {
-            tokio::time::sleep(self.recent_shard_outages.quorum_check_delay(group)).await;
-            while !self.recent_shard_outages.has_recent_outage(group, ShardOutageKind::Down)
-                && self.has_quorum(group).await
-            {
-                tokio::time::sleep(PROBE_TIMEOUT).await;
-            }
-            self.recent_shard_outages.record_outage(group, ShardOutageKind::Down);
-        };
         tokio::select! {
             biased;
             result = without_fail_fast(read) => {
@@ -182,8 +173,23 @@ impl ShardRouter {
                 }
                 Some(result)
             }
-            () = is_down.boxed() => None,
+            () = self.wait_until_shard_is_down(group) => None,
         }
+    }
+
+    /// Returns once a shard is found to have no quorum. Run it beside a read of the shard: it sends nothing at first, so a
+    /// prompt response costs no probe.
+    pub(crate) fn wait_until_shard_is_down(&self, group: GroupId) -> BoxFuture<'_, ()> {
+        let is_down = async move {
+            tokio::time::sleep(self.recent_shard_outages.quorum_check_delay(group)).await;
+            while !self.recent_shard_outages.has_recent_outage(group, ShardOutageKind::Down)
+                && self.has_quorum(group).await
+            {
+                tokio::time::sleep(PROBE_TIMEOUT).await;
+            }
+            self.recent_shard_outages.record_outage(group, ShardOutageKind::Down);
+        };
+        is_down.boxed()
     }
 
     /// Queries all replicas of a shard at once, so that an unresponsive one does not hide the leader. Returns an error
