@@ -305,6 +305,8 @@ impl Gateway {
                 ),
             ));
         }
+        // A relay would deliver the change, but this node could neither confirm nor enforce it.
+        self.node_context.shard_router.check_directory_link()?;
         self.node_context
             .shard_router
             .submit_directory_change(&DirectoryChange::Access(Box::new(change)), call.deadline)

@@ -1,8 +1,8 @@
 //! Reads that any replica can serve: stale reads with a bound on their age, and linearizable reads for which a
 //! follower first catches up with the leader.
 
-use super::ShardRouter;
 use super::backoff::RetryBackoff;
+use super::{PEER_TIMEOUT, ShardRouter};
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
@@ -57,8 +57,26 @@ impl ShardRouter {
         let group = self
             .directory_group()
             .ok_or_else(|| ServeError::not_ready("the cluster directory is not running on this node"))?;
-        wait_for_read_index(&group, &response, deadline.saturating_duration_since(Instant::now())).await?;
+        let remaining = || deadline.saturating_duration_since(Instant::now());
+        if self.check_directory_link().is_err()
+            && wait_for_read_index(&group, &response, remaining().min(PEER_TIMEOUT)).await.is_err()
+        {
+            // The copy is stale, and cannot catch up unless the link has just been repaired.
+            self.check_directory_link()?;
+        }
+        wait_for_read_index(&group, &response, remaining()).await?;
         Ok(self.directory())
+    }
+
+    /// Returns a retryable error if this node reaches the directory's leader only through a relay. Replication is not
+    /// relayed, so its copy of the directory receives no changes.
+    pub(crate) fn check_directory_link(&self) -> Result<(), ServeError> {
+        let leader = self.directory_group().and_then(|group| group.status().leader);
+        let Some(leader) = leader.filter(|leader| self.relay_to(*leader).is_some()) else { return Ok(()) };
+        Err(ServeError::peer_unreachable(format!(
+            "the link from {} to the cluster directory's leader, {leader}, is down: send the request to another node",
+            self.node
+        )))
     }
 
     /// Waits until this node's replica of a group has applied everything that the leader has committed by
