@@ -141,6 +141,17 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.pending_log_write_time()
     }
 
+    /// Returns whether a write of this node, for any group, is waiting for disk space.
+    pub fn is_disk_full(&self) -> bool {
+        self.replica.is_disk_full()
+    }
+
+    /// Returns whether this replica has stopped and can be replaced. That excludes a replica that has halted because its
+    /// leader lacks committed entries: it may hold their only copy.
+    pub fn has_failed(&self) -> bool {
+        self.replica.has_failed()
+    }
+
     /// Returns the time since this node last transferred the leadership of any group because its disk was behind its followers'.
     pub fn time_since_slow_disk_transfer(&self) -> Option<Duration> {
         self.replica.last_slow_disk_transfer.elapsed()

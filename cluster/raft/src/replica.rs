@@ -334,6 +334,11 @@ impl Replica {
         self.halt_reason.get().is_none() && self.raft.metrics().borrow_watched().running_state.is_ok()
     }
 
+    pub(crate) fn has_failed(&self) -> bool {
+        // A halt sets its reason before it stops the Raft library, so the reason is read last.
+        !self.is_running() && self.halt_reason.get().is_none()
+    }
+
     pub(crate) fn status(&self) -> GroupStatus {
         let mut status = status_from_metrics(&self.raft.metrics().borrow_watched());
         if status.is_leader && self.is_stalled_follower() {

@@ -70,7 +70,11 @@ impl Replica {
         Ok(())
     }
 
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.disk_space.has_waiters()
+    }
+
     pub(crate) fn pending_log_write_time(&self) -> Duration {
-        if self.disk_space.has_waiters() { Duration::ZERO } else { self.write_timer.elapsed() }
+        if self.is_disk_full() { Duration::ZERO } else { self.write_timer.elapsed() }
     }
 }
