@@ -17,7 +17,7 @@
 //! | `last_hour`, `payment_latency` | records the last hour's metrics for the console |
 //! | `clocks`, `log_notices`, `health`, `certificate_renewal` | monitors clocks, peers, groups and certificates |
 //! | `readiness` | decides whether this node should receive traffic |
-//! | `disk_space`, `disk_reports` | transfers leadership away while the disk is full; reports a stalled or slow disk to the balancer |
+//! | `disk_space`, `disk_monitor`, `disk_reports` | transfers leadership away while the disk is full; measures the disk's usage; reports the disk's condition and failed replicas to the balancer |
 //! | `identity`, `stale_disk` | identifies the data directory and the current start; rejects a node that runs on a stale copy of its disk |
 //! | `failed_commands` | reports to the directory the commands on which this node's replicas fail |
 //! | `member_check`, `upgrade`, `access` | preconditions for changing replicas, versions and grants |
@@ -30,6 +30,7 @@ pub(crate) mod clocks;
 pub(crate) mod consoles;
 pub(crate) mod cross_shard_driver;
 pub(crate) mod customers;
+mod disk_monitor;
 pub(crate) mod disk_reports;
 pub(crate) mod disk_space;
 pub(crate) mod failed_commands;

@@ -3,21 +3,25 @@
 //! It takes the first of these that applies:
 //!
 //! ```text
-//! 1. replace a replica on a lost node
+//! 1. replace a replica that is on a lost node, or has not been running for as long
 //! 2. move a replica out of a zone that has more than its share of the shard
 //! 3. move a replica to a node that has at least two replicas fewer
 //! 4. transfer a leadership towards a node that leads at least two shards fewer
 //! ```
 //!
 //! **Invariants.** A move keeps the shard's replica count and never puts more of its replicas into one zone.
+//! A replica moves only to a disk with room for it (`placement/disk_capacity.rs`).
 //! Each kind of move improves its own measure and worsens none above it, so planning ends and never returns to
 //! an earlier placement. `placement/tests.rs` checks this on random clusters.
 //!
-//! **Limits.** All shards count the same, whatever their size or load. The directory's voters are not placed,
+//! **Limits.** All shards count the same for the balance, whatever their size or load. The directory's voters are not placed,
 //! except that a node which is lost before it becomes one is replaced.
 
+mod disk_capacity;
 #[cfg(test)]
 mod tests;
+
+pub(crate) use disk_capacity::DiskCapacity;
 
 use fen_api::cluster_status::group_display_name;
 use fen_raft::GroupId;
@@ -39,6 +43,11 @@ pub(crate) struct PlacedNode {
     pub(crate) availability: NodeState,
     /// Whether the node has recently transferred a leadership because of its disk. It receives none, but can take replicas.
     pub(crate) is_in_leadership_cooldown: bool,
+    pub(crate) is_disk_full: bool,
+    /// `None` if the node has reported no measurement, in which case any replica is assumed to fit.
+    pub(crate) disk: Option<DiskCapacity>,
+    /// The groups whose replica on the node has stopped or cannot start. None of them is moved to the node.
+    pub(crate) failed_groups: Vec<u32>,
 }
 
 /// A node's fitness for replicas and leaderships.
@@ -50,7 +59,7 @@ pub(crate) enum NodeState {
     Unschedulable,
     /// The node responds only through a relay. Raft messages are not relayed, so plans do not rely on its votes.
     Relayed,
-    /// The node does not respond or its disk has stalled, and it may come back.
+    /// The node does not respond or its disk is stalled or full, and it may come back.
     Down,
     /// The node has been down for so long that its replicas are replaced.
     Lost,
@@ -67,6 +76,10 @@ pub(crate) struct PlacedShard {
     pub(crate) leader: Option<u64>,
     /// Whether an operator has placed the shard recently. Only its lost replicas are moved.
     pub(crate) is_pinned: bool,
+    /// The size of the largest replica, or zero if it is unknown.
+    pub(crate) size_bytes: u64,
+    /// The nodes on which the shard's voter has not been running for so long that it is replaced.
+    pub(crate) lost_voters: Vec<u64>,
 }
 
 /// One step of the balancer.
@@ -82,9 +95,19 @@ pub(crate) struct PlannedMove {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum MovePurpose {
     ReplaceLostNode,
+    ReplaceOnFullDisk,
+    ReplaceFailedReplica,
     SpreadAcrossZones,
     BalanceReplicaCounts,
     BalanceLeaderCounts,
+}
+
+impl PlacedNode {
+    /// Returns whether the node's disk has room for a replica of a shard, and the shard has not failed on it.
+    fn can_store(&self, shard: &PlacedShard) -> bool {
+        !self.failed_groups.contains(&shard.group)
+            && self.disk.is_none_or(|disk| disk.has_room_for(shard.size_bytes))
+    }
 }
 
 impl NodeState {
@@ -105,7 +128,7 @@ impl NodeState {
 impl MovePurpose {
     pub(crate) fn name(self) -> &'static str {
         match self {
-            Self::ReplaceLostNode => "lost_node",
+            Self::ReplaceLostNode | Self::ReplaceOnFullDisk | Self::ReplaceFailedReplica => "lost_node",
             Self::SpreadAcrossZones => "zones",
             Self::BalanceReplicaCounts => "replicas",
             Self::BalanceLeaderCounts => "leaders",
@@ -118,6 +141,8 @@ impl fmt::Display for PlannedMove {
         let Self { group, source_node, target_node, reason } = self;
         let (subject, purpose) = match reason {
             MovePurpose::ReplaceLostNode => ("a replica", "because its node is lost"),
+            MovePurpose::ReplaceOnFullDisk => ("a replica", "because its node's disk is full"),
+            MovePurpose::ReplaceFailedReplica => ("a replica", "because it has stopped or cannot start"),
             MovePurpose::SpreadAcrossZones => ("a replica", "to spread it over zones"),
             MovePurpose::BalanceReplicaCounts => ("a replica", "to even out replicas"),
             MovePurpose::BalanceLeaderCounts => ("the leadership", "to even out leaders"),
@@ -151,16 +176,51 @@ impl ClusterPlacement {
 
     /// Returns the replacement of a lost replica in one of the selected shards.
     pub(crate) fn next_repair(&self, is_selected: impl Fn(u32) -> bool) -> Option<PlannedMove> {
-        let has_quorum = |shard: &PlacedShard| {
-            self.responsive_count(&shard.current_voters) * 2 > shard.current_voters.len()
-        };
         let is_source = |shard: &PlacedShard, node| {
-            self.node_state(node) == NodeState::Lost && is_selected(shard.group) && has_quorum(shard)
+            is_selected(shard.group) && self.is_replica_lost(shard, node) && self.has_quorum(shard)
         };
         let best = self
             .replica_move_candidates(is_source)
             .min_by_key(|option| (Reverse(option.zone_spread_gain), option.target_load))?;
-        Some(PlannedMove { reason: MovePurpose::ReplaceLostNode, ..best.planned_move })
+        Some(PlannedMove { reason: self.repair_purpose(best.planned_move.source_node), ..best.planned_move })
+    }
+
+    /// Returns an explanation for each shard with a lost replica that cannot be replaced.
+    pub(crate) fn blocked_repairs(&self) -> Vec<String> {
+        let explain = |shard: &PlacedShard| {
+            let node = shard.replica_nodes.iter().find(|node| self.is_replica_lost(shard, **node))?;
+            let cause = if shard.leader.is_some() && self.has_quorum(shard) {
+                "no healthy node in a suitable zone has enough disk space"
+            } else {
+                "the shard lacks a quorum of working replicas"
+            };
+            let name = group_display_name(shard.group);
+            let is_blocked = self.next_repair(|group| group == shard.group).is_none();
+            is_blocked.then(|| format!("{name}: the replica on node {node} is not replaced, because {cause}"))
+        };
+        self.shards.iter().filter_map(explain).collect()
+    }
+
+    /// Returns whether a node can take a copy of a shard, such as the one from which a split starts.
+    pub(crate) fn can_take_copy(&self, node: u64, group: u32) -> bool {
+        let shard = self.shards.iter().find(|shard| shard.group == group);
+        self.nodes.get(&node).is_some_and(|node| {
+            node.availability == NodeState::Up && shard.is_none_or(|shard| node.can_store(shard))
+        })
+    }
+
+    fn is_replica_lost(&self, shard: &PlacedShard, node: u64) -> bool {
+        self.node_state(node) == NodeState::Lost || shard.lost_voters.contains(&node)
+    }
+
+    fn repair_purpose(&self, source_node: u64) -> MovePurpose {
+        if self.node_state(source_node) != NodeState::Lost {
+            MovePurpose::ReplaceFailedReplica
+        } else if self.nodes.get(&source_node).is_some_and(|node| node.is_disk_full) {
+            MovePurpose::ReplaceOnFullDisk
+        } else {
+            MovePurpose::ReplaceLostNode
+        }
     }
 
     /// Returns the replacement of a desired voter of the directory that was lost before its promotion. Every other
@@ -244,8 +304,16 @@ impl ClusterPlacement {
         self.nodes.values().any(|node| node.zone.is_some())
     }
 
-    fn responsive_count(&self, nodes: &[u64]) -> usize {
-        nodes.iter().filter(|node| self.node_state(**node).is_responsive()).count()
+    /// Counts the nodes that respond and run their replica of a group.
+    fn working_count(&self, group: u32, nodes: &[u64]) -> usize {
+        let placed = nodes.iter().filter_map(|node| self.nodes.get(node));
+        placed
+            .filter(|node| node.availability.is_responsive() && !node.failed_groups.contains(&group))
+            .count()
+    }
+
+    fn has_quorum(&self, shard: &PlacedShard) -> bool {
+        self.working_count(shard.group, &shard.current_voters) * 2 > shard.current_voters.len()
     }
 
     fn next_replica_move(&self) -> Option<PlannedMove> {
@@ -254,7 +322,8 @@ impl ClusterPlacement {
         }
         // A shard that has lost a replica is left alone: a membership change would add to its risk.
         let is_source = |shard: &PlacedShard, _node| {
-            !shard.is_pinned && self.responsive_count(&shard.replica_nodes) == shard.replica_nodes.len()
+            !shard.is_pinned
+                && self.working_count(shard.group, &shard.replica_nodes) == shard.replica_nodes.len()
         };
         self.replica_move_candidates(is_source)
             .filter(|option| option.zone_spread_gain > 0 || option.source_load > option.target_load + 1)
@@ -265,7 +334,7 @@ impl ClusterPlacement {
             .map(|option| option.planned_move)
     }
 
-    /// Returns all moves of the selected replicas that do not crowd a shard into fewer zones.
+    /// Returns all moves of the selected replicas that fit on their target and do not crowd a shard into fewer zones.
     fn replica_move_candidates(
         &self,
         is_source: impl Fn(&PlacedShard, u64) -> bool,
@@ -305,7 +374,9 @@ impl ClusterPlacement {
                         moves_leader: shard.leader == Some(source_node),
                     })
                 };
-                let free = targets.iter().filter(|(to, ..)| !shard.replica_nodes.contains(to));
+                let free = targets
+                    .iter()
+                    .filter(|(to, ..)| !shard.replica_nodes.contains(to) && self.nodes[to].can_store(shard));
                 free.filter_map(option).collect::<Vec<_>>()
             },
         )
@@ -349,13 +420,18 @@ impl ClusterPlacement {
         transfers.keys().filter_map(shortest_chain).min_by_key(|(rank, _)| *rank).map(|(_, planned)| planned)
     }
 
-    /// Applies a move. A leader whose replica moves is assumed to hand over to the new replica.
+    /// Applies a move. A leader whose replica moves is assumed to hand over to the new replica. The source's disk
+    /// gains no space, because a moved replica's files stay.
     fn apply(&mut self, planned: &PlannedMove) {
         let Some(shard) = self.shards.iter_mut().find(|shard| shard.group == planned.group) else { return };
         if planned.reason != MovePurpose::BalanceLeaderCounts {
             shard.replica_nodes.retain(|node| *node != planned.source_node);
             shard.replica_nodes.push(planned.target_node);
             shard.current_voters.clone_from(&shard.replica_nodes);
+            shard.lost_voters.retain(|node| *node != planned.source_node);
+            if let Some(disk) = self.nodes.get_mut(&planned.target_node).and_then(|node| node.disk.as_mut()) {
+                disk.add_replica(shard.size_bytes, 0);
+            }
         }
         if shard.leader == Some(planned.source_node) {
             shard.leader = Some(planned.target_node);

@@ -317,7 +317,7 @@ impl Gateway {
                 for node in nodes {
                     context.check_member_reachable(*node, deadline).await?;
                 }
-                Ok(())
+                Box::pin(context.check_disk_space_for_split(change, deadline)).await.map_err(Into::into)
             }
             DirectoryChange::Balancer(_) | DirectoryChange::Split { .. } => {
                 context.check_has_balancer().map_err(Into::into)

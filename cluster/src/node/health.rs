@@ -7,7 +7,8 @@
 //! most once a second, however many callers there are.
 
 use super::clocks::PeerClockMonitor;
-use super::disk_reports::DISK_STALL_THRESHOLD;
+use super::disk_monitor::{DiskMonitor, read_disk_usage};
+use super::disk_reports::{DISK_STALL_THRESHOLD, DiskUsage};
 use super::memory::resident_memory_bytes;
 use crate::certificates::write_owner_only_file;
 use crate::clock::ProposalClock as _;
@@ -27,7 +28,7 @@ use fen_api::wire;
 use fen_net::{Credentials, NodeId};
 use fen_raft::GroupId;
 use fen_raft::task;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Mutex;
@@ -51,6 +52,7 @@ pub(crate) struct HealthProbeState {
     last_disk_usage: Arc<Mutex<Option<(u64, u64)>>>,
     /// Held while the file system is queried, so that a hung one occupies only one thread.
     disk_usage_query_lock: Arc<Mutex<()>>,
+    disk_monitor: DiskMonitor,
 }
 
 /// File in the data directory that records when the last backup was taken, in milliseconds since 1970, and
@@ -233,6 +235,12 @@ impl NodeContext {
         findings.collect()
     }
 
+    /// Returns the last measurement of this node's disk, without waiting for the file system. A simulation has none.
+    pub(crate) fn measured_disk_usage(&self) -> Option<DiskUsage> {
+        let host = self.health_probe.host_resources.as_ref()?;
+        self.health_probe.disk_monitor.usage(&host.data_dir, &self.shard_router.directory(), self.node_id.0)
+    }
+
     /// Returns how long the current log write has been waiting for a disk that is not full.
     pub(crate) fn pending_log_write_time(&self) -> Duration {
         self.shard_router.directory_group().map_or(Duration::ZERO, |group| group.pending_log_write_time())
@@ -325,12 +333,6 @@ impl NodeContext {
         let Ok(Ok(clock)) = tokio::time::timeout_at(deadline, clock).await else { return 0 };
         lead_over_node_time_ms(clock, self.shard_router.clocks())
     }
-}
-
-/// Returns the free and total bytes of a directory's file system. This blocks while a network file system hangs.
-fn read_disk_usage(directory: &Path) -> Option<(u64, u64)> {
-    let stats = rustix::fs::statvfs(directory).ok()?;
-    Some((stats.f_bavail.saturating_mul(stats.f_frsize), stats.f_blocks.saturating_mul(stats.f_frsize)))
 }
 
 /// Returns how far a timestamp is ahead of the node's time. The system clock is not used directly, because it may be

@@ -25,7 +25,7 @@ pub(crate) struct BalancerView {
     pub(crate) placement: ClusterPlacement,
     /// The reason why the balancer is postponing moves, if it is.
     pub(crate) postponement_reason: Option<String>,
-    /// Explanations of the nodes that respond, but are relayed or have a slow disk.
+    /// Explanations of the nodes that respond, but are relayed, have a failed replica or have a slow or full disk.
     pub(crate) node_notes: Vec<String>,
 }
 
@@ -72,6 +72,7 @@ impl BalancerView {
         for shard in &mut placement.shards {
             shard.is_pinned = false;
         }
+        let blocked_repairs = placement.blocked_repairs();
         let planned = placement.plan_moves(LISTED_MOVES_MAX + 1);
         let moves = planned.iter().take(LISTED_MOVES_MAX).map(|planned| wire::RebalanceMove {
             shard: planned.group,
@@ -92,6 +93,7 @@ impl BalancerView {
                 .into_iter()
                 .chain(without_zone)
                 .chain(node_notes)
+                .chain(blocked_repairs)
                 .collect(),
         }
     }

@@ -296,7 +296,7 @@ impl ReconcilerRound<'_> {
             self.lagging_learners_by_group.insert(group.0, node);
         }
         let Some(description) = step.describe(group) else { return true };
-        if let Some(unresponsive) = self.unresponsive_required_voter(&step, &status).await {
+        if let Some(unresponsive) = self.unresponsive_required_voter(group, &step, &status).await {
             let outage = self.balancer_timers.describe_outage(unresponsive);
             self.pending_steps.push(format!("{description}: {outage}"));
             return false;
@@ -351,7 +351,7 @@ impl ReconcilerRound<'_> {
         let mut down_voter_count = 0;
         // The leader has just responded, even if only through a relay.
         for voter in status.voters.iter().filter(|voter| **voter != status.leader) {
-            if self.balancer_timers.is_down(*voter) || !self.is_responsive(*voter).await {
+            if self.balancer_timers.is_down(*voter) || !self.can_replicate(*voter, group).await {
                 down_voter_count += 1;
             }
         }
@@ -361,14 +361,14 @@ impl ReconcilerRound<'_> {
     /// Returns the replica to which a departing leader hands over: the preferred one, unless only another has
     /// applied the log. A new replica can have every entry and still need seconds to apply them, during which it
     /// would acknowledge nothing. Returns `None` if no candidate responds, because a transfer to an unresponsive node
-    /// stops the group until the next election. Nodes in a leadership cooldown are tried last.
+    /// stops the group until the next election. Nodes whose disk was slow or is nearly full are tried last.
     async fn choose_leader_successor(&self, group: GroupId, preferred: u64, desired: &[u64]) -> Option<u64> {
         let mut candidates = desired.to_vec();
         candidates
-            .sort_by_key(|node| (self.balancer_timers.is_in_leadership_cooldown(*node), *node != preferred));
+            .sort_by_key(|node| (self.balancer_timers.is_last_choice_as_leader(*node), *node != preferred));
         let mut first_responsive = None;
         for node in candidates {
-            if self.balancer_timers.is_down(node) || !self.is_responsive(node).await {
+            if self.balancer_timers.is_down(node) || !self.can_replicate(node, group).await {
                 continue;
             }
             if group == GroupId::DIRECTORY || self.router.is_caught_up(NodeId(node), group).await {
@@ -379,23 +379,25 @@ impl ReconcilerRound<'_> {
         first_responsive
     }
 
-    /// Returns whether a node responds, and its disk has not stalled. It could otherwise neither vote nor acknowledge entries.
-    async fn is_responsive(&self, node: u64) -> bool {
+    /// Returns whether a node responds, its disk is writable and its replica of a group has not failed. It could otherwise
+    /// neither vote nor acknowledge entries.
+    async fn can_replicate(&self, node: u64, group: GroupId) -> bool {
         let address = self.cluster_directory.nodes.get(&node).map_or("", |entry| &entry.peer_address);
-        self.router.probe_node(NodeId(node), address).await.is_ok_and(|(_, disk)| !disk.is_stalled())
+        self.router.probe_node(NodeId(node), address).await.is_ok_and(|(_, disk)| disk.can_replicate(group.0))
     }
 
     /// Returns an unresponsive node for which a change of voters must wait: one that would be promoted, or one without
     /// which the next voters have no quorum. Such a change could be neither committed nor reverted.
     async fn unresponsive_required_voter(
         &self,
+        group: GroupId,
         step: &MembershipStep,
         status: &wire::RaftGroupStatus,
     ) -> Option<u64> {
         let MembershipStep::SetVoters(voters) = step else { return None };
         let mut unresponsive = Vec::new();
         for node in voters {
-            if !self.is_responsive(*node).await {
+            if !self.can_replicate(*node, group).await {
                 unresponsive.push(*node);
             }
         }

@@ -279,6 +279,17 @@ impl FailureRegistry {
         failed
     }
 
+    /// Returns the shards whose local replicas are blocked or have stopped at a command. A replica that moves away in
+    /// that state stays listed until it runs here again or the node restarts.
+    pub(crate) fn blocked_shards(&self) -> Vec<u32> {
+        let shards = self.failures_by_shard.lock().unwrap_or_else(PoisonError::into_inner);
+        let blocked = shards.iter().filter(|(_, failures)| {
+            let state = failures.lock_state();
+            state.blocked_reason.is_some() || state.blocking_command.is_some()
+        });
+        blocked.map(|(shard, _)| *shard).collect()
+    }
+
     /// Returns a receiver that is notified whenever a replica stops.
     pub(crate) fn subscribe_to_failures(&self) -> watch::Receiver<u64> {
         self.change_counter.subscribe()

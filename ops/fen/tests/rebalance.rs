@@ -219,6 +219,27 @@ async fn balancer_reverts_its_move_to_a_node_that_cannot_start_the_replica() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn balancer_replaces_a_voter_that_cannot_start() {
+    let mut cluster = ZonedCluster::start("2", "settle_seconds = 3600\nlost_seconds = 1").await;
+    cluster.pay().await;
+    // Node 4 joins afterwards, so that the restart cannot cause a replacement.
+    cluster.nodes.kill(1);
+    let replica = cluster.nodes.directory().join("node-1/shards/1");
+    std::fs::remove_dir_all(&replica).unwrap();
+    std::fs::write(&replica, "").unwrap();
+    cluster.nodes.start(1);
+    wait_until("the plan reports the failed replica", async || {
+        let plan = cluster.run("rebalance --dry-run");
+        plan.contains("node 1: unfit") && plan.contains("has failed to run its replica of shard 1")
+    })
+    .await;
+    cluster.run("add-node node-4.toml");
+    cluster.wait_for_shards_on_new_node(1).await;
+    assert_eq!(cluster.shards_on_new_node().await, [1], "the working replica stays on node 1");
+    cluster.pay().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn add_shard_with_a_shard_number_is_idempotent() {
     let mut cluster = ZonedCluster::start("1", "").await;
     let output = cluster.run("add-shard --nodes 1,2,3");

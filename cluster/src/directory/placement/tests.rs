@@ -11,16 +11,24 @@ fn sample_shard(group: u32, replicas: &[u64]) -> PlacedShard {
         current_voters: replicas.to_vec(),
         leader: replicas.first().copied(),
         is_pinned: false,
+        size_bytes: 0,
+        lost_voters: Vec::new(),
+    }
+}
+
+fn healthy_node(zone: Option<&str>) -> PlacedNode {
+    PlacedNode {
+        zone: zone.map(str::to_owned),
+        availability: NodeState::Up,
+        is_in_leadership_cooldown: false,
+        is_disk_full: false,
+        disk: None,
+        failed_groups: Vec::new(),
     }
 }
 
 fn healthy_placement(zones: &[Option<&str>], shards: Vec<PlacedShard>) -> ClusterPlacement {
-    let node = |zone: Option<&str>| PlacedNode {
-        zone: zone.map(str::to_owned),
-        availability: NodeState::Up,
-        is_in_leadership_cooldown: false,
-    };
-    ClusterPlacement { nodes: (1..).zip(zones.iter().copied().map(node)).collect(), shards }
+    ClusterPlacement { nodes: (1..).zip(zones.iter().copied().map(healthy_node)).collect(), shards }
 }
 
 /// Generates clusters whose replicas are crowded onto the first nodes, as after nodes have joined.
@@ -36,6 +44,7 @@ fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacemen
                 zone: (zones > 0).then(|| zone.index(zones).to_string()),
                 availability,
                 is_in_leadership_cooldown: !is_healthy && flaw == 0,
+                ..healthy_node(None)
             };
             let nodes: BTreeMap<u64, PlacedNode> = (1..).zip(nodes.into_iter().map(node)).collect();
             let place = |(group, (picks, flaw)): (u32, ([Index; 5], u8))| {
@@ -45,13 +54,10 @@ fn placement_strategy(is_healthy: bool) -> impl Strategy<Value = ClusterPlacemen
                 let leader =
                     replica_nodes.iter().copied().find(|node| nodes[node].availability.is_responsive());
                 let leader = leader.filter(|_| is_healthy || flaw != 0);
-                let current_voters = replica_nodes.clone();
                 PlacedShard {
-                    group,
-                    replica_nodes,
-                    current_voters,
                     leader,
                     is_pinned: !is_healthy && flaw == 1,
+                    ..sample_shard(group, &replica_nodes)
                 }
             };
             let shards = (1..).zip(shards).map(place).collect();
@@ -171,6 +177,64 @@ fn node_in_cooldown_takes_lost_replicas_but_no_leadership() {
 
 fn mark_lost(placement: &mut ClusterPlacement, node: u64) {
     placement.nodes.get_mut(&node).unwrap().availability = NodeState::Lost;
+}
+
+fn set_disk(placement: &mut ClusterPlacement, node: u64, used_bytes: u64) {
+    let disk =
+        DiskCapacity { total_bytes: 1_000, free_bytes: 1_000 - used_bytes, bytes_in_replicas: used_bytes };
+    placement.nodes.get_mut(&node).unwrap().disk = Some(disk);
+}
+
+#[test]
+fn replicas_on_a_full_disk_are_replaced_only_while_the_target_keeps_room_to_grow() {
+    let shard = |group| PlacedShard { size_bytes: 100, ..sample_shard(group, &[1, 2, 3]) };
+    let mut placement = healthy_placement(&[None; 5], (1..=9).map(shard).collect());
+    mark_lost(&mut placement, 3);
+    placement.nodes.get_mut(&3).unwrap().is_disk_full = true;
+    set_disk(&mut placement, 4, 700);
+    set_disk(&mut placement, 5, 500);
+    assert_eq!(
+        placement.next_move().unwrap().to_string(),
+        "shard 1: move a replica from node 3 to node 5, because its node's disk is full"
+    );
+    assert_eq!([4, 5].map(|node| placement.can_take_copy(node, 1)), [false, true]);
+    let end = run_planner_to_completion(placement, 0);
+    assert_eq!([3, 4, 5].map(|node| end.replica_counts()[&node]), [7, 0, 2]);
+    let blocked = end.blocked_repairs();
+    assert_eq!(blocked.len(), 7);
+    assert!(blocked[0].ends_with("has enough disk space"), "{blocked:?}");
+}
+
+#[test]
+fn copy_needs_twice_the_size_of_the_shard_and_the_reserve() {
+    let empty = DiskCapacity { total_bytes: 1_000, free_bytes: 1_000, bytes_in_replicas: 0 };
+    assert_eq!([450, 451].map(|shard_bytes| empty.has_room_for(shard_bytes)), [true, false]);
+    let shared = DiskCapacity { total_bytes: 1 << 40, free_bytes: 6 << 30, bytes_in_replicas: 0 };
+    assert!(shared.has_room_for(1 << 20), "the reserve of a large disk is bounded");
+}
+
+#[test]
+fn failed_replica_is_replaced_on_its_own_and_does_not_return() {
+    let shards = (1..=2).map(|group| sample_shard(group, &[1, 2, 3])).collect();
+    let mut placement = healthy_placement(&[None; 4], shards);
+    placement.nodes.get_mut(&3).unwrap().failed_groups = vec![2];
+    assert_eq!(placement.next_repair(|_| true), None, "the replica may start again");
+    placement.shards[1].lost_voters = vec![3];
+    let repair = placement.next_move().unwrap();
+    assert_eq!(
+        repair.to_string(),
+        "shard 2: move a replica from node 3 to node 4, because it has stopped or cannot start"
+    );
+
+    let mut without_quorum = placement.clone();
+    without_quorum.nodes.get_mut(&2).unwrap().failed_groups = vec![2];
+    assert_eq!(without_quorum.next_repair(|_| true), None);
+    assert!(without_quorum.blocked_repairs()[0].ends_with("lacks a quorum of working replicas"));
+
+    placement.apply(&repair);
+    assert_eq!(placement.next_repair(|_| true), None);
+    mark_lost(&mut placement, 4);
+    assert_eq!(placement.next_repair(|_| true), None, "node 3 is the only other node");
 }
 
 /// The replica on node 1 is moving to node 4.

@@ -4,7 +4,8 @@
 //! else to do. The exception is the replacement of a lost replica, which waits only for other replica moves, and
 //! for each at most `lost_seconds`. A replica moves by a change of the desired state, so the next leader finishes
 //! it. The timers are local to the directory's leader and restart after a failover, which can only delay a move.
-//! A node whose disk has stalled counts as down, from the time that it reports.
+//! A node whose disk has stalled counts as down, from the time that it reports, and so does one whose disk is full. A
+//! voter that has stopped or cannot start is replaced after the same delay as a node that is down, but on its own.
 //!
 //! **Limits.** The progress of a snapshot transfer is not visible here. A move is therefore reverted only if its
 //! target cannot start the replica, and only by the leader that started the move.
@@ -15,7 +16,7 @@ mod tests;
 use super::{ReconcilerRound, sorted_ids};
 use crate::config::BalancerConfig;
 use crate::directory::placement::{
-    ClusterPlacement, MovePurpose, NodeState, PlacedNode, PlacedShard, PlannedMove,
+    ClusterPlacement, DiskCapacity, MovePurpose, NodeState, PlacedNode, PlacedShard, PlannedMove,
 };
 use crate::directory::{BalancerChange, Directory, DirectoryChange, ShardEntry};
 use crate::node::clocks::CLOCK_SKEW_MAX_NS;
@@ -23,6 +24,7 @@ use crate::node::disk_reports::{DiskReport, PeerDiskReports};
 use crate::node::plan::BalancerView;
 use crate::node::router::ShardRouter;
 use crate::peer_request::MembershipRequest;
+use fen_api::cluster_status::group_display_name;
 use fen_api::wire;
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -44,7 +46,7 @@ const REPLICA_START_TIMEOUT_MIN: Duration = Duration::from_secs(15);
 const RELAYED_VOTER_LAG_MAX: Duration = Duration::from_mins(1);
 
 /// The health of a node in one reconciler round, as observed by the directory's leader.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq)]
 enum NodeHealth {
     /// The node responds directly.
     Responsive(DiskReport),
@@ -66,9 +68,17 @@ impl NodeHealth {
         }
     }
 
-    /// If the node counts as down, returns how long it is known to have been so beyond [`UNRESPONSIVE_AFTER`].
-    fn known_downtime(self) -> Option<Duration> {
+    fn report(&self) -> Option<&DiskReport> {
         match self {
+            Self::Responsive(disk) => Some(disk),
+            Self::Relayed | Self::Unresponsive => None,
+        }
+    }
+
+    /// If the node counts as down, returns how long it is known to have been so beyond [`UNRESPONSIVE_AFTER`].
+    fn known_downtime(&self) -> Option<Duration> {
+        match self {
+            Self::Responsive(disk) if disk.is_full => Some(Duration::ZERO),
             Self::Responsive(disk) => disk
                 .is_stalled()
                 .then(|| Duration::from_secs(disk.pending_write_seconds).saturating_sub(UNRESPONSIVE_AFTER)),
@@ -77,12 +87,26 @@ impl NodeHealth {
     }
 
     /// Returns the explanation that the balancer's plan adds to the node's state, if it needs one.
-    fn note(self, node: u64) -> Option<String> {
+    fn note(&self, node: u64) -> Option<String> {
         match self {
             Self::Responsive(disk) if disk.is_stalled() => Some(format!(
                 "node {node} responds, but its disk has been stalled for {} s",
                 disk.pending_write_seconds
             )),
+            Self::Responsive(disk) if disk.is_full => {
+                Some(format!("node {node} responds, but its disk is full"))
+            }
+            Self::Responsive(disk) if disk.is_nearly_full() => Some(format!(
+                "node {node} receives no replica or leadership, because its disk is nearly full"
+            )),
+            Self::Responsive(disk) if !disk.failed_groups.is_empty() => {
+                let names: Vec<_> =
+                    disk.failed_groups.iter().map(|group| group_display_name(*group)).collect();
+                Some(format!(
+                    "node {node} responds, but has failed to run its replica of {}",
+                    names.join(", ")
+                ))
+            }
             Self::Responsive(disk) => disk.is_in_leadership_cooldown().then(|| {
                 let seconds = disk.leadership_cooldown_seconds;
                 format!(
@@ -101,8 +125,10 @@ impl NodeHealth {
 pub(super) struct BalancerTimers {
     config: BalancerConfig,
     health_by_node: BTreeMap<u64, NodeHealth>,
-    /// The time since which each node has not responded directly, or has had a stalled disk.
+    /// The time since which each node has not responded directly, or has had a stalled or full disk.
     down_since: BTreeMap<u64, Instant>,
+    /// The time since which a node has reported that a replica has stopped or cannot start, by group and node.
+    replica_failed_since: BTreeMap<(u32, u64), Instant>,
     /// The last time at which each of those nodes was known to respond through a relay.
     last_relayed_at: BTreeMap<u64, Instant>,
     /// The time since which a voter on a relayed node has not caught up with its leader, by shard and node.
@@ -137,6 +163,7 @@ impl BalancerTimers {
             config,
             health_by_node: BTreeMap::new(),
             down_since: BTreeMap::new(),
+            replica_failed_since: BTreeMap::new(),
             last_relayed_at: BTreeMap::new(),
             relayed_voter_lagging_since: BTreeMap::new(),
             last_seen_conditions: None,
@@ -189,6 +216,50 @@ impl BalancerTimers {
         self.last_relayed_at.retain(|node, _| self.down_since.contains_key(node));
         self.relayed_voter_lagging_since.retain(|(_, node), _| self.last_relayed_at.contains_key(node));
         self.health_by_node = health_by_node;
+        self.update_failed_replicas(now);
+    }
+
+    fn update_failed_replicas(&mut self, now: Instant) {
+        let previous = std::mem::take(&mut self.replica_failed_since);
+        for (node, health) in &self.health_by_node {
+            let Some(disk) = health.report() else { continue };
+            for group in &disk.failed_groups {
+                let replica = (*group, *node);
+                self.replica_failed_since.insert(replica, previous.get(&replica).copied().unwrap_or(now));
+            }
+        }
+    }
+
+    /// Returns whether a node's replica of a shard has not been running for so long that it is to be replaced.
+    fn is_replica_lost(&self, group: u32, node: u64) -> bool {
+        let period = Duration::from_secs(self.config.node_lost_after_seconds).max(UNRESPONSIVE_AFTER);
+        self.replica_failed_since.get(&(group, node)).is_some_and(|since| since.elapsed() >= period)
+    }
+
+    /// Returns a node's report, if it responds directly.
+    fn report(&self, node: u64) -> Option<&DiskReport> {
+        self.health_by_node.get(&node)?.report()
+    }
+
+    /// Returns the size of the largest reported replica of a shard.
+    fn shard_bytes(&self, shard: &ShardEntry) -> u64 {
+        let usages = shard.replica_nodes.iter().filter_map(|node| self.report(*node)?.usage.as_ref());
+        usages.map(|usage| usage.stored_bytes(shard.group)).max().unwrap_or(0)
+    }
+
+    /// Returns the capacity of a node's disk once all copies to it are complete. A split copies the entire parent.
+    fn disk_capacity(&self, node: u64, directory: &Directory) -> Option<DiskCapacity> {
+        let usage = self.report(node)?.usage.as_ref()?;
+        let assigned = directory.shards.iter().filter(|shard| shard.desired_voters.contains(&node));
+        let split = directory.active_split().filter(|split| split.new_shard.desired_voters.contains(&node));
+        let new_shard = split.and_then(|split| {
+            let parent = directory.shard_entry(GroupId(split.parent_shard))?;
+            Some((split.new_shard.group, self.shard_bytes(parent)))
+        });
+        Some(
+            usage
+                .capacity_with(assigned.map(|shard| (shard.group, self.shard_bytes(shard))).chain(new_shard)),
+        )
     }
 
     /// Records whether a voter on a relayed node has caught up with its leader. Returns whether it is to be replaced.
@@ -223,32 +294,38 @@ impl BalancerTimers {
         self.replica_changes.get(&group).is_some_and(|(_, since)| since.elapsed() >= timeout)
     }
 
-    pub(super) fn is_in_leadership_cooldown(&self, node: u64) -> bool {
-        let health = self.health_by_node.get(&node);
-        matches!(health, Some(NodeHealth::Responsive(disk)) if disk.is_in_leadership_cooldown())
+    /// Returns whether a node's disk was recently slow or is nearly full.
+    pub(super) fn is_last_choice_as_leader(&self, node: u64) -> bool {
+        self.report(node).is_some_and(|disk| disk.is_in_leadership_cooldown() || disk.is_nearly_full())
     }
 
-    /// Returns whether a node does not respond directly, or has a stalled disk.
+    /// Returns whether a node does not respond directly, or has a stalled or full disk.
     pub(super) fn is_down(&self, node: u64) -> bool {
         self.down_since.contains_key(&node)
     }
 
-    fn has_stalled_disk(&self, node: u64) -> bool {
-        matches!(self.health_by_node.get(&node), Some(NodeHealth::Responsive(disk)) if disk.is_stalled())
+    /// Returns whether a node responds, but its disk is stalled or full.
+    pub(super) fn has_unwritable_disk(&self, node: u64) -> bool {
+        self.report(node).is_some_and(|disk| !disk.is_writable())
     }
 
     /// Describes a node for which a step is waiting.
     pub(super) fn describe_outage(&self, node: u64) -> String {
-        let cause = if self.has_stalled_disk(node) { "has a stalled disk" } else { "does not respond" };
+        let cause = match self.report(node) {
+            Some(disk) if disk.is_stalled() => "has a stalled disk",
+            Some(disk) if disk.is_full => "has a full disk",
+            Some(disk) if !disk.failed_groups.is_empty() => "has a replica that is not running",
+            Some(_) | None => "does not respond",
+        };
         format!("node {node} {cause}")
     }
 
     /// Returns whether a node has been down for so long that a split should stop waiting for it. Copying the parent can
-    /// itself stall a disk, and would do so again after a restart. A split that blocks no customers therefore waits for
-    /// a stalled disk until its node is lost.
+    /// itself stall or fill a disk, and would do so again after a restart. A split that blocks no customers therefore waits for
+    /// such a disk until its node is lost.
     pub(super) fn has_stalled_split(&self, node: u64, blocks_customers: bool) -> bool {
         self.is_down_for(node, self.config.split_node_timeout_seconds)
-            && (blocks_customers || !self.has_stalled_disk(node) || self.is_lost(node))
+            && (blocks_customers || !self.has_unwritable_disk(node) || self.is_lost(node))
     }
 
     /// Returns whether a node has been down for `seconds`. A node is detected as unresponsive only after
@@ -270,6 +347,7 @@ impl BalancerTimers {
     fn node_state(&self, node: u64, clock_offsets_ms: &BTreeMap<u64, i64>) -> NodeState {
         let is_skewed =
             clock_offsets_ms.get(&node).is_some_and(|ms| ms.abs() > CLOCK_SKEW_MAX_NS / 1_000_000);
+        let is_nearly_full = self.report(node).is_some_and(DiskReport::is_nearly_full);
         let mut attempts = self.replica_move_attempts.iter().filter(|((_, to), _)| *to == node);
         if self.is_lost(node) {
             NodeState::Lost
@@ -277,7 +355,7 @@ impl BalancerTimers {
             NodeState::Relayed
         } else if self.is_down(node) {
             NodeState::Down
-        } else if is_skewed || attempts.any(|(_, (count, _))| *count >= MOVE_ATTEMPTS_MAX) {
+        } else if is_skewed || is_nearly_full || attempts.any(|(_, (count, _))| *count >= MOVE_ATTEMPTS_MAX) {
             NodeState::Unschedulable
         } else {
             NodeState::Up
@@ -464,23 +542,49 @@ impl ReconcilerRound<'_> {
         self.try_change_directory(&DirectoryChange::Balancer(change)).await;
     }
 
-    fn current_placement(&self) -> ClusterPlacement {
+    /// Returns the voters that a group's leader has reported in this round.
+    fn current_voters(&self, group: u32) -> &[u64] {
+        self.voters_by_group.get(&group).map_or(&[][..], Vec::as_slice)
+    }
+
+    fn placed_node(&self, id: u64, clock_offsets_ms: &BTreeMap<u64, i64>) -> PlacedNode {
+        let (directory, report) = (self.cluster_directory, self.balancer_timers.report(id));
+        let state = self.balancer_timers.node_state(id, clock_offsets_ms);
+        let failed_groups = report.map(|disk| disk.failed_groups.clone()).unwrap_or_default();
+        // A shard without a leader has no known voters. It may have failed on all its nodes, through no fault of theirs.
+        let is_faulty = failed_groups
+            .iter()
+            .any(|group| *group == GroupId::DIRECTORY.0 || self.current_voters(*group).contains(&id));
+        let is_excluded = state == NodeState::Up && (is_faulty || directory.departing_nodes.contains(&id));
+        PlacedNode {
+            zone: directory.zone_of(id).map(str::to_owned),
+            availability: if is_excluded { NodeState::Unschedulable } else { state },
+            is_in_leadership_cooldown: report.is_some_and(DiskReport::is_in_leadership_cooldown),
+            is_disk_full: report.is_some_and(|disk| disk.is_full),
+            disk: self.balancer_timers.disk_capacity(id, directory),
+            failed_groups,
+        }
+    }
+
+    /// Returns the voters of a shard that are to be replaced because they are not running. A new replica that cannot
+    /// start is left to [`Self::find_failed_move`], or to the operator who moved it.
+    fn lost_voters(&self, group: u32) -> Vec<u64> {
+        let voters = self.current_voters(group).iter().copied();
+        voters.filter(|node| self.balancer_timers.is_replica_lost(group, *node)).collect()
+    }
+
+    pub(super) fn current_placement(&self) -> ClusterPlacement {
         let (directory, offsets) = (self.cluster_directory, self.router.clocks().peer_offsets_ms());
-        let node = |id: &u64| {
-            let state = self.balancer_timers.node_state(*id, &offsets);
-            let is_leaving = state == NodeState::Up && directory.departing_nodes.contains(id);
-            let zone = directory.zone_of(*id).map(str::to_owned);
-            let availability = if is_leaving { NodeState::Unschedulable } else { state };
-            let is_in_leadership_cooldown = self.balancer_timers.is_in_leadership_cooldown(*id);
-            (*id, PlacedNode { zone, availability, is_in_leadership_cooldown })
-        };
+        let node = |id: &u64| (*id, self.placed_node(*id, &offsets));
         let hold = directory.balancer.manual_placement_hold.as_ref();
         let shards = directory.shards.iter().map(|shard| PlacedShard {
             group: shard.group,
             replica_nodes: shard.desired_voters.clone(),
-            current_voters: self.voters_by_group.get(&shard.group).cloned().unwrap_or_default(),
+            current_voters: self.current_voters(shard.group).to_vec(),
             leader: self.leaders_by_group.get(&shard.group).copied(),
             is_pinned: hold.is_some_and(|hold| hold.pinned_groups.contains(&shard.group)),
+            size_bytes: self.balancer_timers.shard_bytes(shard),
+            lost_voters: self.lost_voters(shard.group),
         });
         ClusterPlacement { nodes: directory.nodes.keys().map(node).collect(), shards: shards.collect() }
     }
@@ -521,13 +625,12 @@ impl ReconcilerRound<'_> {
         let Ok((_release, disk)) = self.router.probe_node(to, &entry.peer_address).await else {
             return false;
         };
+        let is_transfer = planned.reason == MovePurpose::BalanceLeaderCounts;
+        let is_unfit = disk.is_nearly_full() || (is_transfer && disk.is_in_leadership_cooldown());
+        let is_fit = disk.can_replicate(planned.group) && !is_unfit;
         // The report on which the move was planned can be a few seconds old.
         self.disk_reports.record(to.0, disk);
-        let is_transfer = planned.reason == MovePurpose::BalanceLeaderCounts;
-        if disk.is_stalled() || (is_transfer && disk.is_in_leadership_cooldown()) {
-            return false;
-        }
-        self.router.has_disk_space(to).await
+        is_fit
             && (!is_transfer || self.router.is_caught_up(to, GroupId(planned.group)).await)
             // An operator may have acted during this round.
             && self.router.directory().balancer.revision == self.cluster_directory.balancer.revision

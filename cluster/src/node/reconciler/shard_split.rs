@@ -60,7 +60,9 @@ impl ReconcilerRound<'_> {
             for node in required.iter().filter(|_| !shard_split.is_slot_release_requested) {
                 if self.balancer_timers.is_down(*node) {
                     let outage = self.balancer_timers.describe_outage(*node);
-                    return Ok(format!("{outage}: restart it, or run fen cluster cancel-split"));
+                    let has_disk_fault = self.balancer_timers.has_unwritable_disk(*node);
+                    let remedy = if has_disk_fault { "make it writable" } else { "restart it" };
+                    return Ok(format!("{outage}: {remedy}, or run fen cluster cancel-split"));
                 }
                 if !self.router.hosts_shard(NodeId(*node), child_id).await {
                     return Ok(format!("node {node} is receiving a copy of shard {parent}"));
@@ -156,8 +158,8 @@ impl ReconcilerRound<'_> {
             .required_nodes()
             .into_iter()
             .find(|node| self.balancer_timers.has_stalled_split(*node, blocks_customers))?;
-        let is_available =
-            |node: &u64| !self.balancer_timers.is_down(*node) && !directory.departing_nodes.contains(node);
+        let placement = self.current_placement();
+        let is_available = |node: &u64| placement.can_take_copy(*node, shard_split.parent_shard);
         let available: Vec<u64> = directory.nodes.keys().copied().filter(is_available).collect();
         let spare = directory.choose_replacement(shard, lost, &available);
         if spare.is_none() && shard.desired_voters.contains(&lost) && !blocks_customers {

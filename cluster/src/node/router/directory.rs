@@ -89,13 +89,33 @@ impl ShardRouter {
         }
     }
 
-    /// Returns the condition of this node's disk.
+    /// Returns the condition of this node's disk and replicas.
     pub(crate) fn disk_report(&self) -> DiskReport {
         let directory = self.directory_group();
         let pending_write =
             directory.as_ref().map_or(Duration::ZERO, ReplicationGroup::pending_log_write_time);
         let since_transfer = directory.as_ref().and_then(ReplicationGroup::time_since_slow_disk_transfer);
-        DiskReport::new(pending_write, since_transfer)
+        DiskReport {
+            is_full: directory.as_ref().is_some_and(ReplicationGroup::is_disk_full),
+            usage: self.recent_activity.node_context().and_then(|context| context.measured_disk_usage()),
+            failed_groups: self.failed_groups(),
+            ..DiskReport::new(pending_write, since_transfer)
+        }
+    }
+
+    /// Returns the groups whose replica on this node has stopped or cannot start, in ascending order. A running replica
+    /// that is waiting for old history is not listed: it still votes, and a new replica would need the same history.
+    fn failed_groups(&self) -> Vec<u32> {
+        let mut groups = self.failed_commands.blocked_shards();
+        groups.retain(|group| self.proposer(GroupId(*group)).is_none());
+        if self.directory_group().is_some_and(|group| group.has_failed()) {
+            groups.push(GroupId::DIRECTORY.0);
+        }
+        let proposers = self.proposers.read().unwrap_or_else(PoisonError::into_inner);
+        let stopped = proposers.iter().filter(|(_, proposer)| proposer.group().has_failed());
+        groups.extend(stopped.map(|(group, _)| group.0));
+        groups.sort_unstable();
+        groups
     }
 
     fn encode_probe_response(&self) -> Bytes {

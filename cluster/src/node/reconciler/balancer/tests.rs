@@ -1,6 +1,7 @@
 //! The states that the balancer derives from the nodes' health over time.
 
 use super::*;
+use crate::node::disk_reports::DiskUsage;
 use tokio::time::advance;
 
 const NODE: u64 = 2;
@@ -34,6 +35,41 @@ async fn node_with_a_stalled_disk_is_down_and_then_lost() {
     );
     assert_eq!(observe(&mut timers, writing_for(0)), NodeState::Up);
     assert_eq!(observe(&mut timers, writing_for(5)), NodeState::Down);
+}
+
+#[tokio::test(start_paused = true)]
+async fn node_with_a_full_disk_is_down_and_then_lost() {
+    let with_free = |free_bytes: u64| {
+        let usage = Some(DiskUsage { total_bytes: 1_000, free_bytes, ..DiskUsage::default() });
+        NodeHealth::Responsive(DiskReport { is_full: free_bytes == 0, usage, ..DiskReport::default() })
+    };
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    assert_eq!(observe(&mut timers, with_free(100)), NodeState::Up);
+    assert_eq!(observe(&mut timers, with_free(99)), NodeState::Unschedulable);
+    assert_eq!(observe(&mut timers, with_free(0)), NodeState::Down);
+    advance(SECOND * 890).await;
+    assert_eq!(observe(&mut timers, with_free(0)), NodeState::Down);
+    assert_eq!(
+        [false, true].map(|blocks_customers| timers.has_stalled_split(NODE, blocks_customers)),
+        [false, true]
+    );
+    advance(SECOND * 10).await;
+    assert_eq!(observe(&mut timers, with_free(0)), NodeState::Lost);
+    assert_eq!(observe(&mut timers, with_free(1)), NodeState::Unschedulable);
+}
+
+#[tokio::test(start_paused = true)]
+async fn replica_is_lost_only_after_a_continuous_failure() {
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    let mut lost_with = |failed_groups: Vec<u32>| {
+        observe(&mut timers, NodeHealth::Responsive(DiskReport { failed_groups, ..DiskReport::default() }));
+        [1, 2].map(|group| timers.is_replica_lost(group, NODE))
+    };
+    assert_eq!(lost_with(vec![1, 2]), [false, false]);
+    advance(SECOND * 899).await;
+    assert_eq!(lost_with(vec![1]), [false, false]);
+    advance(SECOND).await;
+    assert_eq!(lost_with(vec![1, 2]), [true, false]);
 }
 
 #[tokio::test(start_paused = true)]
