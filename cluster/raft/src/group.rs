@@ -7,6 +7,8 @@ use crate::state_machine::{ReadQuery, StateMachine};
 use crate::status::{GroupError, GroupStatus};
 use crate::types::{CommittedEntry, EntryBatch, GroupId, MachineResponse, Members, Peer};
 use fen_net::NodeId;
+use futures_util::FutureExt as _;
+use futures_util::future::Either;
 use openraft::ChangeMembers;
 use std::collections::BTreeSet;
 use std::marker::PhantomData;
@@ -50,10 +52,25 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.propose(entry_batch, None)
     }
 
-    /// Like [`Self::propose`], but returns [`GroupError::NotLeader`] unless this node is the leader in `term`. The
-    /// check and the append are atomic. The error names this node if it is the leader in a later term.
-    pub fn propose_in_term(&self, entry_batch: EntryBatch, term: u64) -> ReplicaFuture<'_, MachineResponse> {
-        self.replica.propose(entry_batch, Some(term))
+    /// Like [`Self::propose`], but with a `required_term` it returns [`GroupError::NotLeader`] unless this node is the leader
+    /// in that term. The check and the append are atomic. The error names this node if it is the leader in a later term.
+    ///
+    /// Proposals with a term are logged in the order of these calls, whichever task awaits them first. Later proposals can
+    /// wait until the returned future is polled or dropped.
+    pub fn start_proposal(
+        &self,
+        entry_batch: EntryBatch,
+        required_term: Option<u64>,
+    ) -> impl Future<Output = Result<MachineResponse, GroupError>> + Send + use<M> {
+        let replica = self.replica.clone();
+        let proposal = async move { replica.propose(entry_batch, required_term).await };
+        if required_term.is_none() {
+            return Either::Left(proposal);
+        }
+        // The first poll queues the proposal for its turn. An exhausted task budget would prevent that.
+        let mut proposal = proposal.boxed();
+        let early_result = tokio::task::coop::unconstrained(&mut proposal).now_or_never();
+        Either::Right(early_result.map_or(proposal, |result| std::future::ready(result).boxed()))
     }
 
     /// Runs a linearizable read on the state machine, after every write acknowledged before this call is
@@ -167,7 +184,14 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.status()
     }
 
-    /// Returns the current term if this replica is the leader. Cheaper than [`Self::status`].
+    /// Returns the current term if this replica is the leader and can act as one. Agrees with [`GroupStatus::is_leader`], but is
+    /// cheaper than [`Self::status`].
+    pub fn active_leader_term(&self) -> Option<u64> {
+        self.replica.active_leader_term()
+    }
+
+    /// Returns the term to pass to [`Self::start_proposal`], if Raft last reported this replica as the leader. It remains
+    /// set after the replica has failed, or was deposed while blocked on its disk. The proposal then returns the cause.
     pub fn leader_term(&self) -> Option<u64> {
         self.replica.leader_term()
     }

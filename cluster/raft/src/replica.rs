@@ -214,9 +214,6 @@ impl Replica {
                 return Err(GroupError::Rejected(reason));
             }
             let turn = self.proposal_turn.lock().await;
-            if self.is_stalled_follower() {
-                return Err(self.unknown_leader_error());
-            }
             self.wait_for_log_writer().await?;
             let result = self.unless_stalled(self.write(entry_batch, required_term, turn)).await;
             result.unwrap_or(Err(GroupError::LeadershipLost))
@@ -349,6 +346,10 @@ impl Replica {
 
     pub(crate) fn leader_term(&self) -> Option<u64> {
         term_if_leader(&self.raft.server_metrics().borrow_watched())
+    }
+
+    pub(crate) fn active_leader_term(&self) -> Option<u64> {
+        self.leader_term().filter(|_| self.is_running() && !self.is_stalled_follower())
     }
 
     pub(crate) fn wait_for_leader_term_change(&self, known: Option<u64>) -> BoxFuture<'_, ()> {

@@ -383,6 +383,31 @@ async fn read_index_covers_every_acknowledged_write() {
     }
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn proposals_with_a_term_are_logged_in_the_order_of_their_start() {
+    let nodes = bootstrap(1).await;
+    propose(&nodes, b"first").await;
+    let group = nodes[0].group();
+    group.wait_for_leader_term_change(None).await;
+    let start = || group.start_proposal(EntryBatch { timestamp: 1, body: Bytes::new() }, group.leader_term());
+    let (earlier, later) = (start(), start());
+    // The later proposal is polled first.
+    let (later, earlier) = futures_util::future::join(later, earlier).await;
+    let counts = [earlier, later].map(|result| u64::from_le_bytes(result.unwrap().0[..].try_into().unwrap()));
+    assert_eq!(counts, [2, 3]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn stopped_leader_has_no_active_term() {
+    let nodes = bootstrap(1).await;
+    let group = nodes[0].group();
+    let status = group.wait_for_status(TIMEOUT, |status| status.is_leader).await.unwrap();
+    assert_eq!(group.active_leader_term(), Some(status.term));
+    group.stop().await;
+    assert!(!group.status().is_leader);
+    assert_eq!(group.active_leader_term(), None);
+}
+
 /// Waits until the leader is idle and returns its index.
 async fn wait_until_idle(nodes: &[Node]) -> usize {
     let poll = async {

@@ -108,7 +108,7 @@ impl CrossShardDriver {
     async fn run(mut self) {
         while self.router.is_current_proposer(&self.proposer) {
             self.wait().await;
-            let leader_term = self.proposer.group().leader_term();
+            let leader_term = self.proposer.group().active_leader_term();
             let is_active = leader_term.is_some() && self.router.read_only_reason().is_none();
             if !is_active || leader_term != self.term_state.leader_term {
                 self.term_state = CrossShardDriverTermState::new(leader_term, self.config);
@@ -135,8 +135,13 @@ impl CrossShardDriver {
     /// pause of the normal streams, a transfer becomes ready for its next step. A follower waits for its election.
     async fn wait(&mut self) {
         if self.term_state.leader_term.is_none() {
-            let elected = self.proposer.group().wait_for_leader_term_change(None);
-            let _timed_out = tokio::time::timeout(IDLE_POLL_INTERVAL, elected).await;
+            // A failed or stalled replica still reports its last term as a leader.
+            let group = self.proposer.group();
+            let reported_term = group.leader_term();
+            if group.active_leader_term().is_none() {
+                let elected = group.wait_for_leader_term_change(reported_term);
+                let _timed_out = tokio::time::timeout(IDLE_POLL_INTERVAL, elected).await;
+            }
             return;
         }
         let is_idle = self.tracker.open_transfer_count() == 0;

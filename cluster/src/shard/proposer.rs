@@ -316,7 +316,7 @@ impl Proposer {
         self.check_disk_space()?;
         // A follower only redirects the command.
         if let Some(keys) = self.archive_check.keys_to_check(&command)
-            && self.raft_group.leader_term().is_some()
+            && self.raft_group.active_leader_term().is_some()
         {
             // Boxed so that the future of an ordinary command stays small.
             Box::pin(self.archive_check.check_keys(&self.raft_group, keys)).await?;

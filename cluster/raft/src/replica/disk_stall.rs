@@ -58,10 +58,15 @@ impl Replica {
         GroupError::NotLeader { leader: next.map(|&(node, peer)| (NodeId(*node), peer.clone())) }
     }
 
-    /// Delays a proposal while the log writer is far behind. A full queue would block the Raft library, which could then
-    /// not transfer the leadership.
+    /// Returns whether this replica is blocked on its disk, or more entries could soon block it.
+    fn is_stalled_or_backlogged(&self) -> bool {
+        *self.disk_stalled.borrow() || self.log.is_writer_backlogged()
+    }
+
+    /// Delays a leader's proposal while the log writer is far behind. A full queue would block the Raft library, which could
+    /// then not transfer the leadership. A blocked library would keep the proposal even after its caller has timed out.
     pub(super) async fn wait_for_log_writer(&self) -> Result<(), GroupError> {
-        while self.log.is_writer_backlogged() {
+        while self.is_stalled_or_backlogged() {
             if !self.holds_leader_vote() {
                 return Err(self.unknown_leader_error());
             }

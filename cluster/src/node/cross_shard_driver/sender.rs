@@ -244,8 +244,7 @@ impl CrossShardStepSender {
                 return Err(ServeError::Busy);
             }
             if !self.proposer.group().status().is_leader {
-                // The driver repeats a step at once after `Busy`, and a failed or stalled replica still reports its leader term.
-                return Err(if error == ServeError::Busy { ServeError::NotLeader(None) } else { error });
+                return Err(error);
             }
             tokio::time::sleep(backoff.next_delay()).await;
         }

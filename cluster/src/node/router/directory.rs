@@ -139,19 +139,10 @@ impl ShardRouter {
         build_entry: impl FnOnce() -> Result<EntryBatch, ServeError> + Send,
     ) -> Result<Bytes, DirectoryRequestError> {
         let (token, term) = (OrderingToken::current(GroupId::DIRECTORY), group.leader_term());
-        let start_proposal = move || {
-            let entry_batch = build_entry()?;
-            let mut proposal = match term {
-                Some(term) => group.propose_in_term(entry_batch, term),
-                None => group.propose(entry_batch),
-            };
-            // The first poll fixes the proposal's position in the log, so it must precede the next admission.
-            let early_result = tokio::task::coop::unconstrained(&mut proposal).now_or_never();
-            Ok::<_, ServeError>((early_result, proposal))
-        };
+        let start_proposal = move || build_entry().map(|entry_batch| group.start_proposal(entry_batch, term));
         let admitted =
             self.directory_setting_order.admit_in_turn(token, term, &[subject], start_proposal).await;
-        let Some((early_result, proposal)) = admitted.transpose()? else {
+        let Some(proposal) = admitted.transpose()? else {
             // The sender retries on either error, and returns the last one to its client.
             let error = match term {
                 Some(_) => ServeError::concurrent_change(
@@ -161,11 +152,7 @@ impl ShardRouter {
             };
             return Err(error.into());
         };
-        let result = match early_result {
-            Some(result) => result,
-            None => proposal.await,
-        };
-        Ok(result?.0)
+        Ok(proposal.await?.0)
     }
 
     fn check_registry_is_writable(&self) -> Result<(), ServeError> {

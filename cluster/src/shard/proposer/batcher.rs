@@ -37,12 +37,9 @@ use fen_net::NodeId;
 use fen_raft::task;
 use fen_raft::{EntryBatch, MachineResponse, ReplicationGroup};
 use fen_store::disk_space::DiskSpace;
-use futures_util::FutureExt as _;
-use futures_util::future::BoxFuture;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::{Mutex, Semaphore};
-use tokio::task::coop::unconstrained;
 use tokio::time::Instant;
 
 /// Maximum number of entry batches in flight.
@@ -135,13 +132,9 @@ pub(super) async fn run_batcher(
             continue;
         }
         let entry_batch = EntryBatch { timestamp: clock.now(), body };
-        let group = group.clone();
-        let propose_and_respond = async move {
-            let proposed_at = Instant::now();
-            let proposal = match required_term {
-                Some(term) => group.propose_in_term(entry_batch, term),
-                None => group.propose(entry_batch),
-            };
+        let proposed_at = Instant::now();
+        let proposal = group.start_proposal(entry_batch, required_term);
+        task::spawn(async move {
             let result = proposal.await.map_err(ServeError::from);
             if let Some(last_commit) = &mut small_permit {
                 **last_commit = proposed_at.elapsed();
@@ -149,19 +142,7 @@ pub(super) async fn run_batcher(
             // Release the permits before responding, because clients may send their next command immediately.
             drop((batch_permit, small_permit));
             send_responses(result, waiters);
-        };
-        if required_term.is_some() {
-            spawn_in_order(propose_and_respond.boxed());
-        } else {
-            task::spawn(propose_and_respond);
-        }
-    }
-}
-
-/// Polls a proposal once before spawning it. That fixes its position in the log, whereas tasks can start in any order.
-fn spawn_in_order(mut proposal: BoxFuture<'static, ()>) {
-    if unconstrained(&mut proposal).now_or_never().is_none() {
-        task::spawn(proposal);
+        });
     }
 }
 
@@ -514,15 +495,6 @@ mod tests {
             outcomes.push((error, exists.await.unwrap()));
         }
         outcomes
-    }
-
-    #[tokio::test]
-    async fn ordered_proposal_takes_its_turn_before_its_task_starts() {
-        let log = Arc::new(Mutex::new(Vec::new()));
-        let (earlier_turn, proposal_log) = (log.lock().await, log.clone());
-        spawn_in_order(async move { proposal_log.lock().await.push(1) }.boxed());
-        drop(earlier_turn);
-        assert_eq!(*log.lock().await, [1]);
     }
 
     /// A node that has lost and regained leadership finds commands of its earlier term in the queue.
