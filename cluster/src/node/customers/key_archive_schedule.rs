@@ -9,6 +9,7 @@ use crate::error::ServeError;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::time::Duration;
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 /// The interval at which a leader checks all archived keys, in case a deposed leader has rewritten a file and could
@@ -39,7 +40,10 @@ pub(super) struct KeyArchiveSchedule {
     /// The numbers of the files that may be outdated, even after the update in flight.
     outdated_files: BTreeSet<u16>,
     last_full_check: Option<(Instant, LeaderEpoch)>,
-    in_flight: Option<(KeyArchiveUpdate, UpdateFuture)>,
+    in_flight: Option<KeyArchiveUpdate>,
+    /// Runs the update in flight. If it advanced only during a round, it could write keys long after it had read the
+    /// records, and miss the deadline for reporting that write to a new leader.
+    update_task: JoinSet<Result<(), ServeError>>,
     /// The time of the next attempt and the error, if the last update failed.
     failure: Option<(Instant, ServeError)>,
     retry_delay: Duration,
@@ -59,7 +63,7 @@ impl KeyArchiveSchedule {
         self.failure.as_ref().map_or(Ok(()), |(_, error)| Err(error.clone()))
     }
 
-    /// Starts an update if one is due at `now`. It makes progress in [`Self::wait_for_update`].
+    /// Starts an update if one is due at `now`. [`Self::wait_for_update`] collects its result.
     pub(super) fn start_update_if_due(
         &mut self,
         epoch: LeaderEpoch,
@@ -81,15 +85,15 @@ impl KeyArchiveSchedule {
         let files = std::mem::take(&mut self.outdated_files);
         let update =
             KeyArchiveUpdate { files, is_full_check, is_first_check: self.last_full_check.is_none(), epoch };
-        self.in_flight = Some((update.clone(), run(update)));
+        self.in_flight = Some(update.clone());
+        self.update_task.spawn(run(update));
     }
 
-    /// Drives the update in flight for at most `wait_max`. The next call resumes one that has not completed.
+    /// Waits at most `wait_max` for the update in flight, and records its result if it has completed.
     pub(super) async fn wait_for_update(&mut self, wait_max: Duration) {
-        let Some((_, future)) = &mut self.in_flight else { return };
-        let Ok(result) = timeout(wait_max, future).await else { return };
-        let Some((update, _)) = self.in_flight.take() else { return };
-        if let Err(error) = result {
+        let Ok(Some(result)) = timeout(wait_max, self.update_task.join_next()).await else { return };
+        let Some(update) = self.in_flight.take() else { return };
+        if let Err(error) = result.map_err(ServeError::internal).flatten() {
             self.mark_outdated(update.files);
             self.retry_delay = (self.retry_delay * 2).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
             self.failure = Some((Instant::now() + self.retry_delay, error));
@@ -122,7 +126,16 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn hung_update_is_resumed_and_not_repeated() {
+    async fn update_runs_between_rounds() {
+        let (mut schedule, (sender, completed)) = (KeyArchiveSchedule::default(), oneshot::channel::<()>());
+        schedule.start_update_if_due((1, 4_096), Instant::now(), |_update| {
+            async move { sender.send(()).map_err(|()| ServeError::Busy) }.boxed()
+        });
+        completed.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn hung_update_is_not_repeated() {
         let (mut schedule, now) = (KeyArchiveSchedule::default(), Instant::now());
         let (files, sender) = start(&mut schedule, now).unwrap();
         assert_eq!(files.len(), usize::from(KEY_FILES_PER_SHARD));

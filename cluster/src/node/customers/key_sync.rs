@@ -59,7 +59,7 @@ impl KeySyncBacklog {
     async fn run_round(&mut self, context: &Arc<NodeContext>, group: GroupId) -> Result<(), ServeError> {
         // A replica that has stopped is reported elsewhere.
         let Ok(records) = context.read_local_replica_records(group).await.map(|view| view.records) else {
-            self.archive_schedule.wait_for_update(ARCHIVE_UPDATE_WAIT_MAX).await;
+            self.archive_schedule.wait_for_update(Duration::ZERO).await;
             return Ok(());
         };
         if records.has_no_applied_commands() {
@@ -119,7 +119,7 @@ impl KeySyncBacklog {
         Ok(())
     }
 
-    /// Starts an update of the key archive if one is due, and drives the one in flight.
+    /// Starts an update of the key archive if one is due, and waits briefly for the one in flight.
     async fn update_archive(&mut self, context: &Arc<NodeContext>, group: GroupId) -> Result<(), ServeError> {
         let Some(disk) = context.customer_record_state.log_archive_disk.clone() else { return Ok(()) };
         let state = context.customer_record_state.leader_state(group);
