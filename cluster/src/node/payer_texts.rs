@@ -12,7 +12,8 @@
 //! go to them until then.
 //!
 //! **Cost.** The directory has an entry for every payment file ever submitted. Uploads and comparisons with peers therefore
-//! use cached summaries of its names, which are computed again only after a change.
+//! use cached summaries of its names, which are computed again after a change. Each round of catch-up also recomputes
+//! the digest, so that a lost file is copied again.
 //!
 //! **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
 
@@ -303,6 +304,13 @@ impl RemittanceTextStore {
         self.names_digest.get_or_compute(|| Ok(digest_of_file_names(&self.list_stored_names()?)))
     }
 
+    /// Recomputes the digest from the directory, which may have lost files since the last change.
+    fn refresh_names_digest(&self) -> io::Result<Sha256Digest> {
+        self.complete_interrupted_erasures()?;
+        self.names_digest.invalidate();
+        self.digest_of_stored_names()
+    }
+
     /// Returns the erased ranges of a file's texts.
     fn erased_ranges(&self, key: u128) -> io::Result<Vec<(u64, u64)>> {
         let erasures = self.partial_erasures.get_or_compute(|| {
@@ -556,6 +564,16 @@ mod tests {
         assert!(compare().unwrap().is_empty());
         assert_eq!(store.erased_ranges(7).unwrap(), [(0, 4)]);
         assert!(store.erased_ranges(8).unwrap().is_empty());
+    }
+
+    #[test]
+    fn lost_file_changes_the_refreshed_digest() {
+        let disk = MemoryDisk::new();
+        let store = RemittanceTextStore::new(Arc::new(disk.clone()), Executor::Threads);
+        store.write_chunk(&sample_chunk(0, b"AnnaLi", 6)).unwrap();
+        let before = store.digest_of_stored_names().unwrap();
+        disk.remove(&path(7, LOAN_TEXTS_FILE_EXTENSION)).unwrap();
+        assert_ne!(store.refresh_names_digest().unwrap(), before);
     }
 
     #[test]

@@ -28,10 +28,15 @@ pub(crate) async fn sync_remittance_texts(router: ShardRouter) {
     loop {
         tokio::time::sleep(delay).await;
         delay = TEXT_SYNC_INTERVAL;
+        let Some(store) = router.remittance_texts.get() else { continue };
+        if let Err(error) = store.run_blocking(RemittanceTextStore::refresh_names_digest).await {
+            tracing::debug!(fault = %error, "cannot list this node's payer texts; retrying later");
+            continue;
+        }
         let directory = router.directory();
         for (id, entry) in directory.nodes.iter().filter(|(id, _)| NodeId(**id) != router.node()) {
             let sync_peer = SyncPeer { router: &router, node: NodeId(*id), address: &entry.peer_address };
-            if let Err(error) = sync_peer.sync_texts().await {
+            if let Err(error) = sync_peer.sync_texts(store).await {
                 tracing::debug!(peer = id, fault = %error, "cannot synchronise payer texts with a peer; retrying later");
             }
         }
@@ -55,9 +60,7 @@ struct SyncPeer<'a> {
 
 impl SyncPeer<'_> {
     /// Applies the peer's erasures and copies the texts that this node is missing.
-    async fn sync_texts(&self) -> Result<(), ServeError> {
-        let store = self.router.remittance_texts.get().ok_or_else(ServeError::still_starting)?;
-        store.run_blocking(RemittanceTextStore::complete_interrupted_erasures).await?;
+    async fn sync_texts(&self, store: &RemittanceTextStore) -> Result<(), ServeError> {
         let local_digest = store.run_blocking(RemittanceTextStore::digest_of_stored_names).await?;
         let (mut peer_names, mut after) = (Vec::<String>::new(), String::new());
         loop {
