@@ -8,8 +8,12 @@
 //! the entries and commit indexes that the library has not received, which the same window bounds. A node with a full disk
 //! thus keeps following the cluster directory, and stops the replicas that an operator moves away to free space.
 //!
-//! **Invariants.** The count falls without any further request, so the replica resumes as soon as its disk does. A stream
-//! that is merely open, for example on a dead connection, is not counted.
+//! **Invariants.** The count falls without any further request, so the replica responds again as soon as its disk does. An
+//! append stream that is merely open, for example on a dead connection, is not counted.
+//!
+//! **Limits.** A stream that started while the backlog was full acknowledges nothing, so replication resumes only with the
+//! leader's next retry, up to 2 seconds after the disk. A long snapshot installation also delays responses, and so fills the
+//! backlog until it ends.
 
 use crate::types::RaftTypes;
 use openraft::raft::AppendEntriesRequest;
