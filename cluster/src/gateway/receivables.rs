@@ -6,10 +6,11 @@
 //! book.
 //!
 //! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
-//! and the book settles a part once. Work that one gateway leaves unfinished is resumed by the next sale on
-//! the same shard, or by day-end: payments that day-end ordered before the shard's next chunk, and sales after it.
-//! The shard's leader also resumes the payments that day-end ordered (`receivables/resumption.rs`).
+//! and the book settles a part once. An unfinished sale is resumed by the next sale on the same shard, or after the
+//! next day-end chunk. Payments that day-end ordered are resumed before the shard's next chunk or, after its last one,
+//! by the shard's leader (`receivables/resumption.rs`).
 
+mod outage;
 mod resumption;
 
 use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
@@ -82,16 +83,24 @@ fn is_paid(status: CreateTransferStatus) -> bool {
     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists)
 }
 
+fn is_day_end_payment(payment: &Transfer) -> bool {
+    matches!(payment.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
+}
+
+/// Removes the payments that day-end ordered, which may be waiting for a lost shard that a sale does not need. A full
+/// list of payments for receivables is kept, because sales may be queued behind it.
+fn retain_sale_payments(due: &mut Vec<Transfer>) {
+    due.retain(|payment| payment.code.get() != RULE_REMAINDER_TRANSFER_CODE);
+    if due.len() < RECEIVABLE_PAYMENTS_MAX {
+        due.retain(|payment| !is_day_end_payment(payment));
+    }
+}
+
 /// Removes the payments for sales, which a day-end chunk does not depend on. A full list is kept as it is, because
 /// payments that day-end ordered may be queued behind it.
 fn retain_day_end_payments(due: &mut Vec<Transfer>) {
     if due.len() < RECEIVABLE_PAYMENTS_MAX {
-        due.retain(|payment| {
-            matches!(
-                payment.code.get(),
-                CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE
-            )
-        });
+        due.retain(is_day_end_payment);
     }
 }
 
@@ -272,8 +281,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let shards: BTreeSet<GroupId> = sales.iter().map(|(_, group, _)| *group).collect();
-        let payments =
-            self.pay_for_receivables_on_shards(Some(shards.into_iter().collect()), |_| {}, call).await?;
+        let shards = Some(shards.into_iter().collect());
+        let payments = self.pay_for_receivables_on_shards(shards, retain_sale_payments, call).await?;
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
@@ -436,7 +445,7 @@ impl Gateway {
                 // then, nothing would set its value date.
                 let (gateway, task_call) = (self.clone(), call.with_leader_only_reads());
                 let settlement = task::spawn(async move {
-                    let work = gateway.pay_and_settle_due_receivables(group, &due, &task_call);
+                    let work = gateway.pay_available_shards_first(group, due, &task_call);
                     Arc::new(Caller::cluster_internal()).run_in_scope(work).await
                 });
                 payments.extend(settlement.await.map_err(ServeError::internal)??);
@@ -555,6 +564,18 @@ mod tests {
         assert_eq!(due, ordered);
         let mut full = vec![payment(SALE_CODE); RECEIVABLE_PAYMENTS_MAX];
         retain_day_end_payments(&mut full);
+        assert_eq!(full.len(), RECEIVABLE_PAYMENTS_MAX);
+    }
+
+    #[test]
+    fn sale_waits_for_day_end_payments_only_if_they_may_hide_it() {
+        let payment = |code| Transfer { code: Code::new(code), ..Transfer::default() };
+        let mut due = vec![payment(RULE_REMAINDER_TRANSFER_CODE); RECEIVABLE_PAYMENTS_MAX];
+        due.extend([CLAIM_DUE_PAYMENT_CODE, SALE_CODE, RECOURSE_CODE].map(payment));
+        retain_sale_payments(&mut due);
+        assert_eq!(due, [payment(SALE_CODE)]);
+        let mut full = vec![payment(CLAIM_DUE_PAYMENT_CODE); RECEIVABLE_PAYMENTS_MAX];
+        retain_sale_payments(&mut full);
         assert_eq!(full.len(), RECEIVABLE_PAYMENTS_MAX);
     }
 }
