@@ -274,11 +274,11 @@ impl Drop for CallAuditGuard<'_> {
     fn drop(&mut self) {
         if self.outcome.is_none() {
             let mut notes = self.caller.lock_audit_details();
-            // Clients abandon many payments and status queries during an overload.
-            if is_routine_call(self.caller, notes.operation, self.mode) {
-                return;
-            }
             if notes.rejection_reason.is_empty() {
+                // Clients abandon many payments and status queries during an overload.
+                if is_routine_call(self.caller, notes.operation, self.mode) {
+                    return;
+                }
                 CANCELLED_CALL_REASON.clone_into(&mut notes.rejection_reason);
             }
         }
