@@ -131,7 +131,8 @@ impl Feed {
                     self.stream = None;
                     let lost_shard = error_code_from_status(&status).shard().filter(|_| !self.request.follow);
                     if let Some(shard) = lost_shard {
-                        let since = self.outage.take().map_or_else(Instant::now, |(_, since)| since);
+                        let outage = self.outage.take().filter(|(earlier, _)| *earlier == shard);
+                        let since = outage.map_or_else(Instant::now, |(_, since)| since);
                         self.client.back_off_from_unavailable_shard(&status, since).await?;
                         self.outage = Some((shard, since));
                     } else {

@@ -43,6 +43,8 @@ const EMPTY_FEED_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
 /// Minimum delay before retrying a busy or unavailable shard.
 const FEED_RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
+/// The interval at which a slow read checks its shard for an outage, if the reader fails fast.
+const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a stream that does not follow retries a busy shard.
 const BUSY_SHARD_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a stream waits for the shards, or for the directory, to confirm the list of shards.
@@ -250,8 +252,8 @@ impl Gateway {
         peer_request::decode_message(without_fail_fast(self.read_shard(GroupId(shard), &query, &call)).await?)
     }
 
-    /// Reads a shard's next page. If the shard is down, a stream that does not follow fails at once if its caller fails fast.
-    /// Otherwise the read continues, and an outage before the first page is reported to the merged stream.
+    /// Reads a shard's next page. During an outage, a stream that does not follow fails early if its caller fails fast.
+    /// Otherwise the read continues, and a shard that is down before its first page is reported to the merged stream.
     async fn read_next_page(
         &self,
         shard: u32,
@@ -259,23 +261,37 @@ impl Gateway {
         is_first: bool,
         pages: &mpsc::Sender<(u32, ShardUpdate)>,
     ) -> ShardFeedPage {
-        let fails_fast = !request.follow && Caller::current_fails_fast();
         let mut read =
             pin!(read_page_with_retry(request.follow, || self.read_shard_feed_page(shard, request)));
-        if is_first || fails_fast {
+        if !request.follow && Caller::current_fails_fast() {
+            return tokio::select! {
+                biased;
+                page = &mut read => page,
+                error = self.wait_for_shard_outage(GroupId(shard)) => Err(error),
+            };
+        }
+        if is_first {
             tokio::select! {
                 biased;
                 page = &mut read => return page,
                 () = self.node_context.shard_router.wait_until_shard_is_down(GroupId(shard)) => {}
             }
-            if fails_fast {
-                return Err(ServeError::no_quorum("it has no leader with a quorum")
-                    .attribute_to_shard(GroupId(shard)));
-            }
             // The reader may have disconnected.
             let _send_result = pages.send((shard, ShardUpdate::Down)).await;
         }
         read.await
+    }
+
+    /// Returns an error that names a shard once it has an outage, which a leader election does not cause.
+    async fn wait_for_shard_outage(&self, group: GroupId) -> ServeError {
+        let router = &self.node_context.shard_router;
+        loop {
+            tokio::time::sleep(OUTAGE_CHECK_INTERVAL).await;
+            let deadline = CallContext::with_timeout(None, false).deadline;
+            if let Err(error) = Box::pin(router.require_available_shards([group].into(), deadline)).await {
+                return error;
+            }
+        }
     }
 
     /// Streams one shard's changes, page by page.

@@ -251,8 +251,8 @@ fn feed_position_error(error: ServeError) -> ExecuteError {
 }
 
 /// Streams the change feed as one JSON object per line for as long as the client keeps reading. An invalid
-/// position yields an error response instead, and so does a lost shard if the others have no changes. While the stream is idle it sends spaces as a keep-alive, which
-/// JSON parsers ignore.
+/// position yields an error response instead, and so does a lost shard if the others have no changes. While
+/// the stream is idle it sends spaces as a keep-alive, which JSON parsers ignore.
 pub(super) async fn stream_change_feed(
     State(gateway): State<Gateway>,
     RawQuery(query): RawQuery,
