@@ -9,7 +9,7 @@ use crate::error::RelayError;
 use crate::event::{RelayEvent, RelayEventBuilder, record_number_before};
 use crate::status::TargetStatus;
 use crate::thresholds::ThresholdTracker;
-use fen_api::{Client, ClientError, records, wire};
+use fen_api::{Client, ClientError, records, wire, with_error_code};
 use fen_ledger::Change;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -56,17 +56,24 @@ pub(crate) fn build_feed_request(event_filter: &EventFilter, from: &str, follow:
     }
 }
 
-/// Returns the position of the current end of the feed.
+/// Returns the position of the current end of the feed. It waits for any shard that is down.
 pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) -> Result<String, ClientError> {
     let (ledger, code) = MATCH_NOTHING_FILTER;
     let ledger = Some(event_filter.ledger.unwrap_or(ledger));
     let mut feed =
         client.feed(wire::FeedRequest { ledger, code: Some(code), ..wire::FeedRequest::default() });
     let mut position = String::new();
-    while let Some(page) = feed.next_page().await? {
-        position = page.position;
+    loop {
+        match Box::pin(with_error_code(feed.next_page())).await {
+            Ok(Some(page)) => position = page.position,
+            Ok(None) => return Ok(position),
+            Err(coded) if coded.code.shard().is_some() => {
+                tracing::warn!(error = %coded.error, "waiting for a shard to determine the start position");
+                tokio::time::sleep(RETRY_DELAY).await;
+            }
+            Err(coded) => return Err(coded.error),
+        }
     }
-    Ok(position)
 }
 
 /// Resolves the position from which a target starts on its first run.
@@ -82,7 +89,8 @@ pub(crate) async fn start_position(
     }
 }
 
-/// Checks that the feed can be read, so that missing permissions are reported before delivery starts.
+/// Checks that the feed can be read, so that missing permissions are reported before delivery starts. A shard
+/// that is down is not an error, because the reader waits for it.
 pub(crate) async fn check_access(
     client: &Client,
     event_filter: &EventFilter,
@@ -90,8 +98,11 @@ pub(crate) async fn check_access(
 ) -> Result<(), RelayError> {
     let from = if from == "now" { "" } else { from };
     let request = wire::FeedRequest { limit: 1, ..build_feed_request(event_filter, from, false) };
-    client.feed(request).next_page().await?;
-    Ok(())
+    let mut feed = client.feed(request);
+    match Box::pin(with_error_code(feed.next_page())).await {
+        Err(coded) if coded.code.shard().is_none() => Err(coded.error.into()),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 impl EventReader {
