@@ -15,6 +15,7 @@ use crate::error::{ErrorDetail, ServeError};
 use crate::node::access::known_grants_version;
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
+use fen_access::access::AccessCommand;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
 use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, pending_message};
@@ -305,8 +306,10 @@ impl Gateway {
                 ),
             ));
         }
-        // A relay would deliver the change, but this node could neither confirm nor enforce it.
-        self.node_context.shard_router.check_directory_link()?;
+        if !is_submitted_through_relay(&change) {
+            // A relay would deliver the change, but this node could neither confirm nor enforce it.
+            self.node_context.shard_router.check_directory_link()?;
+        }
         self.node_context
             .shard_router
             .submit_directory_change(&DirectoryChange::Access(Box::new(change)), call.deadline)
@@ -451,5 +454,20 @@ fn describe_batch_command(command: &BatchOperation) -> String {
         ),
         BatchOperation::Withdraw { name, .. } => format!("standing instruction '{name}'"),
         BatchOperation::Begin { day } => format!("standing instructions of day {}", day.get()),
+    }
+}
+
+/// Returns whether a node that is cut off from the directory's leader submits a change although it cannot confirm it. A
+/// revocation must take effect even if the operator reaches no other node. An executed proposal must not stay approved.
+const fn is_submitted_through_relay(change: &AccessChange) -> bool {
+    match change {
+        AccessChange::RevokeCertificates { .. }
+        | AccessChange::WithdrawProposal { .. }
+        | AccessChange::MarkProposalExecuted { .. } => true,
+        AccessChange::GrantOrRevokeRole { command, .. } => matches!(command, AccessCommand::Revoke { .. }),
+        AccessChange::EnforceGrants { .. }
+        | AccessChange::Propose(_)
+        | AccessChange::SetProposalReason { .. }
+        | AccessChange::ApproveProposal { .. } => false,
     }
 }
