@@ -4,8 +4,8 @@
 //! involve every shard. A gateway caches the status when all shards report the same date. Dates only advance, so the
 //! cached status is current for as long as any one shard still reports that date.
 //!
-//! **Invariant.** The cached status is valid for one version of the cluster directory, because a new or recovered shard may
-//! have an earlier date.
+//! **Invariant.** The cached status is valid for one version of the cluster directory, because a new or recovered
+//! shard may have an earlier date.
 
 use super::reports::decode_shard_response;
 use super::{CallContext, Gateway, malformed_response};
@@ -72,7 +72,11 @@ impl Gateway {
         {
             return Ok(cached);
         }
-        let statuses = decode_statuses(self.query_reachable_shards(&ShardQuery::DayEndStatus, call).await?)?;
+        let mut statuses =
+            decode_statuses(self.query_reachable_shards(&ShardQuery::DayEndStatus, call).await?)?;
+        if directory.last_closed_day.is_some() {
+            omit_undated_shards(&mut statuses);
+        }
         let merged = merge_statuses(&statuses)?;
         let current = statuses.iter().filter(|status| status.business_date == merged.business_date);
         if directory.shards.len() > 1 && current.count() == directory.shards.len() {
@@ -106,6 +110,14 @@ fn decode_statuses(responses: ShardResponses) -> Result<Vec<DayEndStatus>, Serve
     responses.into_iter().map(|(_group, response)| decode_status(response)).collect()
 }
 
+/// Omits the shards that have not received the first business date yet, unless none has. Clients would otherwise conclude
+/// that the cluster has no date, and use the calendar's.
+fn omit_undated_shards(statuses: &mut Vec<DayEndStatus>) {
+    if statuses.iter().any(|status| status.business_date.is_some()) {
+        statuses.retain(|status| status.business_date.is_some());
+    }
+}
+
 fn merge_statuses(statuses: &[DayEndStatus]) -> Result<DayEndStatus, ServeError> {
     let (first, others) = statuses.split_first().ok_or_else(malformed_response)?;
     let mut merged = *first;
@@ -113,4 +125,21 @@ fn merge_statuses(statuses: &[DayEndStatus]) -> Result<DayEndStatus, ServeError>
         reports::merge_day_end_status(&mut merged, status);
     }
     Ok(merged)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::BusinessDate;
+
+    #[test]
+    fn shard_that_missed_the_first_date_does_not_hide_it() {
+        let status =
+            |day: Option<i32>| DayEndStatus { business_date: day.map(BusinessDate::new), last_closed: None };
+        for (days, expected) in [([None, Some(8), Some(7)], Some(7)), ([None; 3], None)] {
+            let mut statuses = Vec::from(days.map(status));
+            omit_undated_shards(&mut statuses);
+            assert_eq!(merge_statuses(&statuses).unwrap().business_date.map(BusinessDate::get), expected);
+        }
+    }
 }
