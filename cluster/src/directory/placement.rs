@@ -48,6 +48,8 @@ pub(crate) struct PlacedNode {
     pub(crate) disk: Option<DiskCapacity>,
     /// The groups whose replica on the node has stopped or cannot start. None of them is moved to the node.
     pub(crate) failed_groups: Vec<u32>,
+    /// Those of the failed groups whose replica may hold the only copy of committed entries. It is never moved.
+    pub(crate) halted_groups: Vec<u32>,
 }
 
 /// A node's fitness for replicas and leaderships.
@@ -179,9 +181,11 @@ impl ClusterPlacement {
         let is_source = |shard: &PlacedShard, node| {
             is_selected(shard.group) && self.is_replica_lost(shard, node) && self.has_quorum(shard)
         };
-        let best = self
-            .replica_move_candidates(is_source)
-            .min_by_key(|option| (Reverse(option.zone_spread_gain), option.target_load))?;
+        // A node on which another replica has failed may be faulty, but a third copy there is better than none.
+        let best = self.replica_move_candidates(is_source).min_by_key(|option| {
+            let has_failures = !self.nodes[&option.planned_move.target_node].failed_groups.is_empty();
+            (has_failures, Reverse(option.zone_spread_gain), option.target_load)
+        })?;
         Some(PlannedMove { reason: self.repair_purpose(best.planned_move.source_node), ..best.planned_move })
     }
 
@@ -190,7 +194,7 @@ impl ClusterPlacement {
         let explain = |shard: &PlacedShard| {
             let node = shard.replica_nodes.iter().find(|node| self.is_replica_lost(shard, **node))?;
             let cause = if shard.leader.is_some() && self.has_quorum(shard) {
-                "no healthy node in a suitable zone has enough disk space"
+                "no other node is healthy, is in a suitable zone and has enough disk space"
             } else {
                 "the shard lacks a quorum of working replicas"
             };
@@ -210,7 +214,8 @@ impl ClusterPlacement {
     }
 
     fn is_replica_lost(&self, shard: &PlacedShard, node: u64) -> bool {
-        self.node_state(node) == NodeState::Lost || shard.lost_voters.contains(&node)
+        let is_halted = self.nodes.get(&node).is_some_and(|node| node.halted_groups.contains(&shard.group));
+        !is_halted && (self.node_state(node) == NodeState::Lost || shard.lost_voters.contains(&node))
     }
 
     fn repair_purpose(&self, source_node: u64) -> MovePurpose {
@@ -290,10 +295,12 @@ impl ClusterPlacement {
         self.nodes.get(&node).map_or(NodeState::Down, |node| node.availability)
     }
 
-    fn can_take_leadership(&self, node: u64) -> bool {
-        self.nodes
-            .get(&node)
-            .is_some_and(|node| node.availability == NodeState::Up && !node.is_in_leadership_cooldown)
+    fn can_take_leadership(&self, node: u64, group: u32) -> bool {
+        self.nodes.get(&node).is_some_and(|node| {
+            node.availability == NodeState::Up
+                && !node.is_in_leadership_cooldown
+                && !node.failed_groups.contains(&group)
+        })
     }
 
     fn node_zone(&self, node: u64) -> Option<&str> {
@@ -390,8 +397,10 @@ impl ClusterPlacement {
         let mut transfers: BTreeMap<u64, Vec<PlannedMove>> = BTreeMap::new();
         for shard in self.shards.iter().filter(|shard| !shard.is_pinned) {
             let Some(source_node) = shard.leader else { continue };
-            let targets =
-                shard.replica_nodes.iter().filter(|to| **to != source_node && self.can_take_leadership(**to));
+            let targets = shard
+                .replica_nodes
+                .iter()
+                .filter(|to| **to != source_node && self.can_take_leadership(**to, shard.group));
             let transfer = |to: &u64| PlannedMove {
                 group: shard.group,
                 source_node,

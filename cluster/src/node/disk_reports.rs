@@ -35,6 +35,9 @@ pub(crate) struct DiskReport {
     /// The groups whose replica on the node has stopped or cannot start. They may have moved away since.
     #[prost(uint32, repeated, tag = "1005")]
     pub(crate) failed_groups: Vec<u32>,
+    /// Those of the failed groups whose replica has halted because its leader lacks committed entries.
+    #[prost(uint32, repeated, tag = "1006")]
+    pub(crate) halted_groups: Vec<u32>,
 }
 
 /// One measurement of a node's disk.
@@ -59,6 +62,11 @@ impl DiskUsage {
             capacity.add_replica(shard_bytes, self.stored_bytes(group));
         }
         capacity
+    }
+
+    /// Returns the disk's capacity as measured.
+    pub(crate) fn capacity(&self) -> DiskCapacity {
+        self.capacity_with(self.bytes_by_shard.iter().map(|(group, bytes)| (*group, *bytes)))
     }
 
     /// Returns the size of the node's replica of a shard, or zero if it has none.
@@ -89,7 +97,7 @@ impl DiskReport {
     }
 
     pub(crate) fn is_nearly_full(&self) -> bool {
-        self.usage.as_ref().is_some_and(|usage| usage.capacity_with([]).is_nearly_full())
+        self.usage.as_ref().is_some_and(|usage| usage.capacity().is_nearly_full())
     }
 
     /// Returns whether the node's replica of a group can vote and acknowledge entries.

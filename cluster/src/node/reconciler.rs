@@ -13,7 +13,7 @@ use crate::config::BalancerConfig;
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::node::disk_reports::PeerDiskReports;
+use crate::node::disk_reports::{DiskReport, PeerDiskReports};
 use crate::node::plan::{BalancerView, ReconcilerPlan};
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
@@ -382,8 +382,12 @@ impl ReconcilerRound<'_> {
     /// Returns whether a node responds, its disk is writable and its replica of a group has not failed. It could otherwise
     /// neither vote nor acknowledge entries.
     async fn can_replicate(&self, node: u64, group: GroupId) -> bool {
+        self.fetch_disk_report(node).await.is_some_and(|disk| disk.can_replicate(group.0))
+    }
+
+    async fn fetch_disk_report(&self, node: u64) -> Option<DiskReport> {
         let address = self.cluster_directory.nodes.get(&node).map_or("", |entry| &entry.peer_address);
-        self.router.probe_node(NodeId(node), address).await.is_ok_and(|(_, disk)| disk.can_replicate(group.0))
+        self.router.probe_node(NodeId(node), address).await.ok().map(|(_release, disk)| disk)
     }
 
     /// Returns an unresponsive node for which a change of voters must wait: one that would be promoted, or one without
@@ -395,9 +399,18 @@ impl ReconcilerRound<'_> {
         status: &wire::RaftGroupStatus,
     ) -> Option<u64> {
         let MembershipStep::SetVoters(voters) = step else { return None };
+        // A node with a full disk replicates until its last log segment is full. A group whose quorum already depends on
+        // such nodes risks nothing by a change, and needs one to move to other disks.
+        let down_count = status.voters.iter().filter(|voter| self.balancer_timers.is_down(**voter)).count();
+        let depends_on_full_disks = down_count * 2 >= status.voters.len();
         let mut unresponsive = Vec::new();
         for node in voters {
-            if !self.can_replicate(*node, group).await {
+            let is_full_disk_allowed = depends_on_full_disks && status.voters.contains(node);
+            let can_replicate = self.fetch_disk_report(*node).await.is_some_and(|mut disk| {
+                disk.is_full &= !is_full_disk_allowed;
+                disk.can_replicate(group.0)
+            });
+            if !can_replicate {
                 unresponsive.push(*node);
             }
         }

@@ -105,6 +105,12 @@ impl ShardStarter {
             let is_assigned = |shard: &ShardEntry| shard.replica_nodes.contains(&self.config.node_id);
             for proposer in self.router.proposers() {
                 if !directory.shard_entry(proposer.group().id()).is_some_and(is_assigned) {
+                    // The node keeps reporting the failure, so that the balancer does not move the shard back.
+                    if proposer.group().has_failed() {
+                        let failures =
+                            self.router.failed_command_registry().for_shard(proposer.group().id().0);
+                        failures.set_blocked_reason(Some("had stopped when it moved away".to_owned()));
+                    }
                     self.stop_shard(&proposer, &fences).await;
                     tracing::info!(shard = proposer.group().id().0, "shard moved away from this node");
                 }

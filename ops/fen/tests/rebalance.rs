@@ -229,8 +229,9 @@ async fn balancer_replaces_a_voter_that_cannot_start() {
     std::fs::write(&replica, "").unwrap();
     cluster.nodes.start(1);
     wait_until("the plan reports the failed replica", async || {
-        let plan = cluster.run("rebalance --dry-run");
-        plan.contains("node 1: unfit") && plan.contains("has failed to run its replica of shard 1")
+        cluster
+            .run("rebalance --dry-run")
+            .contains("node 1 responds, but has failed to run its replica of shard 1")
     })
     .await;
     cluster.run("add-node node-4.toml");

@@ -3,9 +3,11 @@
 //! The disks of a cluster fill at about the same rate. A copy that merely fits would make its target the next node with a
 //! full disk, and cost that node's other shards a replica. A target must therefore keep room for its replicas to grow.
 
-/// A disk is nearly full when its free space is below both its size divided by this number and [`RESERVE_BYTES_MAX`].
-/// `fen cluster status` reports it from the same point.
+/// The reserve is at most the disk's size divided by this number.
 const RESERVE_DIVISOR: u64 = 10;
+/// Within these bounds, the reserve is the size of the node's replicas. A small cluster on a disk that other files have
+/// almost filled can therefore still be repaired and split.
+const RESERVE_BYTES_MIN: u64 = 1 << 30;
 const RESERVE_BYTES_MAX: u64 = 5 << 30;
 /// A target keeps room for its replicas to grow by their size divided by this number.
 const GROWTH_DIVISOR: u64 = 4;
@@ -21,7 +23,8 @@ pub(crate) struct DiskCapacity {
 
 impl DiskCapacity {
     fn reserve_bytes(self) -> u64 {
-        (self.total_bytes / RESERVE_DIVISOR).min(RESERVE_BYTES_MAX)
+        (self.total_bytes / RESERVE_DIVISOR)
+            .min(self.bytes_in_replicas.clamp(RESERVE_BYTES_MIN, RESERVE_BYTES_MAX))
     }
 
     pub(crate) fn is_nearly_full(self) -> bool {

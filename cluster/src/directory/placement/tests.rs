@@ -24,6 +24,7 @@ fn healthy_node(zone: Option<&str>) -> PlacedNode {
         is_disk_full: false,
         disk: None,
         failed_groups: Vec::new(),
+        halted_groups: Vec::new(),
     }
 }
 
@@ -209,8 +210,10 @@ fn replicas_on_a_full_disk_are_replaced_only_while_the_target_keeps_room_to_grow
 fn copy_needs_twice_the_size_of_the_shard_and_the_reserve() {
     let empty = DiskCapacity { total_bytes: 1_000, free_bytes: 1_000, bytes_in_replicas: 0 };
     assert_eq!([450, 451].map(|shard_bytes| empty.has_room_for(shard_bytes)), [true, false]);
-    let shared = DiskCapacity { total_bytes: 1 << 40, free_bytes: 6 << 30, bytes_in_replicas: 0 };
-    assert!(shared.has_room_for(1 << 20), "the reserve of a large disk is bounded");
+    let shared = DiskCapacity { total_bytes: 1 << 40, free_bytes: 2 << 30, bytes_in_replicas: 1 << 20 };
+    assert!(shared.has_room_for(1 << 20), "small replicas need a small reserve");
+    assert!(DiskCapacity { bytes_in_replicas: 3 << 30, ..shared }.is_nearly_full());
+    assert!(!DiskCapacity { bytes_in_replicas: 1 << 39, free_bytes: 5 << 30, ..shared }.is_nearly_full());
 }
 
 #[test]
@@ -235,6 +238,33 @@ fn failed_replica_is_replaced_on_its_own_and_does_not_return() {
     assert_eq!(placement.next_repair(|_| true), None);
     mark_lost(&mut placement, 4);
     assert_eq!(placement.next_repair(|_| true), None, "node 3 is the only other node");
+}
+
+#[test]
+fn halted_replica_is_never_moved() {
+    let shards = (1..=2).map(|group| sample_shard(group, &[3, 2, 1])).collect();
+    let mut placement = healthy_placement(&[None; 4], shards);
+    let node = placement.nodes.get_mut(&1).unwrap();
+    (node.failed_groups, node.halted_groups) = (vec![1], vec![1]);
+    placement.shards[0].lost_voters = vec![1];
+    for availability in [NodeState::Up, NodeState::Lost] {
+        placement.nodes.get_mut(&1).unwrap().availability = availability;
+        let moves = placement.clone().plan_moves(10);
+        assert!(!moves.is_empty());
+        for planned in moves.iter().filter(|planned| planned.group == 1) {
+            assert_eq!((planned.reason, planned.target_node), (MovePurpose::BalanceLeaderCounts, 2));
+        }
+    }
+}
+
+#[test]
+fn node_with_a_failed_replica_is_the_last_choice_for_a_repair() {
+    let mut placement = healthy_placement(&[None; 5], vec![sample_shard(1, &[1, 2, 3])]);
+    mark_lost(&mut placement, 3);
+    placement.nodes.get_mut(&4).unwrap().failed_groups = vec![2];
+    assert_eq!(placement.next_move().unwrap().target_node, 5);
+    mark_lost(&mut placement, 5);
+    assert_eq!(placement.next_move().unwrap().target_node, 4);
 }
 
 /// The replica on node 1 is moving to node 4.

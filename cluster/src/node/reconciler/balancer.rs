@@ -513,9 +513,11 @@ impl ReconcilerRound<'_> {
             if !can_revert {
                 continue;
             }
+            let has_failed =
+                self.balancer_timers.report(target).is_some_and(|disk| disk.failed_groups.contains(&group));
             // A target that is down is replaced like any other lost replica.
             if self.balancer_timers.is_down(target)
-                || self.router.hosts_shard(NodeId(target), GroupId(group)).await
+                || (!has_failed && self.router.hosts_shard(NodeId(target), GroupId(group)).await)
             {
                 self.balancer_timers.own_moves.insert(group, (planned, Instant::now()));
             } else if since.elapsed() >= timeout {
@@ -551,11 +553,10 @@ impl ReconcilerRound<'_> {
         let (directory, report) = (self.cluster_directory, self.balancer_timers.report(id));
         let state = self.balancer_timers.node_state(id, clock_offsets_ms);
         let failed_groups = report.map(|disk| disk.failed_groups.clone()).unwrap_or_default();
-        // A shard without a leader has no known voters. It may have failed on all its nodes, through no fault of theirs.
-        let is_faulty = failed_groups
-            .iter()
-            .any(|group| *group == GroupId::DIRECTORY.0 || self.current_voters(*group).contains(&id));
-        let is_excluded = state == NodeState::Up && (is_faulty || directory.departing_nodes.contains(&id));
+        // A node learns of new replicas from its replica of the directory.
+        let lacks_directory = failed_groups.contains(&GroupId::DIRECTORY.0);
+        let is_excluded =
+            state == NodeState::Up && (lacks_directory || directory.departing_nodes.contains(&id));
         PlacedNode {
             zone: directory.zone_of(id).map(str::to_owned),
             availability: if is_excluded { NodeState::Unschedulable } else { state },
@@ -563,6 +564,7 @@ impl ReconcilerRound<'_> {
             is_disk_full: report.is_some_and(|disk| disk.is_full),
             disk: self.balancer_timers.disk_capacity(id, directory),
             failed_groups,
+            halted_groups: report.map(|disk| disk.halted_groups.clone()).unwrap_or_default(),
         }
     }
 
@@ -628,9 +630,12 @@ impl ReconcilerRound<'_> {
         let is_transfer = planned.reason == MovePurpose::BalanceLeaderCounts;
         let is_unfit = disk.is_nearly_full() || (is_transfer && disk.is_in_leadership_cooldown());
         let is_fit = disk.can_replicate(planned.group) && !is_unfit;
+        let is_measured = disk.usage.is_some();
         // The report on which the move was planned can be a few seconds old.
         self.disk_reports.record(to.0, disk);
         is_fit
+            // Release 0.3.0 reports neither its disk's usage nor a full disk.
+            && (is_measured || self.router.has_disk_space(to).await)
             && (!is_transfer || self.router.is_caught_up(to, GroupId(planned.group)).await)
             // An operator may have acted during this round.
             && self.router.directory().balancer.revision == self.cluster_directory.balancer.revision

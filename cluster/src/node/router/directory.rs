@@ -95,27 +95,28 @@ impl ShardRouter {
         let pending_write =
             directory.as_ref().map_or(Duration::ZERO, ReplicationGroup::pending_log_write_time);
         let since_transfer = directory.as_ref().and_then(ReplicationGroup::time_since_slow_disk_transfer);
-        DiskReport {
+        let mut report = DiskReport {
             is_full: directory.as_ref().is_some_and(ReplicationGroup::is_disk_full),
             usage: self.recent_activity.node_context().and_then(|context| context.measured_disk_usage()),
-            failed_groups: self.failed_groups(),
+            failed_groups: self.failed_commands.blocked_shards(),
             ..DiskReport::new(pending_write, since_transfer)
+        };
+        // A running replica that is waiting for old history still votes, and a new replica would need the same history.
+        report.failed_groups.retain(|group| self.proposer(GroupId(*group)).is_none());
+        if directory.is_some_and(|group| group.status().stop_reason.is_some()) {
+            report.failed_groups.push(GroupId::DIRECTORY.0);
         }
-    }
-
-    /// Returns the groups whose replica on this node has stopped or cannot start, in ascending order. A running replica
-    /// that is waiting for old history is not listed: it still votes, and a new replica would need the same history.
-    fn failed_groups(&self) -> Vec<u32> {
-        let mut groups = self.failed_commands.blocked_shards();
-        groups.retain(|group| self.proposer(GroupId(*group)).is_none());
-        if self.directory_group().is_some_and(|group| group.has_failed()) {
-            groups.push(GroupId::DIRECTORY.0);
+        for proposer in self.proposers() {
+            let group = proposer.group();
+            if group.status().stop_reason.is_some() {
+                report.failed_groups.push(group.id().0);
+                if !group.has_failed() {
+                    report.halted_groups.push(group.id().0);
+                }
+            }
         }
-        let proposers = self.proposers.read().unwrap_or_else(PoisonError::into_inner);
-        let stopped = proposers.iter().filter(|(_, proposer)| proposer.group().has_failed());
-        groups.extend(stopped.map(|(group, _)| group.0));
-        groups.sort_unstable();
-        groups
+        report.failed_groups.sort_unstable();
+        report
     }
 
     fn encode_probe_response(&self) -> Bytes {
