@@ -29,7 +29,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::{Behaviour, BusinessDate};
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -38,6 +38,8 @@ use tokio::time::Instant;
 
 /// The interval between rounds while work is pending. A directory change starts a round immediately.
 const RECONCILE_BUSY_INTERVAL: Duration = Duration::from_millis(100);
+/// While all pending steps are waiting, for example for a copy or a node, the interval is the idle one divided by this number.
+const RECONCILE_WAITING_INTERVAL_DIVISOR: u32 = 10;
 /// The shortest interval between rounds while no work is pending.
 const RECONCILE_IDLE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// A round queries every shard, so the idle interval grows by this much for each. The cost per second is then
@@ -48,6 +50,8 @@ const RECONCILE_IDLE_INTERVAL_MAX: Duration = Duration::from_secs(10);
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
+/// The time in which a shard that appears to have no quorum must prove otherwise, to be reconciled in a round.
+const QUORUM_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// Makes the cross-shard payments that a shard is waiting for, within a timeout. The gateway implements it.
 pub(crate) type PayForReceivables =
@@ -83,6 +87,7 @@ pub(crate) async fn run(
                 lagging_learners_by_group: BTreeMap::new(),
                 pending_steps: Vec::new(),
                 running_day_ends: 0,
+                has_advanced: false,
             }
             .run()
             .await
@@ -93,15 +98,15 @@ pub(crate) async fn run(
             }
             ReconcilerRoundOutcome::default()
         };
-        let ReconcilerRoundOutcome { pending_steps: steps, balancer_view, has_own_work_pending } = outcome;
+        let ReconcilerRoundOutcome { pending_steps: steps, balancer_view, busy_interval } = outcome;
         *plan.lock().unwrap_or_else(PoisonError::into_inner) = ReconcilerPlan {
             compared_cluster_directory: is_leader.then_some(directory),
             remaining_steps: steps,
             balancer_view,
             was_read_by_status_request: false,
         };
-        let is_running = if has_own_work_pending {
-            wait_for_change(&mut changes, RECONCILE_BUSY_INTERVAL).await.is_some()
+        let is_running = if let Some(interval) = busy_interval {
+            wait_for_change(&mut changes, interval).await.is_some()
         } else {
             wait_while_idle(&router, &plan, &mut changes).await.is_some()
         };
@@ -175,14 +180,16 @@ struct ReconcilerRound<'a> {
     pending_steps: Vec<String>,
     /// How many of those steps are day-ends that their caller is still driving.
     running_day_ends: usize,
+    /// Whether this round has taken a step that the next one can follow immediately.
+    has_advanced: bool,
 }
 
 #[derive(Default)]
 struct ReconcilerRoundOutcome {
     pending_steps: Vec<String>,
     balancer_view: BalancerView,
-    /// Whether any step is the reconciler's own work.
-    has_own_work_pending: bool,
+    /// The pause before the next round, if any step is the reconciler's own work.
+    busy_interval: Option<Duration>,
 }
 
 impl ReconcilerRound<'_> {
@@ -193,7 +200,9 @@ impl ReconcilerRound<'_> {
             |node: &&u64| !voters.contains(*node) && !self.cluster_directory.departing_nodes.contains(*node);
         let learners: Vec<u64> = self.cluster_directory.nodes.keys().filter(is_learner).copied().collect();
         self.reconcile_group_membership(GroupId::DIRECTORY, &voters, &learners).await;
-        for shard in &self.cluster_directory.shards {
+        let lost_shards = self.find_shards_without_quorum().await;
+        for shard in self.cluster_directory.shards.iter().filter(|shard| !lost_shards.contains(&shard.group))
+        {
             let group = GroupId(shard.group);
             let is_settled = self.reconcile_group_membership(group, &shard.desired_voters, &[]).await;
             if is_settled && sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
@@ -208,8 +217,8 @@ impl ReconcilerRound<'_> {
                 })
                 .await;
             }
-            // Do not act on state that came from another site's log.
-            if self.router.read_only_reason().is_none() {
+            // Do not act on state that came from another site's log, or wait again for a leader that has not responded.
+            if self.router.read_only_reason().is_none() && self.leaders_by_group.contains_key(&shard.group) {
                 self.activate_behaviour(shard).await;
                 self.propagate_grants(shard).await;
                 self.register_products(shard).await;
@@ -218,7 +227,13 @@ impl ReconcilerRound<'_> {
         }
         if self.router.read_only_reason().is_none() {
             self.advance_split().await;
-            self.pending_steps.extend(self.router.record_existing_ids().await);
+            // The backfill needs every shard.
+            if lost_shards.is_empty()
+                && let Some(step) = self.router.record_existing_ids().await
+            {
+                self.pending_steps.push(step);
+                self.has_advanced = true;
+            }
         }
         self.record_data_dir_ids().await;
         for node in &self.cluster_directory.departing_nodes {
@@ -235,10 +250,48 @@ impl ReconcilerRound<'_> {
             BalancerView::default()
         };
         ReconcilerRoundOutcome {
-            has_own_work_pending: self.pending_steps.len() > self.running_day_ends,
+            busy_interval: self.busy_interval(),
             pending_steps: self.pending_steps,
             balancer_view,
         }
+    }
+
+    /// Returns the pause before the next round, or `None` if the reconciler has no work of its own.
+    fn busy_interval(&self) -> Option<Duration> {
+        let directory = self.cluster_directory;
+        let blocks_customers = directory
+            .split_in_progress
+            .as_ref()
+            .is_some_and(|split| split.is_slot_release_requested || split.parent_release_log_index.is_some());
+        let interval = if self.has_advanced || blocks_customers {
+            RECONCILE_BUSY_INTERVAL
+        } else {
+            idle_interval(directory.shards.len()) / RECONCILE_WAITING_INTERVAL_DIVISOR
+        };
+        (self.pending_steps.len() > self.running_day_ends).then_some(interval)
+    }
+
+    /// Returns the shards that this round skips, because each request to them would delay the other shards by
+    /// [`STEP_TIMEOUT`]. The nodes' health only selects the shards to check: the failed replicas may not be voters.
+    async fn find_shards_without_quorum(&mut self) -> Vec<u32> {
+        let (router, deadline) = (self.router, Instant::now() + QUORUM_CHECK_TIMEOUT);
+        let request = PeerRequest::ReadIndex;
+        let (mut suspects, mut checks) = (Vec::new(), Vec::new());
+        for shard in &self.cluster_directory.shards {
+            if !self.balancer_timers.has_working_quorum(shard.group, &shard.replica_nodes) {
+                suspects.push(shard.group);
+                checks.push(router.request_from_leader(GroupId(shard.group), &request, deadline));
+            }
+        }
+        let results = join_all(checks).await;
+        let mut lost_shards = Vec::new();
+        for (group, result) in suspects.into_iter().zip(results) {
+            if let Err(error) = result {
+                self.pending_steps.push(format!("{}: {error}", GroupId(group)));
+                lost_shards.push(group);
+            }
+        }
+        lost_shards
     }
 
     /// Records each node's data directory id, so that no node can return with a different directory.
@@ -326,7 +379,10 @@ impl ReconcilerRound<'_> {
         if let Some(request) = request {
             // A change in progress rejects the next one, so the next round retries.
             match self.send_membership_request(group, request).await {
-                Ok(_done) => tracing::info!(words = %description, "membership"),
+                Ok(_done) => {
+                    tracing::info!(words = %description, "membership");
+                    self.has_advanced = true;
+                }
                 Err(error) => description = format!("{description} ({error})"),
             }
         }
@@ -593,7 +649,9 @@ impl ReconcilerRound<'_> {
         }
         let through = BusinessDate::new(through);
         let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
-        let description = match self.submit_loan_command(group, command).await {
+        let result = self.submit_loan_command(group, command).await;
+        self.has_advanced |= result.is_ok();
+        let description = match result {
             Ok(_step) => format!("shard {}: resuming day-end", shard.group),
             Err(error) => format!("shard {}: day-end: {error}", shard.group),
         };

@@ -241,6 +241,12 @@ impl BalancerTimers {
         self.health_by_node.get(&node)?.report()
     }
 
+    /// Returns whether most of `nodes` respond directly and report that their replica of a group works.
+    pub(super) fn has_working_quorum(&self, group: u32, nodes: &[u64]) -> bool {
+        let reports = nodes.iter().filter_map(|node| self.report(*node));
+        reports.filter(|disk| disk.can_replicate(group)).count() * 2 > nodes.len()
+    }
+
     /// Returns the size of the largest reported replica of a shard.
     fn shard_bytes(&self, shard: &ShardEntry) -> u64 {
         let usages = shard.replica_nodes.iter().filter_map(|node| self.report(*node)?.usage.as_ref());

@@ -59,6 +59,18 @@ async fn node_with_a_full_disk_is_down_and_then_lost() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn working_quorum_excludes_unresponsive_nodes_and_failed_replicas() {
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    let failed = NodeHealth::Responsive(DiskReport { failed_groups: vec![2], ..DiskReport::default() });
+    let healthy = NodeHealth::Responsive(DiskReport::default());
+    timers.update_node_health(
+        [(1, healthy), (2, failed), (3, NodeHealth::Unresponsive)].into(),
+        Instant::now(),
+    );
+    assert_eq!([1, 2].map(|group| timers.has_working_quorum(group, &[1, 2, 3])), [true, false]);
+}
+
+#[tokio::test(start_paused = true)]
 async fn replica_is_lost_only_after_a_continuous_failure() {
     let mut timers = BalancerTimers::new(BalancerConfig::default());
     let mut lost_with = |failed_groups: Vec<u32>| {
