@@ -353,7 +353,7 @@ fn periodic_tasks(
     let day_end_payments = gateway.clone().resume_day_end_payments().boxed();
     let pay_for_receivables: reconciler::PayForReceivables = Box::new(move |group, timeout| {
         let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
-        async move { gateway.pay_for_receivables_of_shard(group, &call).await }.boxed()
+        async move { gateway.pay_before_resumed_chunk(group, &call).await }.boxed()
     });
     let disk_reports = PeerDiskReports::default();
     let mut loops = vec![

@@ -8,7 +8,7 @@
 //! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
 //! and the book settles a part once. An unfinished sale is resumed by the next sale on the same shard, or after the
 //! next day-end chunk. Payments that day-end ordered are resumed before the shard's next chunk or, after its last one,
-//! by the shard's leader (`receivables/resumption.rs`).
+//! by the cluster directory's leader (`receivables/resumption.rs`).
 
 mod outage;
 mod resumption;
@@ -81,6 +81,13 @@ fn is_paid(status: CreateTransferStatus) -> bool {
         return true;
     }
     matches!(status, CreateTransferStatus::Created | CreateTransferStatus::Exists)
+}
+
+/// Decodes the response to a [`ShardQuery::ReceivablePayments`].
+fn decode_payments(response: Bytes) -> Result<Vec<Transfer>, ServeError> {
+    let due: wire::Transfers = peer_request::decode_message(response)?;
+    let due = due.found.iter().filter_map(|found| found.transfer.as_ref()).map(records::decode_transfer);
+    due.collect::<Result<_, _>>().map_err(|_| malformed_response())
 }
 
 fn is_day_end_payment(payment: &Transfer) -> bool {
@@ -400,7 +407,7 @@ impl Gateway {
     /// Makes the payments that one shard's day-end has ordered. This must precede each day-end chunk: the sender of the
     /// previous chunk may have failed before making them, and a later day could take their funds. From behaviour
     /// version 6, the shard defers a chunk while the payment for a receivable is outstanding.
-    pub(crate) async fn pay_for_receivables_of_shard(
+    pub(super) async fn pay_for_receivables_of_shard(
         &self,
         group: GroupId,
         call: &CallContext,
@@ -428,14 +435,7 @@ impl Gateway {
             for (group, due) in
                 self.query_shards(shards, &ShardQuery::ReceivablePayments, &leader_call).await?
             {
-                let due: wire::Transfers = peer_request::decode_message(due)?;
-                let due = due
-                    .found
-                    .iter()
-                    .filter_map(|found| found.transfer.as_ref())
-                    .map(records::decode_transfer);
-                let mut due: Vec<Transfer> =
-                    due.collect::<Result<_, _>>().map_err(|_| malformed_response())?;
+                let mut due = decode_payments(due)?;
                 select(&mut due);
                 if due.is_empty() {
                     continue;

@@ -53,7 +53,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time in which a shard that appears to have no quorum must prove otherwise, to be reconciled in a round.
 const QUORUM_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Makes the cross-shard payments that a shard is waiting for, within a timeout. The gateway implements it.
+/// Makes the cross-shard payments that must precede a shard's next chunk, within a timeout. The gateway implements it.
 pub(crate) type PayForReceivables =
     Box<dyn Fn(GroupId, Duration) -> BoxFuture<'static, Result<(), ServeError>> + Send + Sync>;
 
@@ -625,16 +625,16 @@ impl ReconcilerRound<'_> {
                 return;
             }
         };
-        let progress = self.day_end_progress_by_shard.get(&shard.group);
-        let is_stalled = progress.is_some_and(|(_, since)| since.elapsed() >= DAY_END_TIMEOUT);
-        // A chunk can order payments, which must precede the next chunk. The round after a resumed chunk still counts
-        // as stalled, so it makes that chunk's payments, even if the chunk was the last.
-        if is_stalled && let Err(error) = (self.pay_for_receivables)(group, STEP_TIMEOUT).await {
-            self.pending_steps.push(format!("shard {}: day-end: {error}", shard.group));
-            return;
-        }
         if date.is_some_and(|date| date > through) {
             self.day_end_progress_by_shard.remove(&shard.group);
+            return;
+        }
+        let progress = self.day_end_progress_by_shard.get(&shard.group);
+        let is_stalled = progress.is_some_and(|(_, since)| since.elapsed() >= DAY_END_TIMEOUT);
+        // A chunk can order payments, which must precede the next chunk. Those of the last chunk wait for the other
+        // shards (`gateway/receivables/resumption.rs`).
+        if is_stalled && let Err(error) = (self.pay_for_receivables)(group, STEP_TIMEOUT).await {
+            self.pending_steps.push(format!("shard {}: day-end: {error}", shard.group));
             return;
         }
         let now = Instant::now();

@@ -70,39 +70,51 @@ async fn underfunded_debtor_pays_holders_as_on_a_single_shard() {
 /// A second chunk comes from a concurrent day-end that checked for payments before the first chunk ordered one.
 #[tokio::test(flavor = "multi_thread")]
 async fn interrupted_day_end_pays_a_receivable_before_it_continues() {
+    let with_later_days = async {
+        for (chunks_sent, client_retries) in [(1, true), (2, true), (1, false)] {
+            Box::pin(interrupt_day_end(6, chunks_sent, client_retries)).await;
+        }
+    };
+    // The payment of a last chunk is resumed after a minute, so these cases run concurrently.
+    tokio::join!(
+        with_later_days,
+        Box::pin(interrupt_day_end(2, 0, false)),
+        Box::pin(interrupt_day_end(2, 1, false))
+    );
+}
+
+/// Abandons a day-end through this day of May, and compares the final balances with those of a single shard.
+async fn interrupt_day_end(day: i32, chunks_sent: u32, client_retries: bool) {
     const MAY_2: i32 = 20_575;
-    let cases = [(6, 1, true), (6, 2, true), (6, 1, false), (2, 0, false), (2, 1, false)];
-    for (day, chunks_sent, client_retries) in cases {
-        let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
-        let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 1_000).await;
-        run(&mut clusters, day_end("2026-04-30")).await;
-        let product = r#"{"op":"put_product","id":"108","ledger":156,"annual_rate":"0","periods":1,"period":{"unit":"day","every":3},"auto_debit":true}"#;
-        run(&mut clusters, product.to_owned()).await;
-        let loan = format!(
-            r#"{{"op":"disburse","id":"101","loan_id":"2","product_id":"108","account_id":"{debtor}","amount":1000,"effective_on":"2026-05-01"}}"#
-        );
-        run(&mut clusters, loan).await;
-        run(&mut clusters, confirm_receivable_request(1, debtor, supplier, 2_000, "2026-05-02")).await;
+    let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 1_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    let product = r#"{"op":"put_product","id":"108","ledger":156,"annual_rate":"0","periods":1,"period":{"unit":"day","every":3},"auto_debit":true}"#;
+    run(&mut clusters, product.to_owned()).await;
+    let loan = format!(
+        r#"{{"op":"disburse","id":"101","loan_id":"2","product_id":"108","account_id":"{debtor}","amount":1000,"effective_on":"2026-05-01"}}"#
+    );
+    run(&mut clusters, loan).await;
+    run(&mut clusters, confirm_receivable_request(1, debtor, supplier, 2_000, "2026-05-02")).await;
 
-        // These are the steps of a gateway that fails before it makes the payment.
-        let (through, deadline) = (MAY_2 + day - 2, Instant::now() + Duration::from_mins(3));
-        let router = &clusters.sharded_cluster.node.context().shard_router;
-        router.submit_directory_change(&DirectoryChange::CloseDay { through }, deadline).await.unwrap();
-        for _ in 0..chunks_sent {
-            let body = LoanCommand::DayEnd { through: BusinessDate::new(through), loans_max: 0 }.encode();
-            let chunk = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LOANS, body: body.into() });
-            router.request_from_leader(GroupId(1), &chunk, deadline).await.unwrap();
-        }
-
-        let request = Request::Json(day_end(&format!("2026-05-0{day}")));
-        clusters.single_shard_cluster.send(&request).await.unwrap();
-        if client_retries {
-            clusters.sharded_cluster.send(&request).await.unwrap();
-        }
-        clusters.compare_balances(Duration::from_mins(1)).await.unwrap();
-        assert_balance(&clusters, supplier, 3_000).await;
-        clusters.stop().await;
+    // These are the steps of a gateway that fails before it makes the payment.
+    let (through, deadline) = (MAY_2 + day - 2, Instant::now() + Duration::from_mins(3));
+    let router = &clusters.sharded_cluster.node.context().shard_router;
+    router.submit_directory_change(&DirectoryChange::CloseDay { through }, deadline).await.unwrap();
+    for _ in 0..chunks_sent {
+        let body = LoanCommand::DayEnd { through: BusinessDate::new(through), loans_max: 0 }.encode();
+        let chunk = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LOANS, body: body.into() });
+        router.request_from_leader(GroupId(1), &chunk, deadline).await.unwrap();
     }
+
+    let request = Request::Json(day_end(&format!("2026-05-0{day}")));
+    clusters.single_shard_cluster.send(&request).await.unwrap();
+    if client_retries {
+        clusters.sharded_cluster.send(&request).await.unwrap();
+    }
+    clusters.compare_balances(Duration::from_mins(2)).await.unwrap();
+    assert_balance(&clusters, supplier, 3_000).await;
+    clusters.stop().await;
 }
 
 /// Asserts that an account has this balance on both clusters.
