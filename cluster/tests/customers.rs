@@ -7,6 +7,7 @@ use crate::test_cluster::{CLIENT_OPTIONS, TestCluster, wait_until};
 
 use bytes::Bytes;
 use data_encoding::BASE64;
+use fen_api::request_id::RequestId;
 use fen_api::{Client, ClusterConnection, wire};
 use fen_cluster::backup::{self, RestorePoint};
 use fen_cluster::peer_request::PeerRequest;
@@ -22,6 +23,8 @@ use futures_util::future::join_all;
 use std::fs;
 use std::path::Path;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::TcpStream;
 
 /// Uses the customer file through one node.
 async fn with_customer_file<T: Send + 'static>(
@@ -193,6 +196,86 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     .await;
     let plaintext = cluster.configs.iter().any(|config| any_file_contains(&config.data_dir, b"New Street"));
     assert!(!plaintext, "no file has personal data in plaintext");
+}
+
+/// Sends a REST request with a `Fen-Request-Id` to one node, without retries. Returns the status and the whole response.
+async fn post_with_id(
+    cluster: &TestCluster,
+    index: usize,
+    (path, body): (&str, &str),
+    id: &str,
+) -> (u16, String) {
+    let address = cluster.configs[index].client_address;
+    let request = format!(
+        "POST {path} HTTP/1.1\r\nhost: {address}\r\nconnection: close\r\nfen-timeout-ms: 60000\r\n\
+         fen-request-id: {id}\r\ncontent-length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    let (mut stream, mut response) = (TcpStream::connect(address).await.unwrap(), String::new());
+    stream.write_all(request.as_bytes()).await.unwrap();
+    stream.read_to_string(&mut response).await.unwrap();
+    (response.split(' ').nth(1).unwrap().parse().unwrap(), response)
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
+    const RENAME: (&str, &str) = ("/v1/customers/1", r#"{"name":"Anna"}"#);
+    const ERASE: (&str, &str) = ("/v1/customers/1/erase", "{}");
+    let cluster = TestCluster::bootstrap(1, None).await;
+    let obtain_id = async |request: (&str, &str)| {
+        let (status, response) = post_with_id(&cluster, 0, request, "new").await;
+        assert_eq!(status, 428, "{response}");
+        let id = response.lines().find_map(|line| line.strip_prefix("fen-request-id: "));
+        RequestId::parse(id.unwrap()).unwrap()
+    };
+    let send = async |index: usize, request: (&str, &str), id: RequestId| {
+        post_with_id(&cluster, index, request, &id.to_string()).await.0
+    };
+    let name =
+        async || with_customer_file(&cluster, 0, |file| file.lookup_names(&[1]).unwrap().remove(&1)).await;
+    let set_name = async |name: &'static str| {
+        let change = vec![details_with_field(1, DetailField::Name, name)];
+        with_customer_file(&cluster, 0, move |file| file.upsert_customers(change).unwrap()).await;
+    };
+
+    let (rename, without_effect) = (obtain_id(RENAME).await, obtain_id(RENAME).await);
+    assert_eq!(name().await, None, "a request for an id is not executed");
+    assert_eq!([send(0, RENAME, rename).await, send(0, RENAME, without_effect).await], [200; 2]);
+    set_name("Bea").await;
+    assert_eq!([send(1, RENAME, rename).await, send(2, RENAME, without_effect).await], [200; 2]);
+    assert_eq!(name().await.as_deref(), Some("Bea"));
+
+    let erase = obtain_id(ERASE).await;
+    assert_eq!([send(0, ERASE, erase).await, send(1, RENAME, rename).await], [200; 2]);
+    // This call was started a minute before the erasure, and no attempt of it has arrived.
+    let delayed = RequestId { issued_at_ns: erase.issued_at_ns - 60_000_000_000, ..erase };
+    assert_eq!(send(2, RENAME, delayed).await, 400);
+    assert_eq!(name().await, None);
+    set_name("Cleo").await;
+    assert_eq!(send(1, ERASE, erase).await, 200);
+    assert_eq!(name().await.as_deref(), Some("Cleo"));
+    assert_eq!(send(0, RENAME, RequestId { issued_at_ns: u64::MAX, ..erase }).await, 400);
+    assert_eq!(post_with_id(&cluster, 0, RENAME, "7").await.0, 400);
+
+    // Over gRPC, with a split that divides the customers of the call.
+    let id = obtain_id(RENAME).await;
+    let import = move |file: &dyn CustomerFile| {
+        RequestId::run_in_blocking_scope(Some(id), || file.upsert_customers(customers_with_names(2..=40)))
+            .unwrap();
+    };
+    with_customer_file(&cluster, 0, import).await;
+    let renamed: Vec<_> =
+        (2..=40).map(|customer| details_with_field(customer, DetailField::Name, "Li")).collect();
+    with_customer_file(&cluster, 0, move |file| file.upsert_customers(renamed).unwrap()).await;
+    cluster.client.add_shard(2, vec![2, 3, 1], 0).await.unwrap();
+    wait_until("the split completes", async || {
+        cluster.client.status().await.is_ok_and(|status| status.shards_last == 2 && status.split.is_none())
+    })
+    .await;
+    with_customer_file(&cluster, 1, import).await;
+    let customers: Vec<u64> = (2..=40).collect();
+    let names = with_customer_file(&cluster, 2, move |file| file.lookup_names(&customers).unwrap()).await;
+    assert_eq!(names.values().filter(|name| *name == "Li").count(), 39, "{names:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -4,8 +4,8 @@
 //! returns `exists` on the second, with the original timestamp. A caller of [`Client::create_transfers`]
 //! should therefore treat `exists` as success.
 //!
-//! Settings such as limits, holds and customer details have no id. Each of their attempts can take effect, even after the
-//! call has returned; see `docs/concepts/consistency.md`.
+//! A change to customer records through [`ClusterConnection`](crate::ClusterConnection) obtains an id from a node. Settings such as limits and
+//! holds have no id. Each of their attempts can take effect, even after the call has returned; see `docs/concepts/consistency.md`.
 
 mod admin;
 mod ledger_calls;

@@ -1,12 +1,20 @@
 //! Access to a cluster's customer records (the customer file), through the same interface as for a standalone ledger.
 
+use crate::client::{Client, ClientFuture};
 use crate::connection::ClusterConnection;
+use crate::request_id::{NEW_REQUEST_ID, RequestId};
+use crate::services::new_cluster_client;
+use crate::token::AuthChannel;
+use crate::{REQUEST_ID_METADATA_KEY, wire};
 use fen_connection::ConnectionError;
 use fen_customers::{
     ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage,
     export_bucket,
 };
 use serde_json::{Value, json};
+use std::sync::{Arc, OnceLock};
+use tonic::metadata::AsciiMetadataValue;
+use tonic::{Request, Response, Status};
 
 /// An export cursor at or above this value is this value plus a customer bucket number. Such cursors are used with
 /// nodes of release 0.3.0, which have no paged export and are read bucket by bucket.
@@ -17,10 +25,56 @@ fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
     ConnectionError::Unreachable(error.to_string())
 }
 
+/// Makes one attempt at a change. If the call has no id yet, it obtains one and sends the change again.
+async fn attempt_change(
+    channel: AuthChannel,
+    message: wire::AccessCommandRequest,
+    call_id: Arc<OnceLock<RequestId>>,
+) -> Result<Response<wire::AccessCommandReply>, Status> {
+    loop {
+        let id = call_id.get().copied();
+        let value = id.map_or(AsciiMetadataValue::from_static(NEW_REQUEST_ID), |id| {
+            id.to_string().parse().expect("digits are a valid metadata value")
+        });
+        let mut request = Request::new(message.clone());
+        request.metadata_mut().insert(REQUEST_ID_METADATA_KEY, value);
+        let result = new_cluster_client(channel.clone()).access(request).await;
+        match result.as_ref().err().and_then(issued_request_id) {
+            Some(issued) if id.is_none() => {
+                let _already_set = call_id.set(issued);
+            }
+            Some(_) | None => return result,
+        }
+    }
+}
+
+fn issued_request_id(status: &Status) -> Option<RequestId> {
+    RequestId::parse(status.metadata().get(REQUEST_ID_METADATA_KEY)?.to_str().ok()?)
+}
+
+impl Client {
+    /// Sends an access command that changes customer records. All attempts have the same id: this one, or one from a node.
+    fn send_customer_change(&self, json: String, id: Option<RequestId>) -> ClientFuture<'_, String> {
+        let message = wire::AccessCommandRequest { json };
+        let call_id = Arc::new(id.map_or_else(OnceLock::new, OnceLock::from));
+        let call = move |channel: AuthChannel| attempt_change(channel, message.clone(), Arc::clone(&call_id));
+        Box::pin(async move { Ok(self.submit_with_retry(call).await?.json) })
+    }
+}
+
 impl ClusterConnection {
     fn send_customer_file_request(&self, request: &Value) -> Result<Value, ConnectionError> {
         let command = json!({ "customers": request }).to_string();
-        let reply = self.block_on(crate::with_error_code(self.client().send_access_command(&command)))?;
+        self.wait_for_customer_reply(self.client().send_access_command(&command))
+    }
+
+    fn send_customer_change(&self, request: &CustomerRequest) -> Result<Value, ConnectionError> {
+        let command = json!({ "customers": request }).to_string();
+        self.wait_for_customer_reply(self.client().send_customer_change(command, RequestId::current()))
+    }
+
+    fn wait_for_customer_reply(&self, call: ClientFuture<'_, String>) -> Result<Value, ConnectionError> {
+        let reply = self.block_on(crate::with_error_code(call))?;
         let mut reply: Value = serde_json::from_str(&reply).map_err(malformed_json_error)?;
         Ok(reply["customers"].take())
     }
@@ -28,8 +82,17 @@ impl ClusterConnection {
 
 impl CustomerFile for ClusterConnection {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
-        serde_json::from_value(self.send_customer_file_request(&json!(request))?)
-            .map_err(malformed_json_error)
+        let reply = match &request {
+            CustomerRequest::Change(_)
+            | CustomerRequest::Erase(_)
+            | CustomerRequest::SetPaymentPurpose { .. } => self.send_customer_change(&request)?,
+            CustomerRequest::Names(_)
+            | CustomerRequest::ReadPaymentPurposes(_)
+            | CustomerRequest::Find { .. }
+            | CustomerRequest::Read(_)
+            | CustomerRequest::ExportBucket(_) => self.send_customer_file_request(&json!(request))?,
+        };
+        serde_json::from_value(reply).map_err(malformed_json_error)
     }
 
     fn search(&self, text: &str, limit: usize) -> Result<CustomerMatches, ConnectionError> {

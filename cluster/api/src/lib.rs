@@ -37,6 +37,8 @@ pub mod records;
 mod released;
 pub mod replies;
 pub mod reports;
+#[doc(hidden)]
+pub mod request_id;
 mod retried_chains;
 pub mod search;
 mod security;
@@ -124,6 +126,11 @@ pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 /// the request at once if the shard has had no leader for longer than a failover takes and many requests already wait for
 /// it. The caller must wait before it retries. Earlier releases ignore the key.
 pub const FAIL_FAST_METADATA_KEY: &str = "fen-fail-fast";
+
+/// The metadata key with which a change to customer records is applied at most once, from behaviour version 6. A node does not
+/// execute a request with the value `new`. It returns an error with an id under this key, which the client sends with every
+/// further attempt of that call. Earlier releases ignore the key and execute the request.
+pub const REQUEST_ID_METADATA_KEY: &str = "fen-request-id";
 
 /// The request metadata key that marks a batch merged from independent calls. A node never turns such a batch into an
 /// approval request: it rejects the batch, and the client sends each call separately.

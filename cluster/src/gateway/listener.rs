@@ -11,6 +11,7 @@ mod cross_site;
 mod grpc_health;
 mod load_shedding;
 mod overload;
+mod request_ids;
 
 use super::outcome::{UNKNOWN_CALL_LABEL, call_outcome_label};
 use crate::config::{ClientLimits, Config};
@@ -240,6 +241,12 @@ async fn serve_client_call(
 
 /// The inner middleware, which the console's internal calls pass too.
 async fn admit_call(gateway: State<Gateway>, request: Request, next: Next) -> Response {
+    if request.headers().contains_key(fen_api::REQUEST_ID_METADATA_KEY) {
+        // Boxed so that the future of a payment stays small.
+        return add_default_error_code(
+            Box::pin(request_ids::serve_call_with_id(gateway, request, next)).await,
+        );
+    }
     add_default_error_code(admission::authorise_and_forward_call(gateway, request, next).await)
 }
 
@@ -257,6 +264,10 @@ async fn with_call_metrics<F: Future<Output = Response>>(
     let call = call_operations::call_label(request.uri().path(), route).unwrap_or("other").to_owned();
     let span = traces::client_call_span(&call, request.headers());
     let response = serve(request).instrument(span.clone()).await;
+    if response.extensions().get::<request_ids::IssuedIdMarker>().is_some() {
+        // The client sends the call again, and that attempt is counted.
+        return response;
+    }
     let outcome = call_outcome_label(&response);
     traces::record_outcome(&span, outcome);
     metrics_page::record_completed_call(

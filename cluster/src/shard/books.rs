@@ -320,7 +320,7 @@ impl ShardLedger {
             return Ok(Bytes::new());
         }
         if number == customer_records::RECORDS_COMMAND_KIND {
-            return self.apply_customer_command(body);
+            return self.apply_customer_command(proposed_time_ns, body);
         }
         if number == products::CONDITIONAL_PRODUCT_KIND {
             return self.apply_conditional_product(proposed_time_ns, body);

@@ -5,32 +5,32 @@
 //! **Invariants.** A write names the version that it replaces, and a command is applied completely or not at
 //! all. A record's version only grows. An erased record stays as a tombstone, so that no older copy can
 //! replace it. Erasing a customer erases their payment texts, and no text with an earlier version is stored afterwards.
+//! A client's request is applied at most once; see `customer_records/requests.rs`.
 //!
 //! **Limits.** Records are held in memory. A clone shares the slots with
 //! the original, so it costs nothing and shows which slots have changed since.
 
 mod codec;
+mod requests;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use codec::{RecordPages, page_group};
+pub(crate) use requests::{ItemStatus, RecentRequests, Rejection, RejectionReason, RequestReceipt};
 
 use bytes::Bytes;
 use fen_book::AccountId;
 use fen_book::home::{Home, SLOTS, Slot, home};
 use serde::{Deserialize, Serialize};
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, LazyLock};
 
 /// The command kind of a [`CustomerRecordsCommand`].
 pub(crate) const RECORDS_COMMAND_KIND: u16 = 360;
 /// The checkpoint table of the records. Present from behaviour version 6, once the shard has any.
 pub(crate) const CUSTOMER_RECORDS_TABLE_ID: u16 = 285;
-/// The response to a command that expected other versions. An applied command has an empty response.
+/// The response to a command that expected other versions, or whose request already has a result. An applied command has an empty response.
 pub(crate) const VERSION_CONFLICT_RESPONSE: &[u8] = &[1];
-
-/// The number of applied commands that are recognised when they are retried.
-const RECENT_COMMANDS_MAX: usize = 1_024;
 
 /// Returns a customer's slot. Customer 0 does not exist, but can be named as a payer.
 pub(crate) fn slot_of_customer(customer: u64) -> Slot {
@@ -108,11 +108,23 @@ pub(crate) struct RecordWrite {
 /// A log command that changes customer records.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub(crate) struct CustomerRecordsCommand {
-    /// The idempotency key.
-    pub(crate) idempotency_key: u128,
+    /// The result of the client's request. An import of local files has none.
+    pub(crate) receipt: Option<RequestReceipt>,
     /// Whether the records from the nodes' local files are now all in the log.
     pub(crate) completes_migration: bool,
     pub(crate) writes: Vec<RecordWrite>,
+}
+
+impl CustomerRecordsCommand {
+    pub(crate) fn is_empty(&self) -> bool {
+        self.receipt.is_none() && self.writes.is_empty() && !self.completes_migration
+    }
+
+    /// Returns the records that the command depends on, each with the version that it expects.
+    pub(crate) fn expected_versions(&self) -> impl Iterator<Item = (CustomerRecordId, u64)> {
+        let unchanged = self.receipt.iter().flat_map(|receipt| receipt.unchanged_records.iter().copied());
+        self.writes.iter().map(|write| (write.id, write.expected_version)).chain(unchanged)
+    }
 }
 
 /// A persistent map in chunks of 16. Some clone is always in use, so every write copies, but only one chunk.
@@ -125,7 +137,7 @@ struct CustomerRecordsState {
     records_by_slot: BTreeMap<Slot, Arc<SlotCustomerRecords>>,
     /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
     payers_by_payment: BTreeMap<Slot, Arc<PaymentPayerPairs>>,
-    recent_command_ids: VecDeque<u128>,
+    recent_requests: RecentRequests,
     has_migrated_local_files: bool,
 }
 
@@ -136,7 +148,7 @@ pub(crate) struct CustomerRecords(Arc<CustomerRecordsState>);
 impl CustomerRecords {
     /// Returns whether no command has been applied yet.
     pub(crate) fn has_no_applied_commands(&self) -> bool {
-        self.0.recent_command_ids.is_empty()
+        !self.is_migrated() && self.0.records_by_slot.is_empty() && self.0.recent_requests.is_unused()
     }
 
     /// Returns whether these records replace the nodes' local files.
@@ -144,8 +156,8 @@ impl CustomerRecords {
         self.0.has_migrated_local_files
     }
 
-    pub(crate) fn has_applied_command(&self, command: u128) -> bool {
-        self.0.recent_command_ids.contains(&command)
+    pub(crate) fn recent_requests(&self) -> &RecentRequests {
+        &self.0.recent_requests
     }
 
     /// Returns a record or its tombstone.
@@ -243,18 +255,20 @@ impl CustomerRecords {
         changed
     }
 
-    /// Applies a command, unless it was applied before. Returns `false` on a version conflict.
-    pub(crate) fn apply(&mut self, command: CustomerRecordsCommand) -> bool {
-        if self.has_applied_command(command.idempotency_key) {
-            return true;
-        }
-        let is_current = |write: &RecordWrite| {
-            self.record_version(write.id) == write.expected_version
-                && write.record.version > write.expected_version
+    /// Applies a command that was proposed at `now_ns`. Returns `false` if a record has another version than the command expects,
+    /// or its request is not new.
+    pub(crate) fn apply(&mut self, command: CustomerRecordsCommand, now_ns: u64) -> bool {
+        let is_later = |write: &RecordWrite| {
+            write.record.version > write.expected_version
                 // An erasure leaves no tombstone for a payment text that the shard does not have yet.
                 && write.record.version > self.last_erasure_version(write.id.customer_id)
         };
-        if !command.writes.iter().all(is_current) {
+        let is_applicable = command
+            .expected_versions()
+            .all(|(id, version)| self.record_version(id) == version)
+            && command.writes.iter().all(is_later)
+            && command.receipt.as_ref().is_none_or(|receipt| self.recent_requests().accepts(receipt, now_ns));
+        if !is_applicable {
             return false;
         }
         for RecordWrite { id, record, .. } in command.writes {
@@ -265,10 +279,9 @@ impl CustomerRecords {
         }
         let state = Arc::make_mut(&mut self.0);
         state.has_migrated_local_files |= command.completes_migration;
-        if state.recent_command_ids.len() == RECENT_COMMANDS_MAX {
-            state.recent_command_ids.pop_front();
+        if let Some(receipt) = &command.receipt {
+            state.recent_requests.record(receipt, now_ns);
         }
-        state.recent_command_ids.push_back(command.idempotency_key);
         true
     }
 

@@ -157,6 +157,9 @@ fn header_parameters() -> Value {
         "Priority": {"name": "Fen-Priority", "in": "header", "schema": {"type": "string", "enum": ["bulk"]},
             "description": "`bulk`: cross-shard transfers may wait about a second for others, which saves CPU \
                 time in a cluster with many shards"},
+        "RequestId": {"name": "Fen-Request-Id", "in": "header", "schema": {"type": "string"},
+            "description": "`new`: the request is not executed, and the response is 428 with an id in this header. \
+                Every attempt with that id, for one hour, applies the change at most once"},
         "Reason": {"name": "Fen-Reason", "in": "header", "schema": String::schema(),
             "description": "The justification that the approver reads if the request needs approval: at most \
                 500 bytes of UTF-8, which may be percent-encoded after the prefix `UTF-8''` (RFC 8187)"},
@@ -205,6 +208,7 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
         ("FailFast", true),
         ("Read", !is_post || path == "/v1/commands"),
         ("Reason", is_write),
+        ("RequestId", is_write && (path.starts_with("/v1/customers/{id}") || path.ends_with("/description"))),
         ("Priority", is_post && ["/v1/transfers", "/v1/commands"].contains(&path)),
     ]
     .into_iter();

@@ -17,6 +17,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use fen_access::audit::format_timestamp;
 use fen_api::OUTCOME_UNKNOWN_METADATA_KEY;
+use fen_api::request_id::RequestId;
 use fen_book::payment_files::{BatchEntry, BatchState};
 use fen_console::services::{
     DocumentFormat, DocumentSubject, Download, DuplicatePolicy, Language, PaymentFileAction, ReportFormat,
@@ -87,18 +88,18 @@ fn workflow_route(
             Ok(services) => services,
             Err(error) => return error_response_for_status(StatusCode::FORBIDDEN, "", &error.to_string()),
         };
-        let task = task::spawn_blocking(move || {
-            match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
-                Ok(query) => workflow(&WorkflowRequest {
-                    user_workflows: &services,
-                    path_id: &id,
-                    query: &query,
-                    body: &body,
-                })
-                .unwrap_or_else(|failure| failure_response(&failure)),
-                Err(invalid) => error_response(&invalid),
-            }
-        });
+        let work = move || match ParsedQueryString::from_query_string(query.as_deref(), parameters) {
+            Ok(query) => workflow(&WorkflowRequest {
+                user_workflows: &services,
+                path_id: &id,
+                query: &query,
+                body: &body,
+            })
+            .unwrap_or_else(|failure| failure_response(&failure)),
+            Err(invalid) => error_response(&invalid),
+        };
+        let request_id = RequestId::current();
+        let task = task::spawn_blocking(move || RequestId::run_in_blocking_scope(request_id, work));
         task.await.unwrap_or_else(|_| {
             error_response_for_status(
                 StatusCode::SERVICE_UNAVAILABLE,

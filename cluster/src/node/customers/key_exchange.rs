@@ -362,8 +362,8 @@ mod tests {
         });
         let mut records = CustomerRecords::default();
         let command =
-            CustomerRecordsCommand { idempotency_key: 1, completes_migration: true, writes: writes.into() };
-        assert!(records.apply(command));
+            CustomerRecordsCommand { receipt: None, completes_migration: true, writes: writes.into() };
+        assert!(records.apply(command, 0));
 
         let dir = tempfile::tempdir().unwrap();
         let mut ring = KeyRing::load(dir.path()).unwrap();

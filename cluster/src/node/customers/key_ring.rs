@@ -283,8 +283,8 @@ mod tests {
         let erasure =
             RecordWrite { id: payer, expected_version: 0, record: EncryptedCustomerRecord::tombstone(7) };
         let command =
-            CustomerRecordsCommand { idempotency_key: 1, completes_migration: true, writes: vec![erasure] };
-        assert!(records.apply(command));
+            CustomerRecordsCommand { receipt: None, completes_migration: true, writes: vec![erasure] };
+        assert!(records.apply(command, 0));
         let [earlier, later] = [7, 8].map(|version| StoredKey {
             record: CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(version) },
             first_record_version: version,

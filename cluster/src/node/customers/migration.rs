@@ -27,7 +27,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
-use uuid::Uuid;
 
 /// The interval between checks for a local file.
 const LOCAL_FILE_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -150,7 +149,7 @@ impl NodeContext {
             }
         }
         let mut plan = CustomerWritePlan::default();
-        (plan.command.idempotency_key, plan.command.completes_migration) = (Uuid::new_v4().as_u128(), true);
+        plan.command.completes_migration = true;
         self.commit_records(group, plan).await
     }
 
@@ -161,7 +160,6 @@ impl NodeContext {
         entries: &[SealedEntry],
     ) -> Result<(), ServeError> {
         let (view, mut plan) = (self.read_records_as_leader(group).await?, CustomerWritePlan::default());
-        plan.command.idempotency_key = Uuid::new_v4().as_u128();
         for entry in entries {
             let Some(id) = record_id_of_entry(entry) else { continue };
             if !view.serves_slot(id.slot()) {

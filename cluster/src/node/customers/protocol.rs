@@ -3,8 +3,10 @@
 
 use super::key_ring::{KeyRef, StoredKey};
 use crate::error::ServeError;
+use crate::shard::customer_records::Rejection;
 use bytes::Bytes;
 use data_encoding::BASE64;
+use fen_api::request_id::RequestId;
 use fen_customers::{CustomerRequest, SealedEntry};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
@@ -21,15 +23,43 @@ pub(super) enum CustomerLeaderRequest {
     /// Runs a query and returns a `CustomerReply`. `slots` is the number of slots that the sender expects the shard
     /// to serve.
     Query { request: CustomerRequest, slots: u32 },
-    /// Applies a change once, however often it is sent with this id. Returns an `Option<CustomerReply>`, which is
-    /// `None` if nothing was changed because the request names several records that do not fit into one log entry.
-    Change { id: u128, request: CustomerRequest },
+    /// Applies each item of a change once, however often it is sent. Returns a `ChangeOutcome`.
+    Change(ChangePart),
     /// Returns an `EntryPage` with the records of the first slots in this range. Its cursor is the next slot.
     Export { from: usize, to: usize },
     /// Imports entries of a local file, in base64. Returns nothing.
     Import(String),
     /// Schedules a check of the shard's archived keys, which a deposed leader may have overwritten. Returns nothing.
     CheckKeyArchive,
+}
+
+/// Some or all items of a client's change, for one shard.
+#[derive(Serialize, Deserialize)]
+pub(super) struct ChangePart {
+    pub(super) issued_at_ns: u64,
+    pub(super) nonce: u64,
+    /// The item number of each record that `request` names.
+    pub(super) items: Vec<u16>,
+    pub(super) request: CustomerRequest,
+}
+
+impl ChangePart {
+    pub(super) fn id(&self) -> RequestId {
+        RequestId { issued_at_ns: self.issued_at_ns, nonce: self.nonce }
+    }
+}
+
+/// The response to a [`ChangePart`].
+#[derive(PartialEq, Eq, Debug, Serialize, Deserialize)]
+pub(super) enum ChangeOutcome {
+    /// All items are applied, now or earlier. `missing` names the replicas that have not destroyed an erased key yet.
+    Applied { missing: Vec<String> },
+    /// The request is rejected, now or earlier.
+    Rejected(Rejection),
+    /// The shard does not accept the request's id.
+    Expired,
+    /// Nothing was changed, because the records do not fit into one log entry.
+    TooLarge,
 }
 
 /// A request about one node's keys.
@@ -82,8 +112,9 @@ mod tests {
 
     #[test]
     fn router_distinguishes_changes_from_queries() {
-        let change = CustomerLeaderRequest::Change { id: 1, request: CustomerRequest::Erase(7) };
-        assert!(is_customer_change(&encode(&change)));
+        let part =
+            ChangePart { issued_at_ns: 1, nonce: 1, items: vec![0], request: CustomerRequest::Erase(7) };
+        assert!(is_customer_change(&encode(&CustomerLeaderRequest::Change(part))));
         let query = CustomerLeaderRequest::Query { request: CustomerRequest::Read(7), slots: 1 };
         assert!(!is_customer_change(&encode(&query)));
     }

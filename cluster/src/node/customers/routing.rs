@@ -4,7 +4,7 @@
 //! A search and a lookup of payment texts go to all shards and succeed without those that are unavailable. Every
 //! other request goes only to its customers' shards. A change of customers on several shards is not atomic.
 
-use super::changes::missing_name_error;
+use super::changes::{ChangeCall, missing_name_error};
 use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::replicates_customer_records;
 use crate::clock::ProposalClock as _;
@@ -17,6 +17,7 @@ use crate::peer_request::PeerRequest;
 use crate::shard::caller::Caller;
 use crate::shard::customer_records::{all_slots, slot_of_customer};
 use fen_api::ErrorCause;
+use fen_api::request_id::RequestId;
 use fen_book::home::Slot;
 use fen_customers::{
     CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryPage,
@@ -108,7 +109,12 @@ impl NodeContext {
         Ok(replicates_customer_records(&*self.shard_router.read_latest_directory(deadline).await?))
     }
 
-    /// Executes a query or a change.
+    /// Returns a new id for a change to customer records.
+    pub(crate) fn issue_request_id(&self) -> RequestId {
+        RequestId { issued_at_ns: self.shard_router.clocks().now(), nonce: Uuid::new_v4().as_u64_pair().1 }
+    }
+
+    /// Executes a query or a change. A change uses the id of the current request, if it has one.
     pub(crate) async fn execute_customer_request(
         &self,
         request: CustomerRequest,
@@ -133,13 +139,14 @@ impl NodeContext {
             let entries = self.with_local_file(move |store| store.prepare_entries(&request, now)).await?;
             return Ok(CustomerReply::Done { missing: self.broadcast_entries(entries).await? });
         }
-        let id = Uuid::new_v4().as_u128();
+        let id = RequestId::current().unwrap_or_else(|| self.issue_request_id());
+        let call = ChangeCall::new(id, &request);
         if let CustomerRequest::Change(changes) = request {
-            return self.change_customers(id, changes, deadline).await;
+            return self.change_customers(&call, changes, deadline).await;
         }
         let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
-            let result = self.route_customer_request(id, request.clone(), deadline).await;
+            let result = self.route_customer_request(&call, request.clone(), deadline).await;
             if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
                 return result;
             }
@@ -149,7 +156,7 @@ impl NodeContext {
     /// Makes one attempt, with the current slot map.
     async fn route_customer_request(
         &self,
-        id: u128,
+        call: &ChangeCall,
         request: CustomerRequest,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
@@ -169,9 +176,8 @@ impl NodeContext {
             }
             CustomerRequest::Erase(customer) | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
                 let group = require_shard_of_slot(&directory, slot_of_customer(customer))?;
-                let request = CustomerLeaderRequest::Change { id, request };
-                let reply: Option<_> = self.request_customer_shard(group, &request, deadline).await?;
-                reply.ok_or_else(protocol::malformed_message_error)
+                let missing = self.send_change_part(group, call, request, deadline).await?;
+                Ok(CustomerReply::Done { missing: missing.ok_or_else(protocol::malformed_message_error)? })
             }
             CustomerRequest::Names(customers) => {
                 self.read_names(&directory, &customers, deadline).await.map(CustomerReply::Names)
@@ -387,7 +393,7 @@ impl NodeContext {
 
     async fn change_customers(
         &self,
-        id: u128,
+        call: &ChangeCall,
         changes: CustomerDetailChanges,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
@@ -404,7 +410,7 @@ impl NodeContext {
             }
             let mut requests = Vec::new();
             for (shard, part) in by_shard {
-                requests.push(self.send_changes_to_shard(GroupId(shard), id, part, deadline));
+                requests.push(self.send_changes_to_shard(GroupId(shard), call, part, deadline));
             }
             for remaining in join_all(requests).await {
                 pending.extend(remaining?);
@@ -416,24 +422,30 @@ impl NodeContext {
         Ok(CustomerReply::Done { missing: Vec::new() })
     }
 
+    /// Sends a part of a call to its shard; see [`ChangeCall::result`].
+    async fn send_change_part(
+        &self,
+        group: GroupId,
+        call: &ChangeCall,
+        request: CustomerRequest,
+        deadline: Instant,
+    ) -> Result<Option<Vec<String>>, ServeError> {
+        let request = CustomerLeaderRequest::Change(call.part(request));
+        call.result(self.request_customer_shard(group, &request, deadline).await?)
+    }
+
     /// Sends changes to a shard, and returns those that must be routed again.
     async fn send_changes_to_shard(
         &self,
         group: GroupId,
-        id: u128,
+        call: &ChangeCall,
         mut changes: CustomerDetailChanges,
         deadline: Instant,
     ) -> Result<CustomerDetailChanges, ServeError> {
         let mut count = changes_fitting_one_message(&changes);
-        while let Some((first, _)) = changes.first() {
-            // The same customers get the same idempotency key in every attempt.
-            let id = id ^ (u128::from(*first) << 64) ^ count as u128;
-            let request = CustomerLeaderRequest::Change {
-                id,
-                request: CustomerRequest::Change(changes[..count].to_vec()),
-            };
-            let result =
-                self.request_customer_shard::<Option<CustomerReply>>(group, &request, deadline).await;
+        while !changes.is_empty() {
+            let request = CustomerRequest::Change(changes[..count].to_vec());
+            let result = self.send_change_part(group, call, request, deadline).await;
             if is_busy(&result) {
                 break;
             }

@@ -37,17 +37,17 @@ impl ShardLedger {
         CustomerRecordsView { records: self.customer_records.clone(), accepts_commands, served_slots }
     }
 
-    pub(super) fn apply_customer_command(&mut self, body: &[u8]) -> io::Result<Bytes> {
+    pub(super) fn apply_customer_command(&mut self, proposed_time_ns: u64, body: &[u8]) -> io::Result<Bytes> {
         let command = CustomerRecordsCommand::decode(body)
             .ok_or_else(|| invalid_entry_error("malformed customer command"))?;
         let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
             ownership.shard == self.shard_number
-                && command.writes.iter().all(|write| ownership.accepts_writes_in_slot(write.id.slot()))
+                && command.expected_versions().all(|(id, _)| ownership.accepts_writes_in_slot(id.slot()))
         });
         if !owns_all || !self.storage.book().behaviour().logs_customer_records() {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }
-        Ok(if self.customer_records.apply(command) {
+        Ok(if self.customer_records.apply(command, proposed_time_ns) {
             Bytes::new()
         } else {
             Bytes::from_static(VERSION_CONFLICT_RESPONSE)

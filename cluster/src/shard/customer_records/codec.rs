@@ -3,15 +3,19 @@
 //! ```text
 //! id          customer 8, is a payment text 1, payment 8
 //! record      version 8, key version 8, erased version 8, key id 8, length 8, ciphertext
-//! command     id 16, completes migration 1; for each write: id, expected version 8, record
-//! checkpoint  is migrated 1, count 8, recent command ids 16 each; for each record: id, record
+//! request     time of issue 8, nonce 8
+//! rejection   reason 1, or 0 for none; with a reason: item 2
+//! receipt     request, rejection, count 8, items 2 each, count 8; for each unchanged record: id, version 8
+//! command     has receipt 1, receipt, completes migration 1; for each write: id, expected version 8, record
+//! result      request, rejection, length 2, bitmap of applied items
+//! checkpoint  is migrated 1, floor request, count 8, results; for each record: id, record
 //! ```
 //! A checkpoint has a group of pages for the header, and one for each bucket of slots. Only the buckets that have
 //! changed are written. Their number doubles with the number of records, which rewrites all of them once.
 
 use super::{
     CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, CustomerRecordsCommand,
-    CustomerRecordsState, EncryptedCustomerRecord, RecordWrite,
+    CustomerRecordsState, EncryptedCustomerRecord, RecentRequests, RecordWrite, RequestReceipt,
 };
 use crate::shard::error::CheckpointTableError;
 use crate::shard::page_changes::PageChanges;
@@ -79,7 +83,10 @@ impl EncryptedCustomerRecord {
 impl CustomerRecordsCommand {
     pub(crate) fn encode(&self) -> Bytes {
         let mut out = Vec::new();
-        out.put_u128_le(self.idempotency_key);
+        out.put_u8(self.receipt.is_some().into());
+        if let Some(receipt) = &self.receipt {
+            receipt.encode(&mut out);
+        }
         out.put_u8(self.completes_migration.into());
         for write in &self.writes {
             write.id.encode(&mut out);
@@ -90,7 +97,8 @@ impl CustomerRecordsCommand {
     }
 
     pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
-        let (id, completes_migration) = (bytes.try_get_u128_le().ok()?, decode_bool(&mut bytes)?);
+        let receipt = if decode_bool(&mut bytes)? { Some(RequestReceipt::decode(&mut bytes)?) } else { None };
+        let completes_migration = decode_bool(&mut bytes)?;
         let mut writes = Vec::new();
         while !bytes.is_empty() {
             let (id, expected_version) =
@@ -101,7 +109,7 @@ impl CustomerRecordsCommand {
                 record: EncryptedCustomerRecord::decode(&mut bytes)?,
             });
         }
-        Some(Self { idempotency_key: id, completes_migration, writes })
+        Some(Self { receipt, completes_migration, writes })
     }
 }
 
@@ -119,10 +127,7 @@ impl CustomerRecords {
             return out;
         }
         out.put_u8(self.is_migrated().into());
-        out.put_u64_le(self.0.recent_command_ids.len() as u64);
-        for command in &self.0.recent_command_ids {
-            out.put_u128_le(*command);
-        }
+        self.0.recent_requests.encode(&mut out);
         out
     }
 
@@ -133,17 +138,15 @@ impl CustomerRecords {
         }
     }
 
-    fn decode(mut bytes: &[u8]) -> Option<Self> {
+    pub(crate) fn decode(mut bytes: &[u8]) -> Option<Self> {
         if bytes.is_empty() {
             return Some(Self::default());
         }
-        let mut state = CustomerRecordsState {
+        let state = CustomerRecordsState {
             has_migrated_local_files: decode_bool(&mut bytes)?,
+            recent_requests: RecentRequests::decode(&mut bytes)?,
             ..CustomerRecordsState::default()
         };
-        for _ in 0..bytes.try_get_u64_le().ok()? {
-            state.recent_command_ids.push_back(bytes.try_get_u128_le().ok()?);
-        }
         let mut records = Self(Arc::new(state));
         while !bytes.is_empty() {
             let id = CustomerRecordId::decode(&mut bytes)?;

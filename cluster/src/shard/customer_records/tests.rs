@@ -1,6 +1,9 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 use super::*;
+use fen_api::request_id::RequestId;
+
+const NOW_NS: u64 = 1;
 
 fn write(
     id: CustomerRecordId,
@@ -15,8 +18,10 @@ fn write(
     RecordWrite { id, expected_version, record }
 }
 
-fn sample_records_command(idempotency_key: u128, writes: Vec<RecordWrite>) -> CustomerRecordsCommand {
-    CustomerRecordsCommand { idempotency_key, completes_migration: true, writes }
+fn sample_records_command(nonce: u64, writes: Vec<RecordWrite>) -> CustomerRecordsCommand {
+    let id = RequestId { issued_at_ns: NOW_NS, nonce };
+    let receipt = RequestReceipt { id, items: vec![0], rejection: None, unchanged_records: Vec::new() };
+    CustomerRecordsCommand { receipt: Some(receipt), completes_migration: true, writes }
 }
 
 #[test]
@@ -27,13 +32,18 @@ fn conflicting_command_changes_nothing_and_a_retry_is_not_applied_again() {
         CustomerRecordId::for_customer_details(2),
     );
     let first = sample_records_command(1, vec![write(one, (0, 5), b"a")]);
-    assert!(records.apply(first.clone()));
+    assert!(records.apply(first.clone(), NOW_NS));
     assert!(
-        !records.apply(sample_records_command(2, vec![write(two, (0, 6), b"b"), write(one, (0, 6), b"b")]))
+        !records.apply(
+            sample_records_command(2, vec![write(two, (0, 6), b"b"), write(one, (0, 6), b"b")]),
+            NOW_NS
+        )
     );
     assert_eq!(records.get(two), None);
-    assert!(records.apply(sample_records_command(3, vec![write(one, (5, 7), b"")])));
-    assert!(records.apply(first), "a retry reports the first outcome");
+    assert!(records.apply(sample_records_command(3, vec![write(one, (5, 7), b"")]), NOW_NS));
+    assert!(!records.apply(first.clone(), NOW_NS));
+    let status = records.recent_requests().item_status(first.receipt.unwrap().id, 0, NOW_NS);
+    assert_eq!(status, ItemStatus::Applied, "a retry reports the first outcome");
     assert_eq!((records.live_record(one), records.record_version(one)), (None, 7));
 }
 
@@ -43,12 +53,12 @@ fn payment_text_that_was_planned_before_its_payers_erasure_is_rejected() {
     let text = CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(9) };
     let erasure =
         RecordWrite { id: payer, expected_version: 0, record: EncryptedCustomerRecord::tombstone(7) };
-    assert!(records.apply(sample_records_command(1, vec![erasure])));
+    assert!(records.apply(sample_records_command(1, vec![erasure]), NOW_NS));
     for version in [6, 7] {
-        assert!(!records.apply(sample_records_command(2, vec![write(text, (0, version), b"rent")])));
+        assert!(!records.apply(sample_records_command(2, vec![write(text, (0, version), b"rent")]), NOW_NS));
     }
     assert_eq!(records.payment_text_record_id(9), None);
-    assert!(records.apply(sample_records_command(2, vec![write(text, (0, 8), b"rent")])));
+    assert!(records.apply(sample_records_command(2, vec![write(text, (0, 8), b"rent")]), NOW_NS));
     assert_eq!(records.payment_text_record_id(9), Some(text));
 }
 
@@ -63,7 +73,7 @@ fn state_and_commands_survive_their_encoding() {
     assert!(records.page_changes_since(&CustomerRecords::default()).pages_to_write.is_empty());
     assert_eq!(CustomerRecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
     assert_eq!(CustomerRecordsCommand::decode(&logged.encode()[..200]), None);
-    assert!(records.apply(logged));
+    assert!(records.apply(logged, NOW_NS));
     let mut pages = RecordPages::default();
     for (_, page) in records.page_changes_since(&CustomerRecords::default()).pages_to_write {
         pages.push_page(&page).unwrap();
@@ -71,10 +81,10 @@ fn state_and_commands_survive_their_encoding() {
     let mut restored = pages.decode().unwrap();
     assert_eq!(restored.encode(), records.encode());
     assert_eq!(restored.payment_text_record_id(9), Some(text));
-    assert!(restored.apply(sample_records_command(
-        2,
-        vec![write(CustomerRecordId::for_customer_details(1), (5, 7), b"")]
-    )));
+    assert!(restored.apply(
+        sample_records_command(2, vec![write(CustomerRecordId::for_customer_details(1), (5, 7), b"")]),
+        NOW_NS
+    ));
     assert_eq!(restored.payment_text_record_id(9), None, "the text is erased with its payer");
 }
 
@@ -96,15 +106,15 @@ fn checkpoint_writes_only_changed_buckets() {
     };
     let create = |customer| write(CustomerRecordId::for_customer_details(customer), (0, 1), b"name");
     let mut records = CustomerRecords::default();
-    assert!(records.apply(sample_records_command(1, (1..=1_000).map(create).collect())));
+    assert!(records.apply(sample_records_command(1, (1..=1_000).map(create).collect()), NOW_NS));
     assert_eq!(checkpoint(&records), 1 + 4);
     assert_eq!(checkpoint(&records), 1);
-    assert!(records.apply(sample_records_command(
-        2,
-        vec![write(CustomerRecordId::for_customer_details(9), (1, 2), b"")]
-    )));
+    assert!(records.apply(
+        sample_records_command(2, vec![write(CustomerRecordId::for_customer_details(9), (1, 2), b"")]),
+        NOW_NS
+    ));
     assert_eq!(checkpoint(&records), 1 + 1);
-    assert!(records.apply(sample_records_command(3, (1_001..=1_030).map(create).collect())));
+    assert!(records.apply(sample_records_command(3, (1_001..=1_030).map(create).collect()), NOW_NS));
     assert_eq!(checkpoint(&records), 1 + 8, "the buckets are divided");
     records.retain_slots(|slot| slot == slot_of_customer(9));
     assert_eq!(checkpoint(&records), 1 + 1);
