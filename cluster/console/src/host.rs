@@ -6,6 +6,7 @@ use fen_access::role::{Permission, Permissions, Role};
 use fen_api::Client;
 use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::ClusterReport;
+use fen_api::request_id::RequestId;
 use fen_connection::Connection;
 use fen_customers::CustomerFile;
 use futures_util::future::BoxFuture;
@@ -92,6 +93,11 @@ pub trait Host: Send + Sync + 'static {
     /// Returns the departing nodes and under-replicated shards. An embedded ledger has none.
     fn membership_status(&self) -> MembershipStatus {
         MembershipStatus::default()
+    }
+
+    /// Returns a new id for a form that changes customer records, or `None` for an embedded ledger.
+    fn issue_request_id(&self) -> Option<RequestId> {
+        None
     }
 
     /// Checks whether the issuer has a new key, before a token with an unknown key is rejected.

@@ -11,6 +11,7 @@ mod background_jobs;
 mod cash;
 mod collections;
 mod customer;
+mod customer_changes;
 mod day_end;
 mod deposit_products;
 mod details;

@@ -16,6 +16,7 @@ use fen_access::{EnforcementMode, Principal};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
+use fen_api::request_id::RequestId;
 use fen_api::{Client, ClientOptions, ClusterConnection, wire};
 use fen_console::{AuthenticationError, Credential, Host, Login, User, all_permissions};
 use fen_net::CertificateId;
@@ -234,6 +235,10 @@ impl Host for NodeConsoleHost {
 
     fn files_directory(&self) -> Option<PathBuf> {
         Some(self.node_context.payment_files_dir.clone())
+    }
+
+    fn issue_request_id(&self) -> Option<RequestId> {
+        Some(self.node_context.issue_request_id())
     }
 
     fn refresh_keys<'a>(&'a self, token: &'a str) -> BoxFuture<'a, ()> {

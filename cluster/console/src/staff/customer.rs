@@ -6,7 +6,7 @@ use super::forms::{
 };
 use super::opening_form::render_account_opening_form;
 use super::show::{self, parse_path_id};
-use super::{agreements, deposit_products, details, lending, microfinance, products};
+use super::{agreements, customer_changes, deposit_products, details, lending, microfinance, products};
 use crate::error::Error;
 use crate::i18n::{MessageCatalog, fill};
 use crate::layout::{self, TableColumn, render_responsive_table};
@@ -17,7 +17,7 @@ use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode};
 use fen_connection::{Connection, ConnectionError};
-use fen_customers::{CustomerDetails, DetailField};
+use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
 use fen_terms::Currency;
 use fen_terms::shown::{currency, money, unsigned_money};
 use fen_workflows::customer;
@@ -274,7 +274,8 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
             if let Some(details) = customer_details {
                 // The account already exists. If saving the name fails, it can be entered again on the
                 // customer page.
-                details::save_customer_details(session, customer::customer_number(number), details).await?;
+                let change = CustomerRequest::Change(vec![(customer::customer_number(number), details)]);
+                customer_changes::submit_after_command(&posted, change, outcome.is_duplicate()).await?;
             }
             let strings =
                 confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));

@@ -1,5 +1,6 @@
 //! Displays, changes and erases a customer's details in the customer file.
 
+use super::customer_changes::{self, render_request_id_field};
 use super::forms::{FormError, FormFieldKind, FormInput, PageResult, render_rejected_form_page};
 use super::show::parse_path_id;
 use crate::error::Error;
@@ -9,7 +10,7 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
-use fen_customers::{CustomerDetails, DetailField};
+use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField};
 use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
 
@@ -57,15 +58,14 @@ pub(super) fn parse_details(posted: &PostedForm) -> Result<CustomerDetails, Form
 }
 
 /// Saves a customer's details. Returns a warning to show with the confirmation, if any.
-pub(super) async fn save_customer_details(
-    session: &Session,
+async fn save_customer_details(
+    posted: &PostedForm,
     customer: u64,
     details: CustomerDetails,
 ) -> Result<&'static str, Error> {
-    let missing =
-        session.query_customer_file(move |file| file.upsert_customers(vec![(customer, details)])).await?;
-    let is_replicated = missing.is_none_or(|missing| missing.is_empty());
-    Ok(if is_replicated { "" } else { session.messages().customer_pages.not_yet_replicated })
+    let reply = customer_changes::submit(posted, CustomerRequest::Change(vec![(customer, details)])).await?;
+    let is_lagging = matches!(reply, Some(CustomerReply::Done { missing }) if !missing.is_empty());
+    Ok(if is_lagging { posted.session.messages().customer_pages.not_yet_replicated } else { "" })
 }
 
 /// Renders a customer's details and the forms that change them.
@@ -102,13 +102,21 @@ fn render_details_form(
     input: FormInput<'_>,
 ) -> Markup {
     let strings = &session.messages().customer_pages;
-    let body = html! { (render_detail_fields(strings, details, input)) button { (strings.save) } };
+    let body = html! {
+        (render_request_id_field(session))
+        (render_detail_fields(strings, details, input))
+        button { (strings.save) }
+    };
     layout::render_post_form(session, &format!("/console/customers/{customer}/details"), &body)
 }
 
 fn render_erase_customer_form(session: &Session, customer: u64) -> Markup {
     let strings = &session.messages().customer_pages;
-    let body = html! { p { (strings.erase_help) } button.grave { (strings.erase_confirm) } };
+    let body = html! {
+        (render_request_id_field(session))
+        p { (strings.erase_help) }
+        button.grave { (strings.erase_confirm) }
+    };
     layout::render_post_form(session, &format!("/console/customers/{customer}/erase"), &body)
 }
 
@@ -124,7 +132,7 @@ pub(super) async fn update_customer_details(
     }
     match parse_details(&posted) {
         Ok(details) => {
-            let warning = save_customer_details(session, customer, details).await?;
+            let warning = save_customer_details(&posted, customer, details).await?;
             posted.mark_processed();
             Ok(redirect_with_flash(
                 session,
@@ -162,7 +170,7 @@ pub(super) async fn erase_customer(Path(customer_param): Path<String>, posted: P
         .await?;
     let reason = match unsettled {
         None => {
-            session.query_customer_file(move |file| file.erase(number)).await?;
+            customer_changes::submit(&posted, CustomerRequest::Erase(number)).await?;
             posted.mark_processed();
             return Ok(redirect_with_flash(session, &back, &fill!(strings.erased, customer = number)));
         }

@@ -1,5 +1,6 @@
 //! The form that opens an account.
 
+use super::customer_changes::render_request_id_field;
 use super::forms::{FormFieldKind, FormInput};
 use super::{deposit_products, details};
 use crate::layout;
@@ -23,6 +24,7 @@ pub(super) async fn render_account_opening_form(
     let customer = customer.map(|customer| customer.to_string());
     let fields = html! {
         @if customer.is_none() && session.customer_file.is_some() {
+            (render_request_id_field(session))
             (details::render_detail_fields(people, &CustomerDetails::default(), input))
         }
         input type="hidden" name="customer" value=(input.submitted_or_initial_value("customer", customer.as_deref().unwrap_or_default()));

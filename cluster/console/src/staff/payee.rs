@@ -1,5 +1,6 @@
 //! Resolves the intended payee of a payment, and detects unusual payments that need confirmation.
 
+use super::customer_changes;
 use super::forms::FormError;
 use super::show;
 use crate::error::Error;
@@ -107,6 +108,7 @@ pub(super) async fn save_payment_purpose(
     posted: &PostedForm,
     from: u128,
     payment: u128,
+    is_duplicate: bool,
 ) -> Result<(), Error> {
     let text = posted.field_text("purpose").to_owned();
     if text.is_empty() {
@@ -117,5 +119,5 @@ pub(super) async fn save_payment_purpose(
         payer: customer::customer_number(from),
         text,
     };
-    posted.session.query_customer_file(move |file| file.execute(request)).await.map(|_| ())
+    customer_changes::submit_after_command(posted, request, is_duplicate).await
 }

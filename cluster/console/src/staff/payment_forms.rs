@@ -1,5 +1,6 @@
 //! The forms that make a payment, and that create, post or release a reservation.
 
+use super::customer_changes::render_request_id_field;
 use super::forms::{FormFieldKind, FormInput};
 use crate::layout;
 use crate::session::Session;
@@ -43,7 +44,10 @@ fn payment_fields(session: &Session, ledger: u32, input: FormInput<'_>, has_purp
         input type="hidden" name="ledger" value=(ledger);
         (input.render_required_field(people.payee, "to", FormFieldKind::Text, ""))
         (input.render_required_field(strings.amount, "amount", FormFieldKind::Amount(ledger), ""))
-        @if has_purpose { (input.render_optional_field(people.purpose, "purpose", FormFieldKind::Text, "")) }
+        @if has_purpose {
+            (render_request_id_field(session))
+            (input.render_optional_field(people.purpose, "purpose", FormFieldKind::Text, ""))
+        }
         (input.render_optional_field(strings.reference, "reference", FormFieldKind::Id, ""))
     }
 }

@@ -136,7 +136,8 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
     // A payment that awaits approval is later posted under the same id.
     let is_accepted = result.as_ref().map_or_else(|error| error.proposal().is_some(), Result::is_ok);
     if let Some(payment_id) = payment_id.filter(|_| is_accepted) {
-        payee::save_payment_purpose(&posted, payer, payment_id).await?;
+        let is_duplicate = matches!(&result, Ok(Ok((_, outcome))) if outcome.is_duplicate());
+        payee::save_payment_purpose(&posted, payer, payment_id, is_duplicate).await?;
     }
     let result = result?;
     respond_to_payment_form(&posted, &from, result, labels.paid, |input, ledger| {

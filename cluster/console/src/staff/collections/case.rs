@@ -7,6 +7,7 @@ use crate::i18n::{Collections, MessageCatalog, fill};
 use crate::layout::{self, TableColumn, render_key_metrics};
 use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
+use crate::staff::customer_changes::{self, render_request_id_field};
 use crate::staff::forms::{
     self, FormError, FormFieldKind, FormInput, PageResult, check_outcome, confirmation_message,
     render_rejected_form_page, run_action,
@@ -16,7 +17,7 @@ use axum::extract::Path;
 use axum::response::IntoResponse;
 use fen_access::Operation;
 use fen_access::role::Permission;
-use fen_customers::{ContactNote, CustomerDetails, DetailField};
+use fen_customers::{ContactNote, CustomerDetails, CustomerRequest, DetailField};
 use fen_json::collections::{CollectionCase, PaymentPromise};
 use fen_terms::shown::{currency, money};
 use fen_workflows::collections;
@@ -168,6 +169,7 @@ fn render_case_form(
     let (staff, strings) = (&session.messages().staff_pages, &session.messages().debt_collection);
     let fields = match kind {
         CollectionCaseForm::AddContactNote => html! {
+            (render_request_id_field(session))
             p.quiet { (strings.note_help) }
             div.full { (input.render_required_field(strings.note, "text", FormFieldKind::Text, "")) }
         },
@@ -236,8 +238,7 @@ async fn add_note(posted: &PostedForm, case: &CollectionCase) -> FormResult {
         collections::borrower_customer_number(case),
         CustomerDetails::default().with_contact_note(&note),
     )];
-    session
-        .query_customer_file(move |file| file.upsert_customers(change))
+    customer_changes::submit(posted, CustomerRequest::Change(change))
         .await?
         .ok_or_else(Error::page_not_found)?;
     Ok(Ok(strings.note_added.to_owned()))
