@@ -49,6 +49,8 @@ const (
 	lineBytesMax          = 1 << 20
 	// The first byte of a TLS alert record.
 	tlsAlert = 0x15
+	// A node responds to this Fen-Request-Id with status 428 and an id. One of release 0.3.0 executes the request instead.
+	newRequestID = "new"
 )
 
 var (
@@ -62,6 +64,15 @@ type request struct {
 	isPacked, isMerged bool
 	// The value of Fen-Reason.
 	reason string
+	// The value of Fen-Request-Id.
+	id string
+}
+
+// changesCustomerRecords reports whether the request needs an id from a node to be applied only once.
+func (req request) changesCustomerRecords() bool {
+	isCustomer := strings.HasPrefix(req.path, "/v1/customers/") && req.path != "/v1/customers/search"
+	isDescription := strings.HasPrefix(req.path, "/v1/transfers/") && strings.HasSuffix(req.path, "/description")
+	return req.method == http.MethodPost && (isCustomer || isDescription)
 }
 
 // call is the state of one call across its attempts.
@@ -185,6 +196,9 @@ func tlsConfig(directory string) (*tls.Config, error) {
 // send returns the response body, retrying until the timeout.
 func (t *transport) send(ctx context.Context, req request, state *call) ([]byte, error) {
 	t.verifyPreferred(ctx, state.started)
+	if req.changesCustomerRecords() {
+		req.id = newRequestID
+	}
 	picker, backoff := t.newPicker(), backoffFirst
 	defer picker.end()
 	for attempts := 0; ctx.Err() == nil; attempts++ {
@@ -207,6 +221,10 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 		}
 		if ctx.Err() != nil {
 			break
+		}
+		if issued := header.Get("Fen-Request-Id"); issued != "" && req.id == newRequestID {
+			req.id = issued
+			continue
 		}
 		var rejection *RequestError
 		isRejection := errors.As(err, &rejection)
@@ -546,6 +564,9 @@ func (t *transport) open(ctx context.Context, address string, req request) (*htt
 	if req.reason != "" {
 		outgoing.Header.Set("Fen-Reason", req.reason)
 	}
+	if req.id != "" {
+		outgoing.Header.Set("Fen-Request-Id", req.id)
+	}
 	if deadline, ok := ctx.Deadline(); ok {
 		outgoing.Header.Set("Fen-Timeout-Ms", strconv.FormatInt(time.Until(deadline).Milliseconds()*nodeTimeoutPercent/100, 10))
 	}
@@ -556,8 +577,10 @@ func (t *transport) open(ctx context.Context, address string, req request) (*htt
 	if err == nil {
 		t.lock.Lock()
 		defer t.lock.Unlock()
-		t.hasResponded, t.acceptsMerged[address] = true, response.Header.Get("Fen-Accepts-Merged")
-		t.respondedAt[address] = time.Now()
+		t.hasResponded, t.respondedAt[address] = true, time.Now()
+		if response.StatusCode != http.StatusPreconditionRequired {
+			t.acceptsMerged[address] = response.Header.Get("Fen-Accepts-Merged")
+		}
 	}
 	return response, err
 }

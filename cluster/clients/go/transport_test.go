@@ -30,6 +30,7 @@ type mockNode struct {
 	retryDelayMs int
 	timeoutMs    string
 	backoffsMs   []int64
+	requestIDs   []string
 }
 
 func newMockNode(t *testing.T) *mockNode {
@@ -51,7 +52,11 @@ func (node *mockNode) RoundTrip(request *http.Request) (*http.Response, error) {
 	if request.Method == http.MethodPost {
 		node.timeoutMs = request.Header.Get("Fen-Timeout-Ms")
 		body = string(make([]byte, request.ContentLength/recordBytes*resultBytes))
-		if len(node.errors) > 0 {
+		node.requestIDs = append(node.requestIDs, request.Header.Get("Fen-Request-Id"))
+		if request.Header.Get("Fen-Request-Id") == "new" {
+			status = http.StatusPreconditionRequired
+			header.Set("Fen-Request-Id", strconv.Itoa(len(node.requestIDs)))
+		} else if len(node.errors) > 0 {
 			status, body = http.StatusServiceUnavailable, fmt.Sprintf(`{"error": {"reason": "mock", "code": %q}}`, node.errors[0])
 			header.Set("Fen-Retry-Ms", strconv.Itoa(node.retryDelayMs))
 			code := node.errors[0]
@@ -178,5 +183,18 @@ func TestEachMergedCallInheritsAnUnknownOutcome(t *testing.T) {
 				t.Errorf("%s: wasRetried is %v", code, queued.wasRetried)
 			}
 		}
+	}
+}
+
+func TestAllAttemptsOfACustomerChangeHaveOneRequestID(t *testing.T) {
+	node := newMockNode(t)
+	node.errors = []ErrorCode{drop, ErrorCodeUnavailable}
+	for _, path := range []string{"/v1/customers/1", "/v1/transfers/7/description", "/v1/customers/search", "/v1/transfers"} {
+		if _, err := node.client.transport.send(context.Background(), request{method: http.MethodPost, path: path}, newCall()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if expected := []string{"new", "1", "1", "1", "new", "5", "", ""}; !reflect.DeepEqual(node.requestIDs, expected) {
+		t.Errorf("request ids are %q, expected %q", node.requestIDs, expected)
 	}
 }

@@ -57,6 +57,7 @@ public final class Unit {
     private final StringBuffer healthyVisited = new StringBuffer();
     private final Set<String> failFast = ConcurrentHashMap.newKeySet();
     private final List<Long> waitsMs = new CopyOnWriteArrayList<>();
+    private final List<String> requestIds = new CopyOnWriteArrayList<>();
     private final Call call = new Call();
     private final String addresses;
     private final Transport transport;
@@ -94,6 +95,7 @@ public final class Unit {
                 Unit::callsAreNotMergedWhileAShardIsReportedAsUnavailable,
                 Unit::rejectionHasAnUnknownOutcomeOnlyAfterAPossibleExecution,
                 Unit::mergedRequestFailsDefinitelyOnlyWithAnUnmarkedRejection,
+                Unit::allAttemptsOfACustomerChangeHaveOneRequestId,
                 Unit::otherErrorsDoNotPauseMerging,
                 Unit::shorterPauseDoesNotEndALongerOne,
                 Unit::nodeTimesOutBeforeTheAttempt,
@@ -138,6 +140,14 @@ public final class Unit {
             expect(isPausedAfter(ATTEMPT_SECONDS), "merging resumed before the next report");
         }
         expect(!isPausedAfter(3), "merging did not resume after the outage");
+    }
+
+    private void allAttemptsOfACustomerChangeHaveOneRequestId() {
+        errors.addAll(List.of(DROP, "unavailable"));
+        for (String path : List.of("/v1/customers/1", "/v1/transfers/7/description", "/v1/customers/search", "/v1/transfers")) {
+            transport.send(new Transport.Request("POST", path, transfer(SCRIPTED), "application/json", false, null), new Call());
+        }
+        expectEqual(requestIds, List.of("new", "1", "1", "1", "new", "5", "null", "null"));
     }
 
     private void rejectionHasAnUnknownOutcomeOnlyAfterAPossibleExecution() {
@@ -440,6 +450,13 @@ public final class Unit {
         failFast.add(String.valueOf(exchange.getRequestHeaders().getFirst("Fen-Fail-Fast")));
         if (exchange.getRequestURI().getPath().equals("/v1/records/statuses")) {
             respond(exchange, 200, "{\"transfers\": {\"0\": \"created\"}}");
+            return;
+        }
+        String requestId = String.valueOf(exchange.getRequestHeaders().getFirst("Fen-Request-Id"));
+        requestIds.add(requestId);
+        if (requestId.equals("new")) {
+            exchange.getResponseHeaders().set("Fen-Request-Id", Integer.toString(requestIds.size()));
+            respond(exchange, 428, "{}");
             return;
         }
         (id == HEALTHY ? healthyVisited : visited).append(node);

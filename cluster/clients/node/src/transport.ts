@@ -48,6 +48,11 @@ const TLS_ERROR_CODE = /CERT|SSL|TLS|SELF_SIGNED|ALTNAME|UNABLE_TO|EPROTO/;
 
 /** A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown. */
 export const RETRYABLE_STATUSES = [429, 500, 502, 503, 504];
+/** A POST to these paths needs an id from a node to be applied only once. */
+const CUSTOMER_CHANGE_PATH = /^\/v1\/(customers\/(?!search$).+|transfers\/[^/]+\/description)$/;
+const NEW_REQUEST_ID = "new";
+/** The response to `NEW_REQUEST_ID`, which has an id. A node of release 0.3.0 executes the request instead. */
+const REQUEST_ID_STATUS = 428;
 
 export interface Security {
   /** The directory written by `fen cluster issue`, with `authority.pem`, `client.pem` and `client.key`. */
@@ -64,6 +69,8 @@ export interface Request {
   isMerged?: boolean;
   /** The value of `Fen-Reason`. */
   reason?: string;
+  /** The value of `Fen-Request-Id`. */
+  requestId?: string;
 }
 
 interface Response {
@@ -207,7 +214,9 @@ export class Transport {
     }
   }
 
-  private async retry(request: Request, call: Call, picker: NodePicker): Promise<Buffer> {
+  private async retry(original: Request, call: Call, picker: NodePicker): Promise<Buffer> {
+    const needsId = original.method === "POST" && CUSTOMER_CHANGE_PATH.test(original.path);
+    let request: Request = needsId ? { ...original, requestId: NEW_REQUEST_ID } : original;
     let backoff = BACKOFF_FIRST_MS;
     for (let attempts = 0; ; attempts += 1) {
       call.signal?.throwIfAborted();
@@ -224,6 +233,11 @@ export class Transport {
         if (response.status === 200) {
           picker.succeeded();
           return response.body;
+        }
+        const issued = response.headers["fen-request-id"];
+        if (request.requestId === NEW_REQUEST_ID && typeof issued === "string") {
+          request = { ...request, requestId: issued };
+          continue;
         }
         const rejection = requestError(response);
         if (!RETRYABLE_STATUSES.includes(response.status)) {
@@ -414,7 +428,9 @@ export class Transport {
       const [{ headers }, body] = [response, await readAll(response)];
       this.hasResponded = true;
       this.respondedAt.set(address, performance.now());
-      this.acceptsMerged.set(address, headers["fen-accepts-merged"]);
+      if (response.statusCode !== REQUEST_ID_STATUS) {
+        this.acceptsMerged.set(address, headers["fen-accepts-merged"]);
+      }
       call.wasRetried ||= attempt.wasRetried || "fen-retried" in headers;
       if (typeof headers["fen-leader"] === "string") {
         void this.followHint(headers["fen-leader"]);
@@ -457,7 +473,7 @@ export class Transport {
     }
   }
 
-  private headers({ body, contentType = "application/json", isMerged, reason }: Request, ms: number): http.OutgoingHttpHeaders {
+  private headers({ body, contentType = "application/json", isMerged, reason, requestId }: Request, ms: number): http.OutgoingHttpHeaders {
     const { token } = this.security;
     return {
       "content-type": contentType,
@@ -466,6 +482,7 @@ export class Transport {
       "fen-numbers": "text",
       ...(isMerged && { "fen-merged": "true" }),
       ...(reason && { "fen-reason": reason }),
+      ...(requestId && { "fen-request-id": requestId }),
       ...(token !== undefined && { authorization: `Bearer ${typeof token === "string" ? token : token()}` }),
       ...(body !== undefined && { "content-length": Buffer.byteLength(body) }),
     };

@@ -56,6 +56,7 @@ class MockCluster {
   healthyVisited = "";
   readonly failFast = new Set<unknown>();
   readonly waitsMs: number[] = [];
+  readonly requestIds: unknown[] = [];
 
   async serve(node: string, request: IncomingMessage, response: ServerResponse): Promise<void> {
     if (isProbe(request) && !this.acceptsProbes) {
@@ -74,12 +75,22 @@ class MockCluster {
     if (id === LOST && !("fen-fail-fast" in request.headers)) {
       return;
     }
+    const isCustomer = request.url?.startsWith("/v1/customers/");
+    if (isCustomer) {
+      this.requestIds.push(request.headers["fen-request-id"]);
+    }
+    if (request.headers["fen-request-id"] === "new") {
+      response.writeHead(428, { "fen-request-id": this.requestIds.length }).end();
+      return;
+    }
     const isMerged = "fen-merged" in request.headers;
     this.mergedRequests += Number(isMerged);
     this.timeoutMs = Number(request.headers["fen-timeout-ms"]);
     this[id === HEALTHY ? "healthyVisited" : "visited"] += node;
     const code = id === HEALTHY ? undefined : id === LOST ? SHARD : await this.nextError(isMerged);
-    if (code === undefined) {
+    if (code === undefined && isCustomer) {
+      response.end('{"missing": [], "customers": [], "missing_shards": []}');
+    } else if (code === undefined) {
       response.end(Buffer.alloc((records.length / RECORD_BYTES) * RESULT_BYTES));
     } else if (code === DROP || code === LATE) {
       nowMs += code === LATE ? TIMEOUT_MS : 0;
@@ -129,6 +140,14 @@ async function merges(client: Client, cluster: MockCluster): Promise<boolean> {
   await Promise.all([pay(client), pay(client)]);
   return cluster.mergedRequests > before;
 }
+
+testWithCluster("all attempts of a customer change have one request id", async (client, cluster) => {
+  cluster.errors = [DROP, "unavailable"];
+  await client.putCustomer(1n, { name: "Anna" });
+  await client.eraseCustomer(1n);
+  await client.searchCustomers({ text: "Anna" });
+  assert.deepEqual(cluster.requestIds, ["new", "1", "1", "1", "new", "5", undefined]);
+});
 
 testWithCluster("calls are not merged while a shard is reported as unavailable", async (client, cluster) => {
   for (let report = 0; report < 3; report += 1) {

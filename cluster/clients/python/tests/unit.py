@@ -48,6 +48,7 @@ class MockCluster:
         self.healthy_visited: list[int] = []
         self.fail_fast: set[str | None] = set()
         self.timeout_ms = 0
+        self.request_ids: list[str | None] = []
         self.feed_opened, self.feed_closed = threading.Event(), threading.Event()
         self.now = float(int(time.monotonic()))
         # The first node is chosen however slowly it responds.
@@ -95,8 +96,16 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         records = self.rfile.read(int(self.headers["Content-Length"]))
         self.server.cluster.timeout_ms = int(self.headers["Fen-Timeout-Ms"])
+        self.server.cluster.request_ids.append(self.headers["Fen-Request-Id"])
         results = bytes(len(records) // RECORD_BYTES * RESULT_BYTES)
-        if records[0] == HEALTHY:
+        if self.headers["Fen-Request-Id"] == "new":
+            self.send_response_only(428)
+            self.send_header("Fen-Request-Id", str(len(self.server.cluster.request_ids)))
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+        elif self.path.startswith("/v1/customers/"):
+            self.respond_as_scripted(b'{"missing": [], "customers": [], "missing_shards": []}')
+        elif records[0] == HEALTHY:
             self.server.cluster.healthy_visited.append(self.server.number)
             self.respond(200, results)
         else:
@@ -181,6 +190,14 @@ class OutageTest(unittest.TestCase):
             error = raised.exception
             self.assertEqual((error.status, error.code, error.outcome_unknown), (507, FULL, errors != [FULL]))
             self.assertEqual(str(error).endswith("with the same ids"), len(errors) > 1)
+
+    def test_all_attempts_of_a_customer_change_have_one_request_id(self) -> None:
+        self.cluster.errors = [DROP, "unavailable"]
+        self.client.put_customer(1, name="Anna").check()
+        self.client.erase_customer(1).check()
+        self.client.search_customers(text="Anna")
+        self.pay()
+        self.assertEqual(self.cluster.request_ids, ["new", "1", "1", "1", "new", "5", None, None])
 
     def test_each_merged_call_inherits_an_unknown_outcome(self) -> None:
         for first in (FULL, MARKED, DROP):

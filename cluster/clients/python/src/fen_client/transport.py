@@ -1,6 +1,7 @@
 """HTTP requests to a cluster: failover between nodes, leader hints, and retries until the timeout.
 
 Retries are safe because each event's id is an idempotency key: an event that was already applied returns `exists`.
+A change to customer records obtains a `Fen-Request-Id` from a node instead, and sends it with every further attempt.
 """
 
 from __future__ import annotations
@@ -10,6 +11,7 @@ import json
 import math
 import os
 import queue
+import re
 import selectors
 import ssl
 import threading
@@ -59,6 +61,10 @@ TIMER_SLACK_SECONDS = 0.002
 """An event loop's timer can fire this early, so a call with less time left has reached its deadline."""
 RETRYABLE_STATUSES = (429, 500, 502, 503, 504)
 """A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown."""
+CUSTOMER_CHANGE_PATH = re.compile(r"/v1/customers/(?!search$).+|/v1/transfers/[^/]+/description")
+NEW_REQUEST_ID = "new"
+REQUEST_ID_STATUS = 428
+"""The response to `NEW_REQUEST_ID`, which has an id. A node of release 0.3.0 executes the request instead."""
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
 TLS_CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 """The peer closed the connection. It may have rejected the certificate, or it may be stopping or overloaded."""
@@ -76,6 +82,8 @@ class Request(NamedTuple):
     is_merged: bool = False
     reason: str | None = None
     """The value of `Fen-Reason`."""
+    request_id: str | None = None
+    """The value of `Fen-Request-Id`."""
 
 
 @dataclass(slots=True)
@@ -192,6 +200,8 @@ class Transport:
     def send(self, request: Request, call: Call) -> Steps[bytes]:
         """Returns the response body, retrying until the timeout."""
         self.verify_preferred(call)
+        if request.method == "POST" and CUSTOMER_CHANGE_PATH.fullmatch(request.path):
+            request = request._replace(request_id=NEW_REQUEST_ID)
         picker = NodePicker(self)
         try:
             return (yield from self._retry(request, call, picker))
@@ -222,6 +232,9 @@ class Transport:
                 if response.status == 200:
                     picker.succeeded()
                     return body
+                if request.request_id == NEW_REQUEST_ID and (issued := response.headers.get("Fen-Request-Id")):
+                    request = request._replace(request_id=issued)
+                    continue
                 rejection = _request_error(response, body)
                 if response.status not in RETRYABLE_STATUSES:
                     raise _with_unknown_outcome(rejection) if call.was_retried and request.method != "GET" else rejection
@@ -421,7 +434,8 @@ class Transport:
         else:
             self._idle.get().setdefault(address, deque()).append(connection)
         self._has_responded, self._responded_at[address] = True, time.monotonic()
-        self._accepts_merged[address] = response.headers.get("Fen-Accepts-Merged")
+        if response.status != REQUEST_ID_STATUS:
+            self._accepts_merged[address] = response.headers.get("Fen-Accepts-Merged")
         call.was_retried |= "Fen-Retried" in response.headers
         if leader := response.headers.get("Fen-Leader"):
             self._follow_hint(leader)
@@ -437,6 +451,8 @@ class Transport:
             headers["Fen-Merged"] = "true"
         if request.reason:
             headers["Fen-Reason"] = request.reason
+        if request.request_id:
+            headers["Fen-Request-Id"] = request.request_id
         if call.is_cancelled:
             raise FenError("the call was cancelled")
         connection.sock.settimeout(seconds)

@@ -30,6 +30,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.function.LongFunction;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import javax.net.ssl.SSLException;
 
@@ -72,10 +73,27 @@ final class Transport {
     private static final long TIMER_SLACK_MS = 2;
     /** A node sends only 429 and 503. The others come from a proxy, and leave the outcome unknown. */
     private static final Set<Integer> RETRYABLE_STATUSES = Set.of(429, 500, 502, 503, 504);
+    /** A POST to these paths needs an id from a node to be applied only once. */
+    private static final Pattern CUSTOMER_CHANGE_PATH = Pattern.compile("/v1/customers/(?!search$).+|/v1/transfers/[^/]+/description");
+    private static final String NEW_REQUEST_ID = "new";
+    /** The response to {@link #NEW_REQUEST_ID}, which has an id. A node of release 0.3.0 executes the request instead. */
+    private static final int REQUEST_ID_STATUS = 428;
 
-    /** {@code reason} is the value of {@code Fen-Reason}, or null. */
-    record Request(String method, String path, byte[] body, String contentType, boolean isMerged, String reason) {
+    /** {@code reason} and {@code id} are the values of {@code Fen-Reason} and {@code Fen-Request-Id}, or null. */
+    record Request(String method, String path, byte[] body, String contentType, boolean isMerged, String reason, String id) {
         static final Request STATUSES = get("/v1/records/statuses");
+
+        Request(String method, String path, byte[] body, String contentType, boolean isMerged, String reason) {
+            this(method, path, body, contentType, isMerged, reason, null);
+        }
+
+        Request withId(String newId) {
+            return new Request(method, path, body, contentType, isMerged, reason, newId);
+        }
+
+        boolean changesCustomerRecords() {
+            return method.equals("POST") && CUSTOMER_CHANGE_PATH.matcher(path).matches();
+        }
 
         static Request get(String path) {
             return new Request("GET", path, null, "application/json", false, null);
@@ -176,7 +194,7 @@ final class Transport {
 
     /** The attempts of one request. One thread at a time runs them. */
     private final class Attempts {
-        private final Request request;
+        private Request request;
         private final Call call;
         private final NodePicker picker = new NodePicker();
         private final CompletableFuture<byte[]> result = new CompletableFuture<>();
@@ -184,7 +202,7 @@ final class Transport {
         private int count;
 
         Attempts(Request request, Call call) {
-            this.request = request;
+            this.request = request.changesCustomerRecords() ? request.withId(NEW_REQUEST_ID) : request;
             this.call = call;
         }
 
@@ -195,10 +213,15 @@ final class Transport {
                     boolean mayEndEarly = count >= FIRST_CONTACT_ATTEMPTS && hasTriedAllNodes(count);
                     count++;
                     long timeout = Math.min(call.timeoutMs, mayEndEarly ? retryMs(timeoutMs) : timeoutMs);
+                    Request sent = request;
                     byte[] body = attempt(timeout);
                     if (body != null) {
                         result.complete(body);
                         return;
+                    }
+                    if (request != sent) {
+                        // The node has issued an id, so there is no failure to wait out.
+                        continue;
                     }
                     long delayMs = Math.max(0, Math.min(Math.max(backoffMs, picker.delayMsMin), timeout - call.elapsedMs()));
                     backoffMs = Math.min(backoffMs * 2, BACKOFF_MAX_MS);
@@ -228,6 +251,11 @@ final class Transport {
                 if (response.statusCode() == 200) {
                     picker.succeeded();
                     return response.body();
+                }
+                String issued = response.headers().firstValue("Fen-Request-Id").orElse(null);
+                if (issued != null && NEW_REQUEST_ID.equals(request.id)) {
+                    request = request.withId(issued);
+                    return null;
                 }
                 FenException.RequestRefused rejection = rejection(response, response.body());
                 if (!RETRYABLE_STATUSES.contains(response.statusCode())) {
@@ -502,7 +530,9 @@ final class Transport {
     private void noteResponse(String address, HttpResponse<?> response) {
         hasResponded = true;
         respondedAtNs.put(address, System.nanoTime());
-        acceptsMerged.put(address, response.headers().firstValue("Fen-Accepts-Merged").orElse(""));
+        if (response.statusCode() != REQUEST_ID_STATUS) {
+            acceptsMerged.put(address, response.headers().firstValue("Fen-Accepts-Merged").orElse(""));
+        }
     }
 
     /** Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here. */
@@ -564,6 +594,9 @@ final class Transport {
         }
         if (request.reason != null) {
             builder.header("Fen-Reason", request.reason);
+        }
+        if (request.id != null) {
+            builder.header("Fen-Request-Id", request.id);
         }
         if (token != null) {
             builder.header("Authorization", "Bearer " + token.get());
