@@ -351,9 +351,9 @@ fn periodic_tasks(
     sampled_context: Option<Arc<NodeContext>>,
 ) -> Vec<BoxFuture<'static, ()>> {
     let day_end_payments = gateway.clone().resume_day_end_payments().boxed();
-    let pay_for_receivables: reconciler::PayForReceivables = Box::new(move |group, timeout| {
+    let prepare_day_end_chunk: reconciler::PrepareDayEndChunk = Box::new(move |group, through, timeout| {
         let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
-        async move { gateway.pay_before_resumed_chunk(group, &call).await }.boxed()
+        async move { gateway.prepare_resumed_chunk(group, through, &call).await }.boxed()
     });
     let disk_reports = PeerDiskReports::default();
     let mut loops = vec![
@@ -362,7 +362,7 @@ fn periodic_tasks(
             router.plan(),
             config.balancer,
             disk_reports.clone(),
-            pay_for_receivables,
+            prepare_day_end_chunk,
         )
         .boxed(),
         zone::report_node_zone(router.clone(), config.zone).boxed(),

@@ -4,6 +4,7 @@
 mod first_date;
 
 use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
+use super::receivables::lockstep::DayEndRound;
 use super::split_authorisation::authorises_on_shards;
 use super::submit::BATCH_JOB_OPERATIONS_MIN;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
@@ -336,7 +337,7 @@ impl Gateway {
         decode_shards_by_loan_id(&self.query_shards_until_conclusive(&query, &has_all, call).await?)
     }
 
-    /// Runs one day-end chunk on every shard that has not finished yet.
+    /// Runs one day-end chunk on every shard that is not waiting for the others; see `receivables/lockstep.rs`.
     pub(super) async fn day_end_step(
         &self,
         through: BusinessDate,
@@ -357,37 +358,41 @@ impl Gateway {
                 .submit_directory_change(&DirectoryChange::CloseDay { through: through.get() }, call.deadline)
                 .await?;
         }
-        let body = Bytes::from(LoanCommand::DayEnd { through, loans_max }.encode());
+        let round = Box::pin(self.prepare_day_end_round(&directory, through, call)).await?;
+        let round = round.as_ref();
+        let round_through = round.map_or(through, DayEndRound::through);
+        let body = Bytes::from(LoanCommand::DayEnd { through: round_through, loans_max }.encode());
         let mut steps: Vec<wire::DayEndStepResult> = Vec::new();
         // Shards are never merged, so any shard that this node did not know about comes after those already
         // called.
         while steps.len() < directory.shards.len() {
-            let requests = directory.shards[steps.len()..].iter().map(|shard| {
-                let body = body.clone();
-                async move {
-                    let group = GroupId(shard.group);
-                    self.pay_for_receivables_of_shard(group, call).await?;
-                    let (response, _leader) = self.submit_to_shard(group, kind::LOANS, body, call).await?;
-                    let reply: wire::LoanCommandReply = peer_request::decode_message(response)?;
-                    reply.day_end.ok_or_else(malformed_response)
-                }
-            });
+            let mut requests = Vec::new();
+            for shard in &directory.shards[steps.len()..] {
+                requests.push(self.run_day_end_chunk(GroupId(shard.group), body.clone(), round, call));
+            }
             let outcome: Result<Vec<wire::DayEndStepResult>, ServeError> =
                 join_all(requests).await.into_iter().collect();
             steps.extend(outcome?);
             directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
         }
+        let is_done = round_through == through && steps.iter().all(|step| step.is_done);
         // A shard ends its chunk after ordering payments, because the next day must see their effect.
-        self.pay_for_receivables(call).await?;
+        if let Some(round) = round {
+            self.pay_after_day_end_round(round, is_done, call).await?;
+        } else {
+            self.pay_for_receivables(call).await?;
+        }
         let is_created =
             |step: &&wire::DayEndStepResult| step.result.as_ref().is_some_and(|outcome| outcome.status == 0);
         // One shard finishing before the others does not mean that the day was already closed.
-        let outcome = steps.iter().find(is_created).or(steps.first()).ok_or_else(malformed_response)?;
+        let first = steps.iter().find(|step| step.result.is_some());
+        let outcome = steps.iter().find(is_created).or(first).ok_or_else(malformed_response)?;
         let mut result = outcome.result.clone();
-        if let Some(outcome) =
-            result.as_mut().filter(|outcome| is_new && outcome.name == DAY_ALREADY_CLOSED_STATUS.name())
+        if let Some(outcome) = result
+            .as_mut()
+            .filter(|outcome| (is_new || !is_done) && outcome.name == DAY_ALREADY_CLOSED_STATUS.name())
         {
-            // This call closed the day, even if other callers did part of the work.
+            // This call closed the day or is closing it, even if other callers did part of the work.
             outcome.status = u32::from(LoanStatus::Created.number());
             LoanStatus::Created.name().clone_into(&mut outcome.name);
         }
@@ -395,8 +400,27 @@ impl Gateway {
             result,
             business_date: steps.iter().map(|step| step.business_date).min().unwrap_or_default(),
             loans: steps.iter().map(|step| step.loans).sum(),
-            is_done: steps.iter().all(|step| step.is_done),
+            is_done,
         })
+    }
+
+    /// Sends a round's chunk to one shard. A shard that is waiting for the others is reported as unfinished, without a result.
+    async fn run_day_end_chunk(
+        &self,
+        group: GroupId,
+        body: Bytes,
+        round: Option<&DayEndRound>,
+        call: &CallContext,
+    ) -> Result<wire::DayEndStepResult, ServeError> {
+        if let Some(business_date) = round.and_then(|round| round.waiting_date(group)) {
+            return Ok(wire::DayEndStepResult { result: None, business_date, loans: 0, is_done: false });
+        }
+        if round.is_none_or(|round| !round.includes(group)) {
+            self.pay_for_receivables_of_shard(group, call).await?;
+        }
+        let (response, _leader) = self.submit_to_shard(group, kind::LOANS, body, call).await?;
+        let reply: wire::LoanCommandReply = peer_request::decode_message(response)?;
+        reply.day_end.ok_or_else(malformed_response)
     }
 
     /// Runs day-end on every shard, chunk by chunk, until the day is closed or the command is rejected.

@@ -7,9 +7,10 @@
 //!
 //! **Invariant.** Every step is idempotent and may be retried by any gateway: the transfer is created once,
 //! and the book settles a part once. An unfinished sale is resumed by the next sale on the same shard, or after the
-//! next day-end chunk. Payments that day-end ordered are resumed before the shard's next chunk or, after its last one,
-//! by the cluster directory's leader (`receivables/resumption.rs`).
+//! next day-end chunk. Payments that day-end ordered are resumed before a later round of chunks (`receivables/lockstep.rs`)
+//! or, after the last one, by the cluster directory's leader (`receivables/resumption.rs`).
 
+pub(super) mod lockstep;
 mod outage;
 mod resumption;
 
@@ -21,7 +22,7 @@ use crate::peer_request::{self, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::new_ids::confirmed_receivable_id;
-use crate::shard::reads::RECEIVABLE_PAYMENTS_MAX;
+use crate::shard::reads::{RECEIVABLE_PAYMENTS_MAX, is_day_end_payment};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
@@ -90,8 +91,9 @@ fn decode_payments(response: Bytes) -> Result<Vec<Transfer>, ServeError> {
     due.collect::<Result<_, _>>().map_err(|_| malformed_response())
 }
 
-fn is_day_end_payment(payment: &Transfer) -> bool {
-    matches!(payment.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
+/// Removes the payments that were ordered at the end of a day after `through`.
+fn retain_ordered_through(due: &mut Vec<Transfer>, through: i32) {
+    due.retain(|payment| explicit_value_date(payment).is_none_or(|day| day.number() <= through));
 }
 
 /// Removes the payments that day-end ordered, which may be waiting for a lost shard that a sale does not need. A full
@@ -289,7 +291,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         let shards: BTreeSet<GroupId> = sales.iter().map(|(_, group, _)| *group).collect();
         let shards = Some(shards.into_iter().collect());
-        let payments = self.pay_for_receivables_on_shards(shards, retain_sale_payments, call).await?;
+        let payments = self.pay_for_receivables_on_shards(shards, &retain_sale_payments, call).await?;
         let mut unresolved = Vec::new();
         for (index, group, order) in sales {
             let Some(result) = results.get_mut(index) else { continue };
@@ -401,18 +403,18 @@ impl Gateway {
         &self,
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
-        self.pay_for_receivables_on_shards(None, |_| {}, call).await
+        self.pay_for_receivables_on_shards(None, &|_| {}, call).await
     }
 
-    /// Makes the payments that one shard's day-end has ordered. This must precede each day-end chunk: the sender of the
-    /// previous chunk may have failed before making them, and a later day could take their funds. From behaviour
-    /// version 6, the shard defers a chunk while the payment for a receivable is outstanding.
+    /// Makes the payments that one shard's day-end has ordered. This must precede each chunk of a shard that is not in
+    /// lockstep: the sender of the previous chunk may have failed before making them, and a later day could take their
+    /// funds. From behaviour version 6, the shard defers a chunk while the payment for a receivable is outstanding.
     pub(super) async fn pay_for_receivables_of_shard(
         &self,
         group: GroupId,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        Box::pin(self.pay_for_receivables_on_shards(Some(vec![group]), retain_day_end_payments, call))
+        Box::pin(self.pay_for_receivables_on_shards(Some(vec![group]), &retain_day_end_payments, call))
             .await
             .map(drop)
     }
@@ -421,7 +423,7 @@ impl Gateway {
     async fn pay_for_receivables_on_shards(
         &self,
         only: Option<Vec<GroupId>>,
-        select: fn(&mut Vec<Transfer>),
+        select: &(dyn Fn(&mut Vec<Transfer>) + Sync),
         call: &CallContext,
     ) -> Result<PaymentStatusesById, ServeError> {
         let mut payments = PaymentStatusesById::new();

@@ -48,14 +48,18 @@ const RECONCILE_IDLE_INTERVAL_PER_SHARD: Duration = Duration::from_millis(250);
 const RECONCILE_IDLE_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// How long a shard's day-end may stall before the reconciler resumes it.
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
+/// The timeout for preparing a resumed chunk. It includes about 2 s for finding that another shard is down.
+const DAY_END_PREPARATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time in which a shard that appears to have no quorum must prove otherwise, to be reconciled in a round.
 const QUORUM_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Makes the cross-shard payments that must precede a shard's next chunk, within a timeout. The gateway implements it.
-pub(crate) type PayForReceivables =
-    Box<dyn Fn(GroupId, Duration) -> BoxFuture<'static, Result<(), ServeError>> + Send + Sync>;
+/// Makes the cross-shard payments that must precede a shard's next chunk of a day-end through a given day, within a timeout.
+/// Returns the last day that the chunk may close, or `None` if the shard must wait for others. The gateway implements it.
+pub(crate) type PrepareDayEndChunk =
+    Box<dyn Fn(GroupId, BusinessDate, Duration) -> PreparedDayEndChunk + Send + Sync>;
+type PreparedDayEndChunk = BoxFuture<'static, Result<Option<BusinessDate>, ServeError>>;
 
 /// Runs until the node stops.
 pub(crate) async fn run(
@@ -63,7 +67,7 @@ pub(crate) async fn run(
     plan: Arc<Mutex<ReconcilerPlan>>,
     config: BalancerConfig,
     disk_reports: PeerDiskReports,
-    pay_for_receivables: PayForReceivables,
+    prepare_day_end_chunk: PrepareDayEndChunk,
 ) {
     let mut changes = router.subscribe_to_directory();
     let mut day_end_progress_by_shard = DayEndProgressByShard::new();
@@ -77,7 +81,7 @@ pub(crate) async fn run(
                 (&mut day_end_progress_by_shard, &mut balancer_timers, BTreeMap::new());
             ReconcilerRound {
                 router: &router,
-                pay_for_receivables: &pay_for_receivables,
+                prepare_day_end_chunk: &prepare_day_end_chunk,
                 cluster_directory: &directory,
                 disk_reports: &disk_reports,
                 day_end_progress_by_shard,
@@ -165,7 +169,7 @@ type DayEndProgressByShard = BTreeMap<u32, (Option<i32>, Instant)>;
 
 struct ReconcilerRound<'a> {
     router: &'a ShardRouter,
-    pay_for_receivables: &'a PayForReceivables,
+    prepare_day_end_chunk: &'a PrepareDayEndChunk,
     cluster_directory: &'a Directory,
     disk_reports: &'a PeerDiskReports,
     day_end_progress_by_shard: &'a mut DayEndProgressByShard,
@@ -629,33 +633,41 @@ impl ReconcilerRound<'_> {
             self.day_end_progress_by_shard.remove(&shard.group);
             return;
         }
-        let progress = self.day_end_progress_by_shard.get(&shard.group);
-        let is_stalled = progress.is_some_and(|(_, since)| since.elapsed() >= DAY_END_TIMEOUT);
-        // A chunk can order payments, which must precede the next chunk. Those of the last chunk wait for the other
-        // shards (`gateway/receivables/resumption.rs`).
-        if is_stalled && let Err(error) = (self.pay_for_receivables)(group, STEP_TIMEOUT).await {
-            self.pending_steps.push(format!("shard {}: day-end: {error}", shard.group));
-            return;
-        }
         let now = Instant::now();
-        let (last_date, _since) = *self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
-        if last_date != date || !is_stalled {
-            if last_date != date {
-                self.day_end_progress_by_shard.insert(shard.group, (date, now));
-            }
-            self.pending_steps.push(format!("shard {}: day-end is in progress", shard.group));
-            self.running_day_ends += 1;
-            return;
+        let progress = self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
+        if progress.0 != date {
+            *progress = (date, now);
         }
+        let is_stalled = progress.1.elapsed() >= DAY_END_TIMEOUT;
         let through = BusinessDate::new(through);
-        let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
-        let result = self.submit_loan_command(group, command).await;
-        self.has_advanced |= result.is_ok();
-        let description = match result {
-            Ok(_step) => format!("shard {}: resuming day-end", shard.group),
+        let is_resumed = if is_stalled { self.resume_day_end(group, through).await } else { Ok(false) };
+        let description = match is_resumed {
+            Ok(true) => {
+                self.has_advanced = true;
+                format!("shard {}: resuming day-end", shard.group)
+            }
+            Ok(false) => {
+                self.running_day_ends += 1;
+                format!("shard {}: day-end is in progress", shard.group)
+            }
             Err(error) => format!("shard {}: day-end: {error}", shard.group),
         };
         self.pending_steps.push(description);
+    }
+
+    /// Sends the next chunk of a stalled day-end, unless the shard must wait for others. Returns whether it was sent.
+    async fn resume_day_end(&mut self, group: GroupId, through: BusinessDate) -> Result<bool, ServeError> {
+        let prepared = (self.prepare_day_end_chunk)(group, through, DAY_END_PREPARATION_TIMEOUT);
+        let Some(through) = prepared.await? else { return Ok(false) };
+        let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
+        let reply = self.submit_loan_command(group, command).await?;
+        // The reconciler's own progress does not end the stall, so the next chunk follows without a new wait.
+        if let (Some(step), Some(progress)) =
+            (reply.day_end, self.day_end_progress_by_shard.get_mut(&group.0))
+        {
+            progress.0 = Some(step.business_date);
+        }
+        Ok(true)
     }
 }
 

@@ -175,6 +175,8 @@ queries! {
     Slow Report(request: ShardReportRequest);
     /// The cross-shard payments that receivables are waiting for. Returns [`wire::Transfers`].
     Quick ReceivablePayments;
+    /// The position of the shard's day-end; see `shard/reads/day_end.rs`. Since behaviour version 6.
+    Quick DayEndProgress;
     /// Previews the shard's replies to messages about loan security. Request and response are encoded agreement
     /// commands. Since behaviour version 6.
     Quick SecurityReplies(command: Bytes);

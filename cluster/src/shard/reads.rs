@@ -11,6 +11,7 @@ mod chunks;
 mod clearing;
 mod cross_shard_turnover;
 mod cut;
+mod day_end;
 mod id_homes;
 mod past;
 mod proofs;
@@ -19,6 +20,7 @@ mod search;
 mod security;
 
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
+pub(crate) use day_end::{DayEndProgress, is_day_end_payment};
 
 use crate::error::ServeError;
 use crate::peer_request::cut::PastDayRequest;
@@ -54,6 +56,13 @@ const IDS_PER_LOOKUP_MAX: usize = EVENTS_MAX;
 
 /// Maximum number of receivable payments returned at once.
 pub(crate) const RECEIVABLE_PAYMENTS_MAX: usize = 1_024;
+
+/// Returns the first of the cross-shard payments that a book's rules and receivables are waiting for.
+fn outstanding_payments(book: &Book) -> Vec<Transfer> {
+    let mut payments = book.spending_rule_remainder_payments(RECEIVABLE_PAYMENTS_MAX);
+    payments.extend(book.receivable_payments(RECEIVABLE_PAYMENTS_MAX));
+    payments
+}
 
 /// The replica that serves a read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -145,6 +154,7 @@ impl ShardReader<'_> {
             ShardQuery::Loans(ids) => self.read_loans(ids).boxed(),
             ShardQuery::Report(request) => self.run_report(*request.0).boxed(),
             ShardQuery::ReceivablePayments => self.read_receivable_payments().boxed(),
+            ShardQuery::DayEndProgress => self.read_day_end_progress().boxed(),
             ShardQuery::SecurityReplies(command) => self.read_loan_security_replies(command).boxed(),
             ShardQuery::LoansHere(ids) => self.read_local_loan_and_event_ids(ids).boxed(),
             ShardQuery::LoansOfEvents(ids) => self.read_loans_of_events(ids).boxed(),
@@ -248,12 +258,15 @@ impl ShardReader<'_> {
     }
 
     async fn read_receivable_payments(&self) -> Result<Bytes, ServeError> {
-        let payments = |book: &Book| {
-            let mut payments = book.spending_rule_remainder_payments(RECEIVABLE_PAYMENTS_MAX);
-            payments.extend(book.receivable_payments(RECEIVABLE_PAYMENTS_MAX));
-            payments
-        };
-        self.read_encoded(move |shard| transfers_to_wire(&payments(shard.shard().book()))).await
+        self.read_encoded(|shard| transfers_to_wire(&outstanding_payments(shard.shard().book()))).await
+    }
+
+    async fn read_day_end_progress(&self) -> Result<Bytes, ServeError> {
+        self.read_encoded(|shard| {
+            let book = shard.shard().book();
+            DayEndProgress::of_book(book, &outstanding_payments(book))
+        })
+        .await
     }
 
     async fn read_principal_daily_totals(

@@ -12,6 +12,9 @@ use fen_raft::GroupId;
 use std::time::Duration;
 use tokio::time::Instant;
 
+/// 2026-05-02, in days since 1970-01-01.
+const MAY_2: i32 = 20_575;
+
 async fn run(clusters: &mut SingleAndShardedClusters, line: String) {
     clusters.expect(Request::Json(line), &["created"]).await;
 }
@@ -85,7 +88,6 @@ async fn interrupted_day_end_pays_a_receivable_before_it_continues() {
 
 /// Abandons a day-end through this day of May, and compares the final balances with those of a single shard.
 async fn interrupt_day_end(day: i32, chunks_sent: u32, client_retries: bool) {
-    const MAY_2: i32 = 20_575;
     let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
     let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 1_000).await;
     run(&mut clusters, day_end("2026-04-30")).await;
@@ -114,6 +116,38 @@ async fn interrupt_day_end(day: i32, chunks_sent: u32, client_retries: bool) {
     }
     clusters.compare_balances(Duration::from_mins(2)).await.unwrap();
     assert_balance(&clusters, supplier, 3_000).await;
+    clusters.stop().await;
+}
+
+/// The supplier's shard needs several chunks for 2 May, whose auto-debits must not use the amount due on that day. It must
+/// then stop at 4 May, so that the auto-debit of 5 May finds the second amount.
+#[tokio::test(flavor = "multi_thread")]
+async fn auto_debits_use_a_cross_shard_receivable_from_the_next_day() {
+    let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &[debtor, supplier], 1_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    for (id, days) in [(108, 1), (109, 4)] {
+        let product = format!(
+            r#"{{"op":"put_product","id":"{id}","ledger":156,"annual_rate":"0","periods":1,"period":{{"unit":"day","every":{days}}},"auto_debit":true}}"#
+        );
+        run(&mut clusters, product).await;
+    }
+    for (id, product, amount) in [(101, 108, 100), (102, 108, 100), (103, 108, 100), (104, 109, 500)] {
+        let loan = format!(
+            r#"{{"op":"disburse","id":"{id}","loan_id":"{id}0","product_id":"{product}","account_id":"{supplier}","amount":{amount},"effective_on":"2026-05-01"}}"#
+        );
+        run(&mut clusters, loan).await;
+    }
+    clusters.expect(Request::Transfers(vec![pay(30, supplier, BANK, 1_800)]), &["created"]).await;
+    run(&mut clusters, confirm_receivable_request(1, debtor, supplier, 300, "2026-05-02")).await;
+    run(&mut clusters, confirm_receivable_request(2, debtor, supplier, 500, "2026-05-04")).await;
+
+    let one_loan_per_chunk = LoanCommand::DayEnd { through: BusinessDate::new(MAY_2), loans_max: 1 };
+    clusters.send(Request::Loans(one_loan_per_chunk.encode())).await.unwrap();
+    assert_balance(&clusters, supplier, 300).await;
+    run(&mut clusters, day_end("2026-05-06")).await;
+    assert_balance(&clusters, supplier, 0).await;
+    clusters.compare_balances(Duration::from_mins(1)).await.unwrap();
     clusters.stop().await;
 }
 

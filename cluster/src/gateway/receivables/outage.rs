@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use tokio::time::Instant;
 
 /// Returns the shards of a payment's customers.
-fn customer_shards(directory: &Directory, payment: &Transfer) -> BTreeSet<GroupId> {
+pub(super) fn customer_shards(directory: &Directory, payment: &Transfer) -> BTreeSet<GroupId> {
     [payment.debit_account_id, payment.credit_account_id]
         .into_iter()
         .filter_map(|account| directory.shard_of_slot(home(account).slot()?))

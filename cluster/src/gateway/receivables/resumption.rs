@@ -71,7 +71,7 @@ impl Gateway {
                 completed_day = day;
             } else if timer.observe(state, Instant::now()) {
                 let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-                let payments = self.pay_for_receivables_on_shards(None, retain_day_end_payments, &call);
+                let payments = self.pay_for_receivables_on_shards(None, &retain_day_end_payments, &call);
                 if let Err(error) = Box::pin(payments).await {
                     tracing::debug!(%error, "day-end payments will be retried");
                 }
@@ -79,9 +79,9 @@ impl Gateway {
         }
     }
 
-    /// Makes the payments that must precede a chunk that the reconciler sends. Those of a shard's last chunk are left to
-    /// the caller or to [`Self::resume_day_end_payments`], because another shard may only be slow.
-    pub(crate) async fn pay_before_resumed_chunk(
+    /// Makes the payments that must precede a chunk that the reconciler sends to a shard that is not in lockstep. Those of
+    /// its last chunk are left to the caller or to [`Self::resume_day_end_payments`], because another shard may only be slow.
+    pub(super) async fn pay_before_resumed_chunk(
         &self,
         group: GroupId,
         call: &CallContext,

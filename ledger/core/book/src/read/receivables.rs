@@ -6,7 +6,7 @@ use crate::home::{Home, Slot, home};
 use crate::loan::classes::Classes;
 use crate::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use crate::purpose::register::SpendingRuleRemainderPayment;
-use crate::quantity::{AccountId, Amount, Code, TransferId};
+use crate::quantity::{AccountId, Amount, BusinessDate, Code, TransferId};
 use crate::receivables::register::{Receivables, day_from_number};
 use crate::receivables::tables::{Assignment, FLAG_VALUE_DATED, Hand};
 use crate::receivables::view::{ReceivableHolding, ReceivableView, assignment_view};
@@ -131,6 +131,18 @@ impl Book {
                 && self.serves_claims_of(self.receivables.claim_at(assignment.claim_index).debtor)
         };
         self.receivables.in_flight_assignments().any(is_awaited)
+    }
+
+    /// Returns the first open day at whose end a receivable or a rule's remainder is collected, or `None` if there is none
+    /// or the book has no business date.
+    pub fn next_collection_day(&self) -> Option<BusinessDate> {
+        let today = self.loans.business_date()?;
+        let starting_days = [
+            self.account_restrictions.earliest_rule_remainder_date(),
+            self.receivables.earliest_claim_payment_date(),
+        ];
+        let day = starting_days.into_iter().flatten().min()?.number().saturating_sub(1);
+        Some(BusinessDate::new(day.max(today.get())))
     }
 
     /// Returns the days past due of a claim on the current business date.

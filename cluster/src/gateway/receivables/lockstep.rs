@@ -1,0 +1,240 @@
+//! Keeps the shards' day-ends in lockstep on every day on which a receivable or a rule's remainder is due.
+//!
+//! One book ends a day in this order: loans and their auto-debits, deposits, remainders, receivables. The payee's
+//! auto-debits therefore see such a payment on the next day, neither earlier nor later. To keep that order between shards,
+//! each round of chunks goes only as far as the first day at whose end any shard collects:
+//!
+//! ```text
+//! day-end through 6 May; a receivable of shard 1 is due on 2 May
+//!
+//! shard 1   --- through 2 May ---| waits            | pays |--- through 6 May ---|
+//! shard 2   --- through 2 May, in more chunks ------|      |--- through 6 May ---|
+//! ```
+//!
+//! **Invariant.** A day's payments are made only when each shard has closed that day or has stopped within it for its
+//! own payments, and so has run the day's loans and deposits. No shard starts the next day before they are made. Each
+//! round is derived from the shards' state alone, so callers, retries and the reconciler can alternate or overlap.
+//!
+//! **Limits.** A shard that is down is left out, and so is one whose payments need it, so that the others can continue.
+//! A remainder leaves its shard's list just before it arrives, so a concurrent sender can start the next day too early.
+
+use super::outage::customer_shards;
+use super::{retain_day_end_payments, retain_ordered_through};
+use crate::directory::Directory;
+use crate::error::ServeError;
+use crate::gateway::{CallContext, Gateway};
+use crate::node::router::gather::ShardResponses;
+use crate::peer_request::{self, ShardQuery};
+use crate::shard::reads::{DayEndProgress, is_day_end_payment};
+use fen_book::loan::day_end::DAYS_PER_DAY_END_MAX;
+use fen_book::{Behaviour, BusinessDate, Transfer};
+use fen_raft::GroupId;
+use std::collections::{BTreeMap, BTreeSet};
+
+type ProgressByShard = BTreeMap<GroupId, DayEndProgress>;
+
+/// One round of day-end chunks on the shards that are in lockstep.
+pub(in crate::gateway) struct DayEndRound {
+    /// The last day that the round's chunks may close.
+    through: i32,
+    shards: ProgressByShard,
+}
+
+impl DayEndRound {
+    /// Plans the next round of a day-end through `requested`.
+    fn new(shards: ProgressByShard, requested: BusinessDate) -> Self {
+        let stops = shards.values().flat_map(|shard| [shard.unpaid_day, shard.next_collection_day]);
+        let through = stops.flatten().fold(requested.get(), i32::min);
+        Self { through, shards }
+    }
+
+    /// Returns the last day that the round's chunks may close.
+    pub(in crate::gateway) fn through(&self) -> BusinessDate {
+        BusinessDate::new(self.through)
+    }
+
+    /// Returns whether a shard is in lockstep. The payments of any other shard must be made before its chunk.
+    pub(in crate::gateway) fn includes(&self, group: GroupId) -> bool {
+        self.shards.contains_key(&group)
+    }
+
+    /// Returns the business date of a shard that has stopped within the round's last day for its payments. Such a shard
+    /// receives no chunk.
+    pub(in crate::gateway) fn waiting_date(&self, group: GroupId) -> Option<i32> {
+        let shard = self.shards.get(&group)?;
+        (!shard.has_closed(self.through) && shard.has_unpaid_through(self.through))
+            .then(|| shard.business_date.unwrap_or(self.through))
+    }
+
+    fn needs_chunk(&self, group: GroupId) -> bool {
+        self.shards
+            .get(&group)
+            .is_some_and(|shard| !shard.has_closed(self.through) && !shard.has_unpaid_through(self.through))
+    }
+
+    /// Returns the shards whose payments are to be made now: none while any shard needs a chunk.
+    fn payers(&self) -> Vec<GroupId> {
+        if self.shards.keys().any(|group| self.needs_chunk(*group)) {
+            return Vec::new();
+        }
+        let payers = self.shards.iter().filter(|(_, shard)| shard.has_unpaid_through(self.through));
+        payers.map(|(group, _)| *group).collect()
+    }
+}
+
+fn decode_progress(responses: ShardResponses) -> Result<ProgressByShard, ServeError> {
+    let mut shards = ProgressByShard::new();
+    for (group, response) in responses {
+        shards.insert(group, peer_request::decode_message(response)?);
+    }
+    Ok(shards)
+}
+
+/// Returns whether a shard rejects a day-end through this day as too far ahead.
+fn is_too_far_ahead(shard: DayEndProgress, through: BusinessDate) -> bool {
+    shard.business_date.is_some_and(|date| i64::from(through.get()) - i64::from(date) >= DAYS_PER_DAY_END_MAX)
+}
+
+impl Gateway {
+    /// Makes the payments that all shards have reached, and plans the next round of a day-end through `through`. Returns
+    /// `None` if the shards run independently.
+    pub(in crate::gateway) async fn prepare_day_end_round(
+        &self,
+        directory: &Directory,
+        through: BusinessDate,
+        call: &CallContext,
+    ) -> Result<Option<DayEndRound>, ServeError> {
+        let Some(shards) = self.read_lockstep_progress(directory, through, call).await? else {
+            return Ok(None);
+        };
+        self.pay_until_chunk_is_needed(shards, through, call).await.map(Some)
+    }
+
+    /// Prepares the chunk with which the reconciler resumes a shard's day-end. Returns the last day that it may close, or
+    /// `None` if the shard must wait for others.
+    pub(crate) async fn prepare_resumed_chunk(
+        &self,
+        group: GroupId,
+        through: BusinessDate,
+        call: &CallContext,
+    ) -> Result<Option<BusinessDate>, ServeError> {
+        let directory = self.node_context.shard_router.directory();
+        let Some(shards) = self.read_lockstep_progress(&directory, through, call).await? else {
+            self.pay_before_resumed_chunk(group, call).await?;
+            return Ok(Some(through));
+        };
+        // The payments of the last chunks are left to the caller; see `resumption.rs`.
+        if shards.get(&group).is_none_or(|shard| shard.has_closed(through.get())) {
+            return Ok(None);
+        }
+        let round = self.pay_until_chunk_is_needed(shards, through, call).await?;
+        Ok(round.needs_chunk(group).then_some(round.through()))
+    }
+
+    /// Makes the payments that follow a round: those for sales and, if the day-end is complete, those of its last day.
+    /// Another caller may already be closing later days.
+    pub(in crate::gateway) async fn pay_after_day_end_round(
+        &self,
+        round: &DayEndRound,
+        is_done: bool,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let through = round.through;
+        let select = move |due: &mut Vec<Transfer>| {
+            due.retain(|payment| is_done || !is_day_end_payment(payment));
+            retain_ordered_through(due, through);
+        };
+        Box::pin(self.pay_for_receivables_on_shards(None, &select, call)).await.map(drop)
+    }
+
+    /// Reads the progress of the shards that are not down, or returns `None` if the shards run independently.
+    async fn read_lockstep_progress(
+        &self,
+        directory: &Directory,
+        through: BusinessDate,
+        call: &CallContext,
+    ) -> Result<Option<ProgressByShard>, ServeError> {
+        let behaviour = Behaviour::new(directory.behaviour_version);
+        if directory.shards.len() < 2 || !behaviour.pays_remote_holders_on_the_due_date() {
+            return Ok(None);
+        }
+        let (query, leader_call) = (ShardQuery::DayEndProgress, call.with_leader_only_reads());
+        let shards = decode_progress(self.query_reachable_shards(&query, &leader_call).await?)?;
+        // A day-end that is rejected must not close any of its earlier days.
+        let is_rejected = shards.values().any(|shard| is_too_far_ahead(*shard, through));
+        Ok((!is_rejected).then_some(shards))
+    }
+
+    async fn pay_until_chunk_is_needed(
+        &self,
+        mut shards: ProgressByShard,
+        through: BusinessDate,
+        call: &CallContext,
+    ) -> Result<DayEndRound, ServeError> {
+        let directory = self.node_context.shard_router.directory();
+        let mut down: BTreeSet<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
+        down.retain(|group| !shards.contains_key(group));
+        let (query, leader_call) = (ShardQuery::DayEndProgress, call.with_leader_only_reads());
+        loop {
+            let round = DayEndRound::new(shards, through);
+            let (payers, day) = (round.payers(), round.through);
+            if payers.is_empty() {
+                return Ok(round);
+            }
+            let select = |due: &mut Vec<Transfer>| {
+                retain_day_end_payments(due);
+                retain_ordered_through(due, day);
+                due.retain(|payment| customer_shards(&directory, payment).is_disjoint(&down));
+            };
+            Box::pin(self.pay_for_receivables_on_shards(Some(payers), &select, call)).await?;
+            let groups: Vec<GroupId> = round.shards.keys().copied().collect();
+            shards = decode_progress(self.query_shards(groups, &query, &leader_call).await?)?;
+            if !down.is_empty() {
+                shards.retain(|_, shard| !shard.has_unpaid_through(day));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn shard(date: i32, unpaid_day: Option<i32>, next_collection_day: Option<i32>) -> DayEndProgress {
+        DayEndProgress { business_date: Some(date), unpaid_day, next_collection_day }
+    }
+
+    /// Plans a round of a day-end through day 6 on shards 1 and 2.
+    fn plan(first: DayEndProgress, second: DayEndProgress) -> DayEndRound {
+        DayEndRound::new(BTreeMap::from([(GroupId(1), first), (GroupId(2), second)]), BusinessDate::new(6))
+    }
+
+    #[test]
+    fn round_ends_with_the_first_day_on_which_any_shard_collects() {
+        assert_eq!(plan(shard(1, None, Some(4)), shard(1, None, Some(2))).through, 2);
+        assert_eq!(plan(shard(1, None, Some(7)), shard(1, None, None)).through, 6);
+    }
+
+    #[test]
+    fn payments_wait_until_every_shard_has_closed_their_day() {
+        let payer = shard(3, Some(2), None);
+        let round = plan(payer, shard(2, None, None));
+        assert_eq!(round.through, 2);
+        assert!(round.payers().is_empty());
+        assert_eq!(plan(payer, shard(3, None, None)).payers(), [GroupId(1)]);
+    }
+
+    #[test]
+    fn shards_that_stop_within_a_day_do_not_wait_for_each_other() {
+        let stopped = shard(2, Some(2), Some(2));
+        let round = plan(stopped, shard(2, None, Some(2)));
+        assert_eq!([1, 2].map(|group| round.waiting_date(GroupId(group))), [Some(2), None]);
+        assert!(round.payers().is_empty());
+        assert_eq!(plan(stopped, stopped).payers(), [GroupId(1), GroupId(2)]);
+    }
+
+    #[test]
+    fn shard_that_is_behind_pays_before_one_that_is_ahead() {
+        assert_eq!(plan(shard(5, Some(4), None), shard(3, Some(2), None)).payers(), [GroupId(2)]);
+    }
+}

@@ -1,0 +1,55 @@
+//! The query with which a gateway keeps the shards' day-ends in lockstep; see `gateway/receivables/lockstep.rs`.
+
+use fen_book::loan::bank_days::explicit_value_date;
+use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
+use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
+use fen_book::{Book, BusinessDate, Transfer};
+use prost::Message;
+
+/// The position of a shard's day-end. All dates are in days since 1970-01-01.
+#[derive(Clone, Copy, PartialEq, Message)]
+pub(crate) struct DayEndProgress {
+    /// The business date, if the shard has one.
+    #[prost(int32, optional, tag = "1")]
+    pub(crate) business_date: Option<i32>,
+    /// The earliest day at whose end the shard has ordered a cross-shard payment that is still outstanding.
+    #[prost(int32, optional, tag = "2")]
+    pub(crate) unpaid_day: Option<i32>,
+    /// The first open day at whose end the shard may order a cross-shard payment.
+    #[prost(int32, optional, tag = "3")]
+    pub(crate) next_collection_day: Option<i32>,
+}
+
+impl DayEndProgress {
+    /// Reads the progress of a book that is waiting for `payments`.
+    pub(super) fn of_book(book: &Book, payments: &[Transfer]) -> Self {
+        let business_date = book.loans().business_date().map(BusinessDate::get);
+        // Payments that were ordered before behaviour version 6 have no value date.
+        let last_closed_day = business_date.unwrap_or_default().saturating_sub(1);
+        let unpaid_day = payments
+            .iter()
+            .filter(|payment| is_day_end_payment(payment))
+            .map(|payment| explicit_value_date(payment).map_or(last_closed_day, fen_terms::Day::number))
+            .min();
+        Self {
+            business_date,
+            unpaid_day,
+            next_collection_day: book.next_collection_day().map(BusinessDate::get),
+        }
+    }
+
+    /// Returns whether the shard has closed `day`.
+    pub(crate) fn has_closed(self, day: i32) -> bool {
+        self.business_date.is_some_and(|date| date > day)
+    }
+
+    /// Returns whether a payment from the end of `day` or of an earlier day is outstanding.
+    pub(crate) fn has_unpaid_through(self, day: i32) -> bool {
+        self.unpaid_day.is_some_and(|unpaid_day| unpaid_day <= day)
+    }
+}
+
+/// Returns whether day-end ordered a cross-shard payment, as opposed to a sale.
+pub(crate) fn is_day_end_payment(payment: &Transfer) -> bool {
+    matches!(payment.code.get(), CLAIM_DUE_PAYMENT_CODE | RECOURSE_CODE | RULE_REMAINDER_TRANSFER_CODE)
+}
