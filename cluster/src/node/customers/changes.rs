@@ -46,22 +46,21 @@ impl NodeContext {
         group: GroupId,
         part: &ChangePart,
     ) -> Result<ChangeOutcome, ServeError> {
-        let outcome = self.apply_change_once(group, part).await?;
+        let (outcome, version) = self.apply_change_once(group, part).await?;
         let (CustomerRequest::Erase(customer), ChangeOutcome::Applied { .. }) = (&part.request, &outcome)
         else {
             return Ok(outcome);
         };
-        let records = self.read_local_replica_records(group).await?.records;
-        let version = records.last_erasure_version(*customer);
         Ok(ChangeOutcome::Applied { missing: self.destroy_keys_on_replicas(group, *customer, version).await })
     }
 
-    /// Commits the items of a part that have no result yet.
+    /// Commits the items of a part that have no result yet. For an applied erasure, it also returns the version up to which keys must
+    /// be destroyed. This replica may not have that version afterwards, because it can be deposed or split.
     async fn apply_change_once(
         self: &Arc<Self>,
         group: GroupId,
         part: &ChangePart,
-    ) -> Result<ChangeOutcome, ServeError> {
+    ) -> Result<(ChangeOutcome, u64), ServeError> {
         let ids = changed_record_ids(&part.request);
         if ids.is_empty() || ids.len() != part.items.len() {
             return Err(protocol::malformed_message_error());
@@ -75,7 +74,7 @@ impl NodeContext {
         }
         let now_ns = self.shard_router.clocks().now();
         if let Some(outcome) = recorded_outcome(&view.records, part, now_ns) {
-            return Ok(outcome);
+            return Ok((outcome, view.records.last_erasure_version(ids[0].customer_id)));
         }
         // The lock and the condition on the records' versions keep this order until the change is applied.
         let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;
@@ -87,11 +86,13 @@ impl NodeContext {
         };
         let plan = plan_change(&view.records, part, entries, now_ns).map_err(ServeError::storage_failure)?;
         if ids.len() > 1 && plan.command.encode().len() > BODY_BYTES_MAX {
-            return Ok(ChangeOutcome::TooLarge);
+            return Ok((ChangeOutcome::TooLarge, 0));
         }
         let outcome = plan.outcome();
+        let erasure_version =
+            plan.command.writes.first().map_or(0, |write| write.record.last_erasure_version);
         self.commit_records(group, plan).await?;
-        Ok(outcome)
+        Ok((outcome, erasure_version))
     }
 
     /// Waits for the turn of a change, and returns its token. The token is already released, because the record lock is fair and
