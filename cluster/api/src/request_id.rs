@@ -5,6 +5,8 @@ use std::fmt::{self, Display};
 
 /// The value with which a client asks for an id.
 pub const NEW_REQUEST_ID: &str = "new";
+/// The time for which an id is accepted: one hour, which is long enough to fill in a form of the console.
+const REQUEST_ID_LIFETIME_NS: u64 = 3_600_000_000_000;
 
 tokio::task_local! {
     /// The id of the request that this task or thread serves.
@@ -29,6 +31,11 @@ impl RequestId {
         let (time, nonce) = text.split_at(16);
         let number = |digits| u64::from_str_radix(digits, 16).ok();
         Some(Self { issued_at_ns: number(time)?, nonce: number(nonce)? })
+    }
+
+    /// Returns whether the id is too old to be accepted at this time.
+    pub fn is_expired_at(self, now_ns: u64) -> bool {
+        self.issued_at_ns < now_ns.saturating_sub(REQUEST_ID_LIFETIME_NS)
     }
 
     /// Returns the id of the enclosing scope. Changes to customer records use it instead of a new one.

@@ -74,6 +74,11 @@ impl Error {
         Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.stale_form, RemedyHint::Reload)
     }
 
+    /// Creates an error for a form whose request id has expired.
+    pub(crate) fn expired_form() -> Self {
+        Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.expired_form, RemedyHint::Reload)
+    }
+
     /// Creates an error for an operation that the user is not authorised to perform.
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, message, RemedyHint::ObtainRequiredRole)

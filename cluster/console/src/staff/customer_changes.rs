@@ -48,7 +48,15 @@ pub(super) async fn submit(
     request: CustomerRequest,
 ) -> Result<Option<CustomerReply>, Error> {
     let id = posted_id(posted, &request);
-    posted.session.query_customer_file(move |file| execute_with_id(file, id, request)).await
+    // A new id has the node's time. The cluster decides, because ids do not expire before behaviour version 6.
+    let new_id = posted.session.backend_host.issue_request_id();
+    let is_expired = id.zip(new_id).is_some_and(|(id, new_id)| id.is_expired_at(new_id.issued_at_ns));
+    let change = move |file: &dyn CustomerFile| match execute_with_id(file, id, request) {
+        Err(error) if is_expired && is_conflict(&error) => Ok(None),
+        result => result.map(Some),
+    };
+    let reply = posted.session.query_customer_file(change).await?;
+    reply.map(|reply| reply.ok_or_else(Error::expired_form)).transpose()
 }
 
 /// Submits the change that accompanies a form's new account or payment. The ledger knows whether the form `is_duplicate`, so

@@ -3,10 +3,10 @@
 //! A request has an id from a node, and one *item* for each record that it names. A split, or the size of a log entry, can
 //! divide the items of a retry differently, so the table records each item. Both sides of a split keep the whole table.
 //!
-//! **Invariants.** The id of a request that has a result is in the table, or at or below the floor. Such an id is never
-//! accepted again, however the clocks of nodes differ. The table holds no customer numbers and no details.
+//! **Invariants.** The id of a request that has a result is in the table, or at or below the floor. Such an id is not
+//! accepted again, unless the table is cleared. The table holds no customer numbers and no details.
 //!
-//! **Limits.** A result is evicted after [`REQUEST_ID_LIFETIME_NS`], or sooner beyond [`REQUESTS_MAX`] requests. A leader commits
+//! **Limits.** A result is evicted when its id expires, or sooner beyond [`REQUESTS_MAX`] requests. A leader commits
 //! one request at a time, so filling the table takes longer than a call, and an import uses one entry per request. If the cluster's
 //! time is set back to before the floor, the table is cleared, because it would otherwise reject every new id.
 
@@ -16,8 +16,6 @@ use fen_api::request_id::RequestId;
 use serde::{Deserialize, Serialize};
 
 const SECOND_NS: u64 = 1_000_000_000;
-/// The time for which an id is accepted. It is long enough to fill in a form of the console.
-const REQUEST_ID_LIFETIME_NS: u64 = 3_600 * SECOND_NS;
 /// How far an id may be ahead of the shard's time. Later ones are rejected, because their eviction would raise the floor.
 const REQUEST_ID_AHEAD_MAX_NS: u64 = 10 * SECOND_NS;
 /// The capacity of the table. A request for one record takes 20 bytes in a checkpoint, and the largest 146.
@@ -100,10 +98,6 @@ fn is_in_future(id: RequestId, now_ns: u64) -> bool {
     id.issued_at_ns > now_ns.saturating_add(REQUEST_ID_AHEAD_MAX_NS)
 }
 
-fn is_too_old(id: RequestId, now_ns: u64) -> bool {
-    id.issued_at_ns < now_ns.saturating_sub(REQUEST_ID_LIFETIME_NS)
-}
-
 impl RecentRequests {
     /// Returns whether no request was ever recorded.
     pub(super) fn is_unused(&self) -> bool {
@@ -121,7 +115,7 @@ impl RecentRequests {
             ItemStatus::Applied
         } else if let Some(rejection) = result.and_then(|result| result.rejection) {
             ItemStatus::Rejected(rejection)
-        } else if is_evicted || is_too_old(id, now_ns) || is_in_future(id, now_ns) {
+        } else if is_evicted || id.is_expired_at(now_ns) || is_in_future(id, now_ns) {
             ItemStatus::Expired
         } else {
             ItemStatus::New
@@ -152,7 +146,7 @@ impl RecentRequests {
     fn evict(&mut self, capacity: usize, now_ns: u64) {
         for _ in 0..EVICTIONS_PER_COMMAND_MAX {
             let is_full = self.results.len() > capacity;
-            let Some(oldest) = self.oldest_id().filter(|id| is_full || is_too_old(*id, now_ns)) else {
+            let Some(oldest) = self.oldest_id().filter(|id| is_full || id.is_expired_at(now_ns)) else {
                 return;
             };
             self.results = self.results.remove(&oldest).0;

@@ -18,4 +18,5 @@ console-errors-ledger-unavailable = 账务系统暂时没有应答。
 console-errors-shutting-down = 该节点正在停止；其他节点会应答。
 console-errors-no-id = 表单没有编号，可能会重复执行：请重新加载页面。
 console-errors-stale-form = 此页面早于节点上次启动，无法确定该表单是否已经提交过。
+console-errors-expired-form = 此页面已加载超过一小时，无法确定该表单是否已经提交过。
 console-errors-rejected-with-status = 账务系统拒绝了此操作：{ $status }。
