@@ -52,7 +52,7 @@ impl ChangeCall {
             ChangeOutcome::TooLarge => Ok(None),
             ChangeOutcome::Rejected(rejection) => Err(self.rejection_error(rejection)),
             ChangeOutcome::Expired => Err(ServeError::conflict(
-                "the request has expired, or its id is not from this cluster: check the customer's current details, \
+                "the request has expired, or the nodes' clocks differ: check the customer's current details, \
                  and make the change again if it is missing",
             )),
         }
