@@ -160,7 +160,7 @@ impl Model {
             }
             ChangeOutcome::Rejected(_) => assert!(!call.rejected.is_empty()),
             ChangeOutcome::Expired => {
-                assert!(seconds > call.started_seconds + 3_600, "an id is valid for an hour")
+                assert!(seconds > call.started_seconds + 3_600, "an id is valid for an hour");
             }
             ChangeOutcome::TooLarge => unreachable!("sizes are not checked here"),
         }
