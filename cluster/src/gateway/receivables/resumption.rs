@@ -10,11 +10,11 @@
 //! - It then waits until the payments have been unchanged for the longest duration of a call. A remainder leaves its
 //!   shard's list before it arrives, so the caller would return without waiting for one that the leader is paying.
 
-use super::{decode_payments, retain_day_end_payments};
+use super::{decode_payments, retain_day_end_payments, retain_ordered_through};
 use crate::error::ServeError;
 use crate::gateway::{CALL_TIMEOUT_MAX, CallContext, Gateway};
 use crate::peer_request::ShardQuery;
-use fen_book::TransferId;
+use fen_book::{Transfer, TransferId};
 use fen_raft::GroupId;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -69,9 +69,16 @@ impl Gateway {
             };
             if state == DayEndState::Closed(Vec::new()) {
                 completed_day = day;
-            } else if timer.observe(state, Instant::now()) {
+            } else if timer.observe(state, Instant::now())
+                && let Some(day) = day
+            {
+                // The next day-end may start meanwhile, and its payments must wait for the other shards.
+                let select = move |due: &mut Vec<Transfer>| {
+                    retain_day_end_payments(due);
+                    retain_ordered_through(due, day);
+                };
                 let call = CallContext::with_timeout(Some(CALL_TIMEOUT_MAX), false);
-                let payments = self.pay_for_receivables_on_shards(None, &retain_day_end_payments, &call);
+                let payments = self.pay_for_receivables_on_shards(None, &select, &call);
                 if let Err(error) = Box::pin(payments).await {
                     tracing::debug!(%error, "day-end payments will be retried");
                 }
