@@ -1,8 +1,8 @@
 //! Keeps the shards' day-ends in lockstep on every day on which a receivable or a rule's remainder is due.
 //!
-//! One book ends a day in this order: loans and their auto-debits, deposits, remainders, receivables. The payee's
-//! auto-debits therefore see such a payment on the next day, neither earlier nor later. To keep that order between shards,
-//! each round of chunks goes only as far as the first day at whose end any shard collects:
+//! One book ends a day in this order: loans and their auto-debits, deposits, remainders, receivables, takings loans. The
+//! payee's auto-debits therefore see such a payment on the next day, neither earlier nor later. To keep that order between
+//! shards, each round of chunks goes only as far as the first day at whose end any shard collects:
 //!
 //! ```text
 //! day-end through 6 May; a receivable of shard 1 is due on 2 May
