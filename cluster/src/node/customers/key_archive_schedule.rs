@@ -6,6 +6,7 @@
 
 use super::key_archive::KEY_FILES_PER_SHARD;
 use crate::error::ServeError;
+use fen_api::ErrorCause;
 use futures_util::future::BoxFuture;
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -18,6 +19,8 @@ const FULL_CHECK_INTERVAL: Duration = Duration::from_mins(10);
 /// The shortest and the longest delay after a failed update. Each attempt copies the keys of all outdated files.
 const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
+/// How long an update may run before it is reported as overdue.
+const UPDATE_OVERDUE_AFTER: Duration = Duration::from_mins(1);
 
 /// A shard's Raft term and its number of slots. All files are checked when either changes.
 pub(super) type LeaderEpoch = (u64, u32);
@@ -30,6 +33,7 @@ pub(super) struct KeyArchiveUpdate {
     /// Whether no full check has succeeded on this replica yet.
     pub(super) is_first_check: bool,
     epoch: LeaderEpoch,
+    started_at: Instant,
 }
 
 type UpdateFuture = BoxFuture<'static, Result<(), ServeError>>;
@@ -63,6 +67,20 @@ impl KeyArchiveSchedule {
         self.failure.as_ref().map_or(Ok(()), |(_, error)| Err(error.clone()))
     }
 
+    /// Returns an error if the update in flight is overdue at `now`. The message is constant, so it is logged once.
+    pub(super) fn check_not_overdue(&self, now: Instant) -> Result<(), ServeError> {
+        if self.in_flight.as_ref().is_none_or(|update| now < update.started_at + UPDATE_OVERDUE_AFTER) {
+            return Ok(());
+        }
+        let seconds = UPDATE_OVERDUE_AFTER.as_secs();
+        Err(ServeError::unavailable(
+            ErrorCause::Timeout,
+            format!(
+                "an update of the key archive has not completed within {seconds} s: erased keys may remain there"
+            ),
+        ))
+    }
+
     /// Starts an update if one is due at `now`. [`Self::wait_for_update`] collects its result.
     pub(super) fn start_update_if_due(
         &mut self,
@@ -83,8 +101,13 @@ impl KeyArchiveSchedule {
             return;
         }
         let files = std::mem::take(&mut self.outdated_files);
-        let update =
-            KeyArchiveUpdate { files, is_full_check, is_first_check: self.last_full_check.is_none(), epoch };
+        let update = KeyArchiveUpdate {
+            files,
+            is_full_check,
+            is_first_check: self.last_full_check.is_none(),
+            epoch,
+            started_at: now,
+        };
         self.in_flight = Some(update.clone());
         self.update_task.spawn(run(update));
     }
@@ -132,6 +155,18 @@ mod tests {
             async move { sender.send(()).map_err(|()| ServeError::Busy) }.boxed()
         });
         completed.await.unwrap();
+    }
+
+    #[tokio::test]
+    async fn hung_update_is_reported_until_it_completes() {
+        let (mut schedule, now) = (KeyArchiveSchedule::default(), Instant::now());
+        let (_files, sender) = start(&mut schedule, now).unwrap();
+        assert_eq!(schedule.check_not_overdue(now), Ok(()));
+        let error = schedule.check_not_overdue(now + UPDATE_OVERDUE_AFTER).unwrap_err();
+        assert_eq!(schedule.check_not_overdue(now + UPDATE_OVERDUE_AFTER * 2), Err(error));
+        sender.send(Ok(())).unwrap();
+        schedule.wait_for_update(Duration::MAX).await;
+        assert_eq!(schedule.check_not_overdue(now + UPDATE_OVERDUE_AFTER * 2), Ok(()));
     }
 
     #[tokio::test]

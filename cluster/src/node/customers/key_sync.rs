@@ -137,6 +137,8 @@ impl KeySyncBacklog {
             });
         }
         self.archive_schedule.wait_for_update(ARCHIVE_UPDATE_WAIT_MAX).await;
+        // A deposed leader reports this too, because its write may still restore an erased key.
+        self.archive_schedule.check_not_overdue(Instant::now())?;
         if leader_term.is_some() { self.archive_schedule.last_result() } else { Ok(()) }
     }
 }
