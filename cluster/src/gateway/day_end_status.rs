@@ -15,6 +15,7 @@ use crate::node::router::gather::ShardResponses;
 use crate::peer_request::ShardQuery;
 use bytes::Bytes;
 use fen_api::reports;
+use fen_book::BusinessDate;
 use fen_ledger::reports::DayEndStatus;
 use fen_raft::GroupId;
 use futures_util::FutureExt;
@@ -124,13 +125,41 @@ fn merge_statuses(statuses: &[DayEndStatus]) -> Result<DayEndStatus, ServeError>
     for status in others {
         reports::merge_day_end_status(&mut merged, status);
     }
+    if merged.last_closed.is_none() {
+        // A shard that received its first date from a later day-end has closed no day itself. The other shards at the
+        // same date have the cluster's last closed day.
+        merged.last_closed = statuses
+            .iter()
+            .filter_map(|status| status.last_closed)
+            .filter(|(day, _)| day.get().checked_add(1).map(BusinessDate::new) == merged.business_date)
+            .max();
+    }
     Ok(merged)
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use fen_book::BusinessDate;
+    use fen_book::Timestamp;
+
+    #[test]
+    fn shard_dated_by_a_later_day_end_does_not_hide_the_closed_day() {
+        let first =
+            |day: i32| DayEndStatus { business_date: Some(BusinessDate::new(day)), last_closed: None };
+        let closed = |day: i32, timestamp: u64| DayEndStatus {
+            last_closed: Some((BusinessDate::new(day), Timestamp::new(timestamp))),
+            ..first(day + 1)
+        };
+        for (statuses, expected) in [
+            ([closed(7, 5), first(8), closed(7, 3)], closed(7, 5)),
+            ([first(8), closed(8, 9), closed(7, 3)], closed(7, 3)),
+            // One shard has not closed the cluster's first day yet.
+            ([closed(7, 5), first(7), closed(7, 3)], first(7)),
+            ([first(7); 3], first(7)),
+        ] {
+            assert_eq!(merge_statuses(&statuses).unwrap(), expected);
+        }
+    }
 
     #[test]
     fn shard_that_missed_the_first_date_does_not_hide_it() {
