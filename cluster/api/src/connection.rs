@@ -64,13 +64,13 @@ impl From<CodedError> for ConnectionError {
             }),
             ClientError::Unreachable { ref endpoints, seconds, ref last } => Self::Unavailable {
                 code,
-                cause,
-                // A node has responded if the error names a shard.
-                message: if code.shard().is_some() {
+                // A node has responded if the error names a shard or a cause.
+                message: if code.shard().is_some() || cause.is_some() {
                     format!("the request did not complete within {seconds} s: {last}")
                 } else {
                     error.to_string()
                 },
+                cause,
                 tried_addresses: endpoints.clone(),
                 elapsed_seconds: seconds,
                 last_error: last.clone(),

@@ -145,6 +145,14 @@ impl From<ConnectionError> for Failure {
                 Self::unreachable(message)
                     .with_help(translate!("cli-connect-restore-nodes-of-shard", shard = shard_number))
             }
+            // Only a node reports a cause, so the address and the certificates are correct.
+            ConnectionError::Unavailable { cause: Some(_), elapsed_seconds, last_error, .. } => {
+                Self::unreachable(translate!(
+                    "cli-connect-request-did-not-complete",
+                    seconds = elapsed_seconds,
+                    reason = last_error
+                ))
+            }
             ConnectionError::Unavailable { tried_addresses, elapsed_seconds, last_error, .. } => {
                 let message = translate!(
                     "cli-connect-no-node-responded",
@@ -222,6 +230,20 @@ mod tests {
         assert_eq!(json["error"]["code"], "shard_unavailable");
         assert_eq!(json["error"]["shard"], 2);
         assert!(failure.to_string().contains("nodes of shard 2"), "{failure}");
+    }
+
+    #[test]
+    fn reason_from_a_node_is_not_reported_as_a_connection_problem() {
+        let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() };
+        let mut coded = fen_api::CodedError::from(error);
+        coded.cause = Some(Box::new(fen_connection::ErrorCause::PeerUnreachable));
+        let error = fen_connection::ConnectionError::from(coded);
+        let reason = "the request did not complete within 3 s: detail";
+        assert_eq!(error.to_string(), reason);
+        let failure = crate::exit::Failure::from(error);
+        assert_eq!(failure.exit(), Exit::Unreachable);
+        assert_eq!(failure.to_json()["error"]["reason"], reason);
+        assert!(!failure.to_string().contains("certificates"), "{failure}");
     }
 
     #[test]

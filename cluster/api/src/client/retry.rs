@@ -3,8 +3,8 @@
 
 use super::Client;
 use crate::error::{
-    ClientError, ErrorCode, error_cause_from_status, error_code_from_status, reports_unknown_outcome,
-    unknown_outcome_message,
+    ClientError, ErrorCause, ErrorCode, error_cause_from_status, error_code_from_status,
+    reports_unknown_outcome, unknown_outcome_message,
 };
 use crate::liveness::{
     PROBE_TIMEOUT, PROBE_TIMEOUT_MAX, first_node_to_respond, format_status_with_causes, wait_until_node_hangs,
@@ -41,6 +41,8 @@ const MERGE_PAUSE_AFTER_UNAVAILABLE_SHARD: Duration = Duration::from_secs(15);
 /// A type-erased reply, which lets the retry loop be compiled once for all reply types.
 type AnyReply = Box<dyn Any + Send>;
 type AttemptFuture<'a> = BoxFuture<'a, Result<Response<AnyReply>, Status>>;
+/// The code, the cause and the message of a failed attempt.
+type AttemptError = (ErrorCode, Option<Box<ErrorCause>>, String);
 
 /// When and where one call makes its next attempt.
 struct RetrySchedule {
@@ -203,7 +205,7 @@ impl Client {
         let started = Instant::now();
         let deadline = started + timeout;
         let (mut schedule, mut probe_timeout) = (RetrySchedule::default(), PROBE_TIMEOUT);
-        let mut unavailable_shard = None;
+        let (mut unavailable_shard, mut last_node_error) = (None, None);
         loop {
             let (mut index, mut connection) = self.node_or_preferred(schedule.own_next_node);
             let remaining = deadline.saturating_duration_since(Instant::now());
@@ -236,11 +238,13 @@ impl Client {
                         error_cause_from_status(&status),
                         format_status_with_causes(&status),
                     );
-                    // An unreachable node says nothing about a shard that another node reported as unavailable.
-                    if !is_transport_error(&status) {
-                        unavailable_shard = error.0.shard().map(|_| error.clone());
+                    if is_transport_error(&status) {
+                        error_without_response(error, last_node_error.as_ref())
+                    } else {
+                        unavailable_shard = error.0.shard();
+                        last_node_error = Some(error.clone());
+                        error
                     }
-                    unavailable_shard.clone().unwrap_or(error)
                 }
                 None => {
                     // The deadline usually cuts short the last attempt for an unavailable shard, on a healthy node.
@@ -250,12 +254,11 @@ impl Client {
                     }
                     (attempt_timeout, probe_timeout) =
                         (attempt_timeout * 2, (probe_timeout * 2).min(PROBE_TIMEOUT_MAX));
-                    unavailable_shard
-                        .clone()
-                        .unwrap_or_else(|| (ErrorCode::Unavailable, None, "timed out".to_owned()))
+                    let error = (ErrorCode::Unavailable, None, "timed out".to_owned());
+                    error_without_response(error, last_node_error.as_ref())
                 }
             };
-            schedule.own_next_node = unavailable_shard.as_ref().map(|_| index + 1);
+            schedule.own_next_node = unavailable_shard.map(|_| index + 1);
             let delay = schedule.next_delay(deadline.saturating_duration_since(Instant::now()));
             let is_shard_timed_out = unavailable_shard.is_some()
                 && self.shared.unavailable_shard_timeout.is_some_and(|limit| started.elapsed() >= limit);
@@ -399,6 +402,18 @@ impl Client {
         let retry_delay = metadata.get(RETRY_DELAY_METADATA_KEY).and_then(|value| value.to_str().ok());
         retry_delay.and_then(|retry_delay| retry_delay.parse().ok()).map(Duration::from_millis)
     }
+}
+
+/// Returns the error to report for an attempt that received no response. It keeps the last reason that a node gave.
+fn error_without_response(error: AttemptError, last_node_error: Option<&AttemptError>) -> AttemptError {
+    let Some((code, cause, reason)) = last_node_error else { return error };
+    if code.shard().is_some() {
+        // An unreachable node says nothing about a shard that another node reported as unavailable.
+        return (*code, cause.clone(), reason.clone());
+    }
+    // This attempt may have been executed, so the code and cause of a definite rejection no longer apply.
+    let cause = cause.clone().filter(|_| *code == ErrorCode::Unavailable);
+    (ErrorCode::Unavailable, cause, format!("{reason} (a later attempt failed: {})", error.2))
 }
 
 /// Returns the timeout that the node should apply: slightly less than the client has left, so that the node's error,
@@ -550,6 +565,31 @@ mod tests {
             |_connection| std::future::ready(Err::<Response<()>, _>(first.take().unwrap_or_else(refused)));
         let error = client.call_with_retry(attempt).await.unwrap_err().to_string();
         assert!(error.contains("shard 2 is unavailable"), "{error}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn timeout_keeps_the_earlier_reason_and_an_unknown_outcome() {
+        let cause = r#"{"name":"peer_unreachable"}"#;
+        for (code, expected_cause) in
+            [(Code::Unavailable, Some(ErrorCause::PeerUnreachable)), (Code::ResourceExhausted, None)]
+        {
+            let client = client_of_responsive_node();
+            let mut first = Some(status_with_metadata(code, crate::ERROR_CAUSE_METADATA_KEY, cause));
+            let attempt = |_connection| {
+                let status = first.take();
+                async move {
+                    let Some(status) = status else { return std::future::pending().await };
+                    Err::<Response<()>, _>(status)
+                }
+            };
+            // The deadline cuts short the second attempt.
+            let call = client.submit_with_timeout(Duration::from_secs(1), false, attempt);
+            let error = crate::with_error_code(call).await.unwrap_err();
+            assert!(error.to_string().ends_with("reason (a later attempt failed: timed out)"), "{error}");
+            assert_eq!(error.code, ErrorCode::Unavailable);
+            assert_eq!(error.cause.as_deref(), expected_cause.as_ref());
+            assert!(error.is_outcome_unknown);
+        }
     }
 
     #[tokio::test(start_paused = true)]
