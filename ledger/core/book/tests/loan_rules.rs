@@ -5,6 +5,7 @@
 use crate::world;
 
 use fen_book::loan::allocation::InAdvance;
+use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::contract::{DownPaymentFrom, InterestOn, Prepayment, SettlementDay};
 use fen_book::loan::control::Role;
 use fen_book::loan::event::ChargeKind;
@@ -518,6 +519,24 @@ fn day_end_writes_off_by_the_products_rule() {
     assert_eq!(world.view().state, LoanState::Active);
     world.day_end("2019-11-14");
     assert_eq!(world.view().state, LoanState::WrittenOff, "400 days after 11 October");
+    assert_eq!(world.control_balance(Role::Principal), 0);
+}
+
+#[test]
+fn write_off_does_not_close_the_day_before_the_other_loans() {
+    let mut world = LoanFixture::new(&Product { write_off_days: Some(400), ..microloan() });
+    world.book.set_behaviour_version(Behaviour::V6);
+    for id in [1, 2] {
+        let act = LoanAction::Disburse(Box::new(opening(1_000_000)));
+        let operation = LoanOperation { id, loan_id: id, effective_on: date("2018-09-11"), act };
+        assert_eq!(world.submit(operation), LoanStatus::Created);
+    }
+    world.day_end("2019-11-13");
+    let reply = world.run(&LoanCommand::DayEnd { through: date("2019-11-14"), loans_max: 1 });
+    let LoanReply::DayEnd(chunk) = reply else { panic!("expected a day-end reply, got {reply:?}") };
+    assert!(!chunk.is_done);
+    assert_eq!(chunk.business_date, date("2019-11-14"));
+    world.day_end("2019-11-14");
     assert_eq!(world.control_balance(Role::Principal), 0);
 }
 

@@ -177,6 +177,8 @@ rules! {
     checks_product_limits_on_reschedule since V6;
     /// A write-off is for the payoff amount on its date, and all of that amount can be recovered.
     writes_off_amount_owed since V6;
+    /// Day-end dates a write-off on the day that it closes, so that the next day starts only after all other work.
+    writes_off_on_the_closed_day since V6;
     /// Interest that was paid for future days reduces the loss of a charge-off, instead of being income.
     charges_off_net_of_advance_interest since V6;
     /// A due date that is rolled onto or before the previous one moves to the next free business day.

@@ -4,6 +4,9 @@
 //! Only loans with a change on that day are touched, and the calendar finds them. Interest on the others is
 //! posted from per-product totals (`unbilled`). Loans are processed in chunks, with customer events running
 //! in between. The result does not depend on the chunk size.
+//!
+//! **Invariant.** The business date reaches a day only after all work that starts that day is done, because callers take
+//! the date as proof that the previous day is closed. A step may therefore advance it only to the day being closed.
 
 use super::accrued_interest_change;
 use super::posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement};
@@ -403,8 +406,11 @@ impl Book {
         }
         let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
-        let (loan_id, effective_on) = (self.loans.register.record(slot).id, BusinessDate::new(day.number()));
-        self.loans.business_date = Some(day.max(self.loans.today()));
+        let yesterday = day.plus_days(-1).filter(|_| self.behaviour().writes_off_on_the_closed_day());
+        let today = yesterday.unwrap_or(day).max(self.loans.today());
+        self.loans.business_date = Some(today);
+        let loan_id = self.loans.register.record(slot).id;
+        let effective_on = BusinessDate::new(day.min(today).number());
         let mut operation = LoanOperation { id, loan_id, effective_on, act: LoanAction::WriteOff };
         self.apply_loan_operation(&mut operation, Originator::Bank, *timestamp, prefetch);
     }
