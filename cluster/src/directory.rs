@@ -13,6 +13,7 @@ mod balancer;
 pub mod batch_split;
 mod change;
 mod change_authorisation;
+pub(crate) mod closed_day;
 pub(crate) mod command_content;
 mod daily_limits;
 mod description;

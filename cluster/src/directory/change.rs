@@ -194,7 +194,8 @@ pub enum DirectoryChange {
         #[serde(rename = "failed")]
         failed_command: Box<FailedCommand>,
     },
-    /// Requests that a day and all earlier days be closed on every shard.
+    /// Requests that a day and all earlier days be closed on every shard. From behaviour version 6, it replaces a
+    /// recorded day that is further ahead than one day-end can close.
     CloseDay {
         /// The day, in days since 1970-01-01.
         through: i32,
@@ -313,7 +314,7 @@ impl Directory {
                 self.record_command_failure(group, node, *failed_command)
             }
             DirectoryChange::CloseDay { through } => {
-                self.last_closed_day = self.last_closed_day.max(Some(through));
+                self.record_closed_day(through);
                 Ok(())
             }
             DirectoryChange::Access(change) => {

@@ -9,6 +9,7 @@ use super::split_authorisation::authorises_on_shards;
 use super::submit::BATCH_JOB_OPERATIONS_MIN;
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::clock::ProposalClock as _;
+use crate::directory::closed_day::day_end_rejection;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, DirectoryChange, ProductEntry};
 use crate::error::ServeError;
@@ -353,6 +354,9 @@ impl Gateway {
         }
         let is_new = is_day_open(&directory, through);
         if is_new {
+            if let Some(rejection) = Box::pin(self.reject_invalid_day_end(through, call)).await? {
+                return Ok(rejection);
+            }
             self.node_context
                 .shard_router
                 .submit_directory_change(&DirectoryChange::CloseDay { through: through.get() }, call.deadline)
@@ -402,6 +406,25 @@ impl Gateway {
             loans: steps.iter().map(|step| step.loans).sum(),
             is_done,
         })
+    }
+
+    /// Returns the response to a day-end that a shard would reject. The cluster directory must not record its day.
+    async fn reject_invalid_day_end(
+        &self,
+        through: BusinessDate,
+        call: &CallContext,
+    ) -> Result<Option<wire::DayEndStepResult>, ServeError> {
+        let business_date = self.earliest_business_date(&call.with_leader_only_reads()).await?;
+        Ok(day_end_rejection(business_date, through).map(|status| wire::DayEndStepResult {
+            result: Some(wire::Result {
+                timestamp: self.node_context.shard_router.clocks().now(),
+                status: u32::from(status.number()),
+                name: status.name().to_owned(),
+            }),
+            business_date: business_date.unwrap_or_default().get(),
+            loans: 0,
+            is_done: true,
+        }))
     }
 
     /// Sends a round's chunk to one shard. A shard that is waiting for the others is reported as unfinished, without a result.

@@ -633,6 +633,14 @@ impl ReconcilerRound<'_> {
             self.day_end_progress_by_shard.remove(&shard.group);
             return;
         }
+        if let Some(closed) = date.map(|date| date.saturating_sub(1))
+            && self.cluster_directory.replaces_rejected_closed_day(closed)
+        {
+            self.pending_steps
+                .push(format!("shard {}: cancelling a day-end that is too far ahead", shard.group));
+            self.try_change_directory(&DirectoryChange::CloseDay { through: closed }).await;
+            return;
+        }
         let now = Instant::now();
         let progress = self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
         if progress.0 != date {

@@ -86,6 +86,31 @@ async fn interrupted_day_end_pays_a_receivable_before_it_continues() {
     );
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn rejected_day_end_does_not_stay_in_the_directory() {
+    let customers = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));
+    let mut clusters = SingleAndShardedClusters::with_customers(2, &customers, 1_000).await;
+    run(&mut clusters, day_end("2026-05-02")).await;
+    clusters.expect(Request::Json(day_end("2062-05-03")), &["day_must_follow_business_date"]).await;
+    let deadline = Instant::now() + Duration::from_mins(2);
+    let router = &clusters.sharded_cluster.node.context().shard_router;
+    assert_eq!(router.directory().last_closed_day, Some(MAY_2));
+
+    // A gateway of release 0.3.0 records the rejected day, and then closes later days on the shards only.
+    for group in [1, 2].map(GroupId) {
+        let body = LoanCommand::DayEnd { through: BusinessDate::new(MAY_2 + 1), loans_max: 0 }.encode();
+        let chunk = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LOANS, body: body.into() });
+        router.request_from_leader(group, &chunk, deadline).await.unwrap();
+    }
+    let change = DirectoryChange::CloseDay { through: MAY_2 + 5_000 };
+    router.submit_directory_change(&change, deadline).await.unwrap();
+    while router.directory().last_closed_day != Some(MAY_2 + 1) {
+        assert!(Instant::now() < deadline, "the reconciler must drop the rejected day");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    clusters.stop().await;
+}
+
 /// Abandons a day-end through this day of May, and compares the final balances with those of a single shard.
 async fn interrupt_day_end(day: i32, chunks_sent: u32, client_retries: bool) {
     let [debtor, supplier] = [1, 2].map(|shard| customer_on_shard(shard, 2, 0));

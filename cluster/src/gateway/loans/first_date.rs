@@ -4,6 +4,7 @@
 //! is down receives it later: from the reconciler, or before its first loan, deposit or receivable if that comes sooner.
 //! Such a command would otherwise take its date from the request or the clock, and the shard could run ahead of the others.
 
+use crate::directory::closed_day::day_end_rejection;
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway, malformed_response};
@@ -45,6 +46,9 @@ impl Gateway {
         let dates = self.business_dates_by_shard(&call.with_leader_only_reads()).await?;
         let date = dates.values().flatten().min().copied().unwrap_or(first);
         let Some(through) = date.get().checked_sub(1) else { return Ok(()) };
+        if day_end_rejection(None, BusinessDate::new(through)).is_some() {
+            return Ok(());
+        }
         // The steps run as the cluster itself, so the caller needs no permission to close days.
         let cluster = Arc::new(Caller::cluster_internal());
         if dates.len() >= directory.shards.len() {

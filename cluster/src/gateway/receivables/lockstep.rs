@@ -21,12 +21,12 @@
 use super::outage::customer_shards;
 use super::{retain_day_end_payments, retain_ordered_through};
 use crate::directory::Directory;
+use crate::directory::closed_day::is_too_far_ahead;
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway};
 use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::reads::{DayEndProgress, is_day_end_payment};
-use fen_book::loan::day_end::DAYS_PER_DAY_END_MAX;
 use fen_book::{Behaviour, BusinessDate, Transfer};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -88,11 +88,6 @@ fn decode_progress(responses: ShardResponses) -> Result<ProgressByShard, ServeEr
         shards.insert(group, peer_request::decode_message(response)?);
     }
     Ok(shards)
-}
-
-/// Returns whether a shard rejects a day-end through this day as too far ahead.
-fn is_too_far_ahead(shard: DayEndProgress, through: BusinessDate) -> bool {
-    shard.business_date.is_some_and(|date| i64::from(through.get()) - i64::from(date) >= DAYS_PER_DAY_END_MAX)
 }
 
 impl Gateway {
@@ -161,7 +156,10 @@ impl Gateway {
         let (query, leader_call) = (ShardQuery::DayEndProgress, call.with_leader_only_reads());
         let shards = decode_progress(self.query_reachable_shards(&query, &leader_call).await?)?;
         // A day-end that is rejected must not close any of its earlier days.
-        let is_rejected = shards.values().any(|shard| is_too_far_ahead(*shard, through));
+        let is_rejected = shards
+            .values()
+            .filter_map(|shard| shard.business_date)
+            .any(|date| is_too_far_ahead(date, through.get()));
         Ok((!is_rejected).then_some(shards))
     }
 

@@ -60,6 +60,8 @@ rules! {
     pays_remote_holders_on_the_due_date since V6;
     /// A spending rule's remainder that is paid to another shard carries its value date.
     value_dates_cross_shard_remainders since V6;
+    /// The cluster directory drops a closed day that the shards reject as too far ahead.
+    drops_rejected_closed_day since V6;
 
     /// The shard to which a loan, receivable or decision id hashes (its home shard) holds either the object or a
     /// forwarding record that points to it.
