@@ -351,10 +351,11 @@ fn periodic_tasks(
     sampled_context: Option<Arc<NodeContext>>,
 ) -> Vec<BoxFuture<'static, ()>> {
     let day_end_payments = gateway.clone().resume_day_end_payments().boxed();
-    let prepare_day_end_chunk: reconciler::PrepareDayEndChunk = Box::new(move |group, through, timeout| {
-        let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
-        async move { gateway.prepare_resumed_chunk(group, through, &call).await }.boxed()
-    });
+    let prepare_day_end_chunks: reconciler::PrepareDayEndChunks =
+        Box::new(move |groups, through, timeout| {
+            let (gateway, call) = (gateway.clone(), CallContext::with_timeout(Some(timeout), false));
+            async move { gateway.prepare_resumed_chunks(groups, through, &call).await }.boxed()
+        });
     let disk_reports = PeerDiskReports::default();
     let mut loops = vec![
         reconciler::run(
@@ -362,7 +363,7 @@ fn periodic_tasks(
             router.plan(),
             config.balancer,
             disk_reports.clone(),
-            prepare_day_end_chunk,
+            prepare_day_end_chunks,
         )
         .boxed(),
         zone::report_node_zone(router.clone(), config.zone).boxed(),

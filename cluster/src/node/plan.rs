@@ -25,8 +25,9 @@ pub(crate) struct BalancerView {
     pub(crate) placement: ClusterPlacement,
     /// The reason why the balancer is postponing moves, if it is.
     pub(crate) postponement_reason: Option<String>,
-    /// Explanations of the nodes that respond, but are relayed, have a failed replica or have a slow or full disk.
-    pub(crate) node_notes: Vec<String>,
+    /// Explanations of the nodes that respond, but are relayed, have a failed replica or have a slow or full disk,
+    /// and of the shards without a quorum.
+    pub(crate) health_notes: Vec<String>,
 }
 
 impl ReconcilerPlan {
@@ -51,7 +52,7 @@ impl ReconcilerPlan {
 impl BalancerView {
     /// Returns the current placement, and the moves that a rebalance would make if an operator requested one now.
     pub(crate) fn into_rebalance_plan(self, is_automatic: bool) -> wire::RebalancePlan {
-        let Self { mut placement, postponement_reason, node_notes } = self;
+        let Self { mut placement, postponement_reason, health_notes } = self;
         let (replicas, leaders) = (placement.replica_counts(), placement.leader_counts());
         let nodes = placement.nodes.iter().map(|(id, node)| wire::NodePlacement {
             node: *id,
@@ -92,7 +93,7 @@ impl BalancerView {
                 .filter(|_| !planned.is_empty())
                 .into_iter()
                 .chain(without_zone)
-                .chain(node_notes)
+                .chain(health_notes)
                 .chain(blocked_repairs)
                 .collect(),
         }

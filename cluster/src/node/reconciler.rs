@@ -7,6 +7,7 @@
 //! [`membership`](crate::shard::membership), and on real processes in `ops/fen/tests/membership.rs`.
 
 mod balancer;
+mod quorum_checks;
 mod shard_split;
 
 use crate::config::BalancerConfig;
@@ -29,7 +30,8 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::{Behaviour, BusinessDate};
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::future::BoxFuture;
+use quorum_checks::QuorumChecks;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -48,18 +50,20 @@ const RECONCILE_IDLE_INTERVAL_PER_SHARD: Duration = Duration::from_millis(250);
 const RECONCILE_IDLE_INTERVAL_MAX: Duration = Duration::from_secs(10);
 /// How long a shard's day-end may stall before the reconciler resumes it.
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for preparing a resumed chunk. It includes about 2 s for finding that another shard is down.
+/// The timeout for preparing a round's resumed chunks. It includes about 2 s for finding that another shard is down.
 const DAY_END_PREPARATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 /// The time in which a shard that appears to have no quorum must prove otherwise, to be reconciled in a round.
 const QUORUM_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Makes the cross-shard payments that must precede a shard's next chunk of a day-end through a given day, within a timeout.
-/// Returns the last day that the chunk may close, or `None` if the shard must wait for others. The gateway implements it.
-pub(crate) type PrepareDayEndChunk =
-    Box<dyn Fn(GroupId, BusinessDate, Duration) -> PreparedDayEndChunk + Send + Sync>;
-type PreparedDayEndChunk = BoxFuture<'static, Result<Option<BusinessDate>, ServeError>>;
+/// Makes the cross-shard payments that must precede some shards' next chunks of a day-end through a given day, within a
+/// timeout. Returns one result for each shard, in order. The gateway implements it.
+pub(crate) type PrepareDayEndChunks =
+    Box<dyn Fn(Vec<GroupId>, BusinessDate, Duration) -> PreparedDayEndChunks + Send + Sync>;
+type PreparedDayEndChunks = BoxFuture<'static, Result<Vec<PreparedDayEndChunk>, ServeError>>;
+/// The last day that a chunk may close, or `None` if the shard must wait for others.
+type PreparedDayEndChunk = Result<Option<BusinessDate>, ServeError>;
 
 /// Runs until the node stops.
 pub(crate) async fn run(
@@ -67,25 +71,30 @@ pub(crate) async fn run(
     plan: Arc<Mutex<ReconcilerPlan>>,
     config: BalancerConfig,
     disk_reports: PeerDiskReports,
-    prepare_day_end_chunk: PrepareDayEndChunk,
+    prepare_day_end_chunks: PrepareDayEndChunks,
 ) {
     let mut changes = router.subscribe_to_directory();
     let mut day_end_progress_by_shard = DayEndProgressByShard::new();
     let mut balancer_timers = BalancerTimers::new(config.clone());
+    let mut quorum_checks = QuorumChecks::default();
     loop {
         let is_leader = is_confirmed_leader(&router).await;
         let directory = changes.borrow_and_update().clone();
         let outcome = if is_leader && directory.is_initialised() {
             balancer_timers.update_for_round(&router, &directory, &disk_reports);
+            let shards_without_quorum =
+                find_shards_without_quorum(&router, &directory, &balancer_timers, &mut quorum_checks).await;
             let (day_end_progress_by_shard, balancer_timers, leaders_by_group) =
                 (&mut day_end_progress_by_shard, &mut balancer_timers, BTreeMap::new());
             ReconcilerRound {
                 router: &router,
-                prepare_day_end_chunk: &prepare_day_end_chunk,
+                prepare_day_end_chunks: &prepare_day_end_chunks,
                 cluster_directory: &directory,
                 disk_reports: &disk_reports,
                 day_end_progress_by_shard,
                 balancer_timers,
+                shards_without_quorum,
+                stalled_day_ends: Vec::new(),
                 leaders_by_group,
                 voters_by_group: BTreeMap::new(),
                 lagging_learners_by_group: BTreeMap::new(),
@@ -125,6 +134,48 @@ pub(crate) async fn run(
 async fn is_confirmed_leader(router: &ShardRouter) -> bool {
     let Some(group) = router.directory_group().filter(|group| group.status().is_leader) else { return false };
     matches!(tokio::time::timeout(STEP_TIMEOUT, group.read_index()).await, Ok(Ok(_)))
+}
+
+/// Returns the shards that a round skips, because each request to them would delay the other shards by
+/// [`STEP_TIMEOUT`]. The nodes' health only selects the shards to check: the failed replicas may not be voters.
+async fn find_shards_without_quorum(
+    router: &ShardRouter,
+    directory: &Directory,
+    timers: &BalancerTimers,
+    checks: &mut QuorumChecks,
+) -> Vec<u32> {
+    let mut suspects = Vec::new();
+    for shard in &directory.shards {
+        if !timers.has_working_quorum(shard.group, &shard.replica_nodes) {
+            suspects.push(shard.group);
+        }
+    }
+    let check = |group: u32| -> BoxFuture<'static, bool> {
+        let (router, deadline) = (router.clone(), Instant::now() + QUORUM_CHECK_TIMEOUT);
+        // A leader without a quorum still reports its status, but cannot confirm a read.
+        Box::pin(async move {
+            router.request_from_leader(GroupId(group), &PeerRequest::ReadIndex, deadline).await.is_ok()
+        })
+    };
+    checks.find_failing(suspects, check).await
+}
+
+/// Describes the change that a shard without a quorum has yet to make, if any. The command that requested it keeps waiting.
+fn describe_blocked_change(directory: &Directory, shard: &ShardEntry) -> Option<String> {
+    let change = if sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
+        "change its replicas"
+    } else if shard.behaviour_version < directory.behaviour_version {
+        "activate the behaviour version"
+    } else if shard.registered_product_count < directory.products.len() {
+        "register the latest products"
+    } else if shard.behaviour_version >= GRANTS_SINCE
+        && directory.access_control.next_grants_update(shard.grants_version).is_some()
+    {
+        "apply the latest grants"
+    } else {
+        return None;
+    };
+    Some(format!("shard {}: cannot {change} until it has a quorum", shard.group))
 }
 
 /// Returns whether the cluster directory changes within `timeout`, or `None` if the node stops.
@@ -169,11 +220,15 @@ type DayEndProgressByShard = BTreeMap<u32, (Option<i32>, Instant)>;
 
 struct ReconcilerRound<'a> {
     router: &'a ShardRouter,
-    prepare_day_end_chunk: &'a PrepareDayEndChunk,
+    prepare_day_end_chunks: &'a PrepareDayEndChunks,
     cluster_directory: &'a Directory,
     disk_reports: &'a PeerDiskReports,
     day_end_progress_by_shard: &'a mut DayEndProgressByShard,
     balancer_timers: &'a mut BalancerTimers,
+    /// The shards that this round skips. They add nothing to `pending_steps`, so the balancer does not wait for them.
+    shards_without_quorum: Vec<u32>,
+    /// The shards whose day-end this round resumes.
+    stalled_day_ends: Vec<GroupId>,
     /// The leader of each group that has responded in this round.
     leaders_by_group: BTreeMap<u32, u64>,
     /// The voters that each of those leaders has reported.
@@ -204,9 +259,12 @@ impl ReconcilerRound<'_> {
             |node: &&u64| !voters.contains(*node) && !self.cluster_directory.departing_nodes.contains(*node);
         let learners: Vec<u64> = self.cluster_directory.nodes.keys().filter(is_learner).copied().collect();
         self.reconcile_group_membership(GroupId::DIRECTORY, &voters, &learners).await;
-        let lost_shards = self.find_shards_without_quorum().await;
-        for shard in self.cluster_directory.shards.iter().filter(|shard| !lost_shards.contains(&shard.group))
-        {
+        let mut blocked_changes = Vec::new();
+        for shard in &self.cluster_directory.shards {
+            if self.shards_without_quorum.contains(&shard.group) {
+                blocked_changes.extend(describe_blocked_change(self.cluster_directory, shard));
+                continue;
+            }
             let group = GroupId(shard.group);
             let is_settled = self.reconcile_group_membership(group, &shard.desired_voters, &[]).await;
             if is_settled && sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
@@ -226,13 +284,14 @@ impl ReconcilerRound<'_> {
                 self.activate_behaviour(shard).await;
                 self.propagate_grants(shard).await;
                 self.register_products(shard).await;
-                self.catch_up_day_end(shard).await;
+                self.check_day_end(shard).await;
             }
         }
         if self.router.read_only_reason().is_none() {
+            self.resume_day_ends().await;
             self.advance_split().await;
             // The backfill needs every shard.
-            if lost_shards.is_empty()
+            if self.shards_without_quorum.is_empty()
                 && let Some(step) = self.router.record_existing_ids().await
             {
                 self.pending_steps.push(step);
@@ -255,7 +314,7 @@ impl ReconcilerRound<'_> {
         };
         ReconcilerRoundOutcome {
             busy_interval: self.busy_interval(),
-            pending_steps: self.pending_steps,
+            pending_steps: [self.pending_steps, blocked_changes].concat(),
             balancer_view,
         }
     }
@@ -273,29 +332,6 @@ impl ReconcilerRound<'_> {
             idle_interval(directory.shards.len()) / RECONCILE_WAITING_INTERVAL_DIVISOR
         };
         (self.pending_steps.len() > self.running_day_ends).then_some(interval)
-    }
-
-    /// Returns the shards that this round skips, because each request to them would delay the other shards by
-    /// [`STEP_TIMEOUT`]. The nodes' health only selects the shards to check: the failed replicas may not be voters.
-    async fn find_shards_without_quorum(&mut self) -> Vec<u32> {
-        let (router, deadline) = (self.router, Instant::now() + QUORUM_CHECK_TIMEOUT);
-        let request = PeerRequest::ReadIndex;
-        let (mut suspects, mut checks) = (Vec::new(), Vec::new());
-        for shard in &self.cluster_directory.shards {
-            if !self.balancer_timers.has_working_quorum(shard.group, &shard.replica_nodes) {
-                suspects.push(shard.group);
-                checks.push(router.request_from_leader(GroupId(shard.group), &request, deadline));
-            }
-        }
-        let results = join_all(checks).await;
-        let mut lost_shards = Vec::new();
-        for (group, result) in suspects.into_iter().zip(results) {
-            if let Err(error) = result {
-                self.pending_steps.push(format!("{}: {error}", GroupId(group)));
-                lost_shards.push(group);
-            }
-        }
-        lost_shards
     }
 
     /// Records each node's data directory id, so that no node can return with a different directory.
@@ -618,8 +654,8 @@ impl ReconcilerRound<'_> {
         Err(ServeError::conflict("it is not the shard's next product"))
     }
 
-    /// Closes days on a shard that lags behind the others because it is new or its day-end was interrupted.
-    async fn catch_up_day_end(&mut self, shard: &ShardEntry) {
+    /// Checks whether a shard's day-end lags behind the others because it is new or was interrupted, and queues it once it has stalled.
+    async fn check_day_end(&mut self, shard: &ShardEntry) {
         let Some(through) = self.cluster_directory.last_closed_day else { return };
         let group = GroupId(shard.group);
         let date = match self.request_from_leader(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {
@@ -646,27 +682,55 @@ impl ReconcilerRound<'_> {
         if progress.0 != date {
             *progress = (date, now);
         }
-        let is_stalled = progress.1.elapsed() >= DAY_END_TIMEOUT;
+        if progress.1.elapsed() >= DAY_END_TIMEOUT {
+            self.stalled_day_ends.push(group);
+        } else {
+            self.record_running_day_end(group);
+        }
+    }
+
+    fn record_running_day_end(&mut self, group: GroupId) {
+        self.running_day_ends += 1;
+        self.pending_steps.push(format!("shard {}: day-end is in progress", group.0));
+    }
+
+    /// Resumes the stalled day-ends. Their chunks are prepared together, because that queries every shard.
+    async fn resume_day_ends(&mut self) {
+        let Some(through) = self.cluster_directory.last_closed_day else { return };
+        let groups = std::mem::take(&mut self.stalled_day_ends);
+        if groups.is_empty() {
+            return;
+        }
         let through = BusinessDate::new(through);
-        let is_resumed = if is_stalled { self.resume_day_end(group, through).await } else { Ok(false) };
-        let description = match is_resumed {
-            Ok(true) => {
-                self.has_advanced = true;
-                format!("shard {}: resuming day-end", shard.group)
+        let prepared = (self.prepare_day_end_chunks)(groups.clone(), through, DAY_END_PREPARATION_TIMEOUT);
+        let chunks = match prepared.await {
+            Ok(chunks) => chunks,
+            Err(error) => {
+                for group in groups {
+                    self.pending_steps.push(format!("shard {}: day-end: {error}", group.0));
+                }
+                return;
             }
-            Ok(false) => {
-                self.running_day_ends += 1;
-                format!("shard {}: day-end is in progress", shard.group)
-            }
-            Err(error) => format!("shard {}: day-end: {error}", shard.group),
         };
-        self.pending_steps.push(description);
+        for (group, chunk) in groups.into_iter().zip(chunks) {
+            match self.resume_day_end(group, chunk).await {
+                Ok(true) => {
+                    self.has_advanced = true;
+                    self.pending_steps.push(format!("shard {}: resuming day-end", group.0));
+                }
+                Ok(false) => self.record_running_day_end(group),
+                Err(error) => self.pending_steps.push(format!("shard {}: day-end: {error}", group.0)),
+            }
+        }
     }
 
     /// Sends the next chunk of a stalled day-end, unless the shard must wait for others. Returns whether it was sent.
-    async fn resume_day_end(&mut self, group: GroupId, through: BusinessDate) -> Result<bool, ServeError> {
-        let prepared = (self.prepare_day_end_chunk)(group, through, DAY_END_PREPARATION_TIMEOUT);
-        let Some(through) = prepared.await? else { return Ok(false) };
+    async fn resume_day_end(
+        &mut self,
+        group: GroupId,
+        chunk: PreparedDayEndChunk,
+    ) -> Result<bool, ServeError> {
+        let Some(through) = chunk? else { return Ok(false) };
         let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
         let reply = self.submit_loan_command(group, command).await?;
         // The reconciler's own progress does not end the stall, so the next chunk follows without a new wait.

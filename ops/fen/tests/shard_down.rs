@@ -137,5 +137,8 @@ fn only_commands_that_need_a_lost_shard_fail() {
         for command in &healthy {
             run_ok(nodes, command);
         }
+        run_ok(nodes, "cluster rebalance");
+        let plan = run_ok(nodes, "cluster rebalance --dry-run");
+        assert!(plan.contains("shard 2 has no quorum"), "{plan}");
     });
 }

@@ -29,6 +29,7 @@ use crate::peer_request::{self, ShardQuery};
 use crate::shard::reads::{DayEndProgress, is_day_end_payment};
 use fen_book::{Behaviour, BusinessDate, Transfer};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 
 type ProgressByShard = BTreeMap<GroupId, DayEndProgress>;
@@ -105,25 +106,30 @@ impl Gateway {
         self.pay_until_chunk_is_needed(shards, through, call).await.map(Some)
     }
 
-    /// Prepares the chunk with which the reconciler resumes a shard's day-end. Returns the last day that it may close, or
-    /// `None` if the shard must wait for others.
-    pub(crate) async fn prepare_resumed_chunk(
+    /// Prepares the chunks with which the reconciler resumes the day-ends of `groups`. Returns for each, in order, the last
+    /// day that its chunk may close, or `None` if the shard must wait for others.
+    pub(crate) async fn prepare_resumed_chunks(
         &self,
-        group: GroupId,
+        groups: Vec<GroupId>,
         through: BusinessDate,
         call: &CallContext,
-    ) -> Result<Option<BusinessDate>, ServeError> {
+    ) -> Result<Vec<Result<Option<BusinessDate>, ServeError>>, ServeError> {
         let directory = self.node_context.shard_router.directory();
         let Some(shards) = self.read_lockstep_progress(&directory, through, call).await? else {
-            self.pay_before_resumed_chunk(group, call).await?;
-            return Ok(Some(through));
+            // A shard whose payments are blocked must not use up the others' time.
+            let mut payments = Vec::new();
+            for group in groups {
+                payments.push(self.pay_before_resumed_chunk(group, call));
+            }
+            let results = join_all(payments).await;
+            return Ok(results.into_iter().map(|result| result.map(|()| Some(through))).collect());
         };
         // The payments of the last chunks are left to the caller; see `resumption.rs`.
-        if shards.get(&group).is_none_or(|shard| shard.has_closed(through.get())) {
-            return Ok(None);
+        if groups.iter().all(|group| shards.get(group).is_none_or(|shard| shard.has_closed(through.get()))) {
+            return Ok(groups.iter().map(|_| Ok(None)).collect());
         }
         let round = self.pay_until_chunk_is_needed(shards, through, call).await?;
-        Ok(round.needs_chunk(group).then_some(round.through()))
+        Ok(groups.into_iter().map(|group| Ok(round.needs_chunk(group).then_some(round.through()))).collect())
     }
 
     /// Makes the payments that follow a round: those for sales and, if the day-end is complete, those of its last day.

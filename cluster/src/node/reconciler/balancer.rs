@@ -1,9 +1,10 @@
 //! Decides when the balancer acts, and makes the moves that `directory/placement.rs` plans.
 //!
 //! **Invariants.** One thing moves at a time: a move starts only in a round in which the reconciler has nothing
-//! else to do. The exception is the replacement of a lost replica, which waits only for other replica moves, and
-//! for each at most `lost_seconds`. A replica moves by a change of the desired state, so the next leader finishes
-//! it. The timers are local to the directory's leader and restart after a failover, which can only delay a move.
+//! else to do, apart from the shards that it skips for lack of a quorum. The exception is the replacement of a lost
+//! replica, which waits only for other replica moves, and for each at most `lost_seconds`. A replica moves by a change
+//! of the desired state, so the next leader finishes it. The timers are local to the directory's leader and restart
+//! after a failover, which can only delay a move.
 //! A node whose disk has stalled counts as down, from the time that it reports, and so does one whose disk is full. A
 //! voter that has stopped or cannot start is replaced after the same delay as a node that is down, but on its own.
 //!
@@ -412,19 +413,17 @@ impl ReconcilerRound<'_> {
         let held = self.balancer_timers.placement_hold_remaining_seconds().map(|seconds| {
             format!("shards that an operator placed stay where they are for another {seconds} s")
         });
-        let node_notes = self
-            .balancer_timers
-            .health_by_node
-            .iter()
-            .filter_map(|(node, health)| health.note(*node))
-            .collect();
-        BalancerView { placement, postponement_reason: waiting.or(held), node_notes }
+        let health_by_node = &self.balancer_timers.health_by_node;
+        let node_notes = health_by_node.iter().filter_map(|(node, health)| health.note(*node));
+        let skipped = self.shards_without_quorum.iter();
+        let shard_notes = skipped.map(|group| format!("shard {group} has no quorum, so it is not balanced"));
+        let health_notes = node_notes.chain(shard_notes).collect();
+        BalancerView { placement, postponement_reason: waiting.or(held), health_notes }
     }
 
     /// Returns the reason why no optional move may start now.
     fn waiting_reason(&self) -> Option<String> {
         let state = &self.cluster_directory.balancer;
-        let has_moving_shard = self.moving_shards().next().is_some();
         if !state.is_automatic && !state.is_run_requested {
             return Some("the balancer is paused".to_owned());
         }
@@ -432,11 +431,14 @@ impl ReconcilerRound<'_> {
             let seconds = self.balancer_timers.placement_hold_remaining_seconds().unwrap_or(0);
             return Some(format!("an operator's placement is kept for another {seconds} s"));
         }
-        if !self.pending_steps.is_empty()
-            || has_moving_shard
-            || !self.cluster_directory.departing_nodes.is_empty()
-        {
-            return Some("another change is in progress".to_owned());
+        if let Some(step) = self.pending_steps.first() {
+            return Some(format!("another change is in progress ({step})"));
+        }
+        if let Some(group) = self.moving_shards().next() {
+            return Some(format!("shard {group} is changing its replicas"));
+        }
+        if let Some(node) = self.cluster_directory.departing_nodes.first() {
+            return Some(format!("node {node} is being removed"));
         }
         let seconds = self.balancer_timers.settle_delay_remaining_seconds();
         (seconds > 0 && !state.is_run_requested)
