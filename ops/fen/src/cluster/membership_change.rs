@@ -9,6 +9,8 @@ use std::time::Duration;
 
 /// The interval between two progress checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+/// The number of checks without progress after which the remaining steps are printed even without a terminal.
+const STALLED_POLL_COUNT: u64 = 25;
 
 /// Requests a change, prints the remaining steps whenever they change, and returns when none are left.
 pub(super) fn apply_membership_change(
@@ -49,14 +51,16 @@ pub(super) fn print_change_completed(json: bool, message: &str) -> Result<(), Fa
 
 /// Waits until the cluster has no steps left.
 pub(super) async fn wait_for_pending_changes(client: &Client, json: bool) -> Result<(), Failure> {
-    let shows_progress = !json && std::io::stderr().is_terminal();
+    let quiet_poll_count = if std::io::stderr().is_terminal() { 0 } else { STALLED_POLL_COUNT };
     let mut last_steps: Vec<String> = Vec::new();
+    let mut unchanged_poll_count = 0;
     loop {
         let steps = client.pending_cluster_changes().await.map_err(client_failure)?;
         if steps.is_empty() {
             return Ok(());
         }
-        if shows_progress && steps != last_steps {
+        unchanged_poll_count = if steps == last_steps { unchanged_poll_count + 1 } else { 0 };
+        if !json && unchanged_poll_count == quiet_poll_count {
             for step in &steps {
                 eprintln!("  {step}");
             }
