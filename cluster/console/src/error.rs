@@ -79,6 +79,12 @@ impl Error {
         Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.expired_form, RemedyHint::Reload)
     }
 
+    /// Creates an error for a form that the customer's record does not allow, with the node's reason as detail.
+    pub(crate) fn customer_conflict(reason: String) -> Self {
+        let message = MessageCatalog::current().errors.customer_conflict;
+        Self { detail: reason, ..Self::new(StatusCode::CONFLICT, message, RemedyHint::Reload) }
+    }
+
     /// Creates an error for an operation that the user is not authorised to perform.
     pub(crate) fn forbidden(message: impl Into<String>) -> Self {
         Self::new(StatusCode::FORBIDDEN, message, RemedyHint::ObtainRequiredRole)

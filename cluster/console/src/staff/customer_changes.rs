@@ -1,5 +1,5 @@
 //! Submits a form's change to customer records under a request id that its page obtained. A cluster then applies the change
-//! once, whichever nodes receive the form, and rejects a form that was loaded before the customer's erasure.
+//! once, whichever nodes receive the form, and rejects an edit whose page was loaded before the customer's erasure.
 
 use crate::error::Error;
 use crate::posted::PostedForm;
@@ -52,11 +52,16 @@ pub(super) async fn submit(
     let new_id = posted.session.backend_host.issue_request_id();
     let is_expired = id.zip(new_id).is_some_and(|(id, new_id)| id.is_expired_at(new_id.issued_at_ns));
     let change = move |file: &dyn CustomerFile| match execute_with_id(file, id, request) {
-        Err(error) if is_expired && is_conflict(&error) => Ok(None),
-        result => result.map(Some),
+        Err(error) if id.is_some() && is_conflict(&error) => Ok(Err(error)),
+        result => result.map(Ok),
     };
     let reply = posted.session.query_customer_file(change).await?;
-    reply.map(|reply| reply.ok_or_else(Error::expired_form)).transpose()
+    reply.transpose().map_err(|conflict| conflict_error(&conflict, is_expired))
+}
+
+/// Returns the page for a conflict. It advises a reload, because the same form would be rejected again.
+fn conflict_error(conflict: &ConnectionError, is_expired: bool) -> Error {
+    if is_expired { Error::expired_form() } else { Error::customer_conflict(conflict.to_string()) }
 }
 
 /// Submits the change that accompanies a form's new account or payment. The ledger knows whether the form `is_duplicate`, so
@@ -88,6 +93,23 @@ fn is_conflict(error: &ConnectionError) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::i18n::MessageCatalog;
+    use fen_connection::{ErrorCode, RejectedRequest};
+
+    #[test]
+    fn conflict_is_translated_and_advises_a_reload() {
+        let conflict = ConnectionError::Rejected(RejectedRequest {
+            code: ErrorCode::InvalidRequest,
+            cause: Some(Box::new(ErrorCause::Conflict)),
+            message: "reason".to_owned(),
+            is_outcome_unknown: false,
+        });
+        let texts = &MessageCatalog::current().errors;
+        for (is_expired, message) in [(false, texts.customer_conflict), (true, texts.expired_form)] {
+            let error = conflict_error(&conflict, is_expired);
+            assert_eq!((error.message(), error.remedy_text(texts)), (message, texts.hint_reload));
+        }
+    }
 
     #[test]
     fn only_an_unchanged_form_has_the_same_id() {
