@@ -3,14 +3,14 @@
 //! It takes the first of these that applies:
 //!
 //! ```text
-//! 1. replace a replica that is on a lost node, or has not been running for as long
+//! 1. replace a replica that is on a lost node, or has stopped or cannot start
 //! 2. move a replica out of a zone that has more than its share of the shard
 //! 3. move a replica to a node that has at least two replicas fewer
 //! 4. transfer a leadership towards a node that leads at least two shards fewer
 //! ```
 //!
 //! **Invariants.** A move keeps the shard's replica count and never puts more of its replicas into one zone.
-//! A replica moves only to a disk with room for it (`placement/disk_capacity.rs`).
+//! A replica moves only to a disk with enough space (`placement/disk_capacity.rs`).
 //! Each kind of move improves its own measure and worsens none above it, so planning ends and never returns to
 //! an earlier placement. `placement/tests.rs` checks this on random clusters.
 //!
@@ -105,10 +105,10 @@ pub(crate) enum MovePurpose {
 }
 
 impl PlacedNode {
-    /// Returns whether the node's disk has room for a replica of a shard, and the shard has not failed on it.
+    /// Returns whether the node's disk has space for a replica of a shard, and the shard has not failed on it.
     fn can_store(&self, shard: &PlacedShard) -> bool {
         !self.failed_groups.contains(&shard.group)
-            && self.disk.is_none_or(|disk| disk.has_room_for(shard.size_bytes))
+            && self.disk.is_none_or(|disk| disk.has_space_for(shard.size_bytes))
     }
 }
 

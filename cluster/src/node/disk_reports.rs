@@ -1,5 +1,5 @@
 //! The condition of a node's disk and replicas, which the node appends to its response to every clock probe. The balancer
-//! replaces failed replicas and those on a stalled or full disk, copies a shard only to a disk with room for it, and returns
+//! replaces failed replicas and those on a stalled or full disk, copies a shard only to a disk with enough space, and returns
 //! no leadership to a node whose disk was recently too slow to lead.
 //!
 //! The node measures a stall and a leadership cooldown itself, so they survive a change of the directory's leader and end

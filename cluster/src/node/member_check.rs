@@ -165,7 +165,7 @@ impl NodeContext {
         for node in &split.new_shard.desired_voters {
             let Some(usage) = self.fetch_disk_usage(directory, *node).await else { continue };
             let capacity = usage.capacity();
-            if !capacity.has_room_for(shard_bytes) {
+            if !capacity.has_space_for(shard_bytes) {
                 return Some(ServeError::conflict(format!(
                     "node {node} has {} MiB of free disk space, but needs {} MiB to take a copy of shard {}. Nothing \
                      was changed: free space or choose another node, and retry",

@@ -1,7 +1,7 @@
 //! Decides whether a node's disk can take another replica.
 //!
 //! The disks of a cluster fill at about the same rate. A copy that merely fits would make its target the next node with a
-//! full disk, and cost that node's other shards a replica. A target must therefore keep room for its replicas to grow.
+//! full disk, and cost that node's other shards a replica. A target must therefore keep free space for its replicas to grow.
 
 /// The reserve is at most the disk's size divided by this number.
 const RESERVE_DIVISOR: u64 = 10;
@@ -9,7 +9,7 @@ const RESERVE_DIVISOR: u64 = 10;
 /// almost filled can therefore still be repaired and split.
 const RESERVE_BYTES_MIN: u64 = 1 << 30;
 const RESERVE_BYTES_MAX: u64 = 5 << 30;
-/// A target keeps room for its replicas to grow by their size divided by this number.
+/// A target keeps free space for its replicas to grow by their size divided by this number.
 const GROWTH_DIVISOR: u64 = 4;
 
 /// The space on a node's disk.
@@ -38,7 +38,7 @@ impl DiskCapacity {
         self.reserve_bytes().saturating_add(shard_bytes).saturating_add(growth_bytes.max(shard_bytes))
     }
 
-    pub(crate) fn has_room_for(self, shard_bytes: u64) -> bool {
+    pub(crate) fn has_space_for(self, shard_bytes: u64) -> bool {
         self.free_bytes >= self.required_bytes(shard_bytes)
     }
 

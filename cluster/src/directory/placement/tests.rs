@@ -187,7 +187,7 @@ fn set_disk(placement: &mut ClusterPlacement, node: u64, used_bytes: u64) {
 }
 
 #[test]
-fn replicas_on_a_full_disk_are_replaced_only_while_the_target_keeps_room_to_grow() {
+fn replicas_on_a_full_disk_are_replaced_only_while_the_target_has_space_to_grow() {
     let shard = |group| PlacedShard { size_bytes: 100, ..sample_shard(group, &[1, 2, 3]) };
     let mut placement = healthy_placement(&[None; 5], (1..=9).map(shard).collect());
     mark_lost(&mut placement, 3);
@@ -209,9 +209,9 @@ fn replicas_on_a_full_disk_are_replaced_only_while_the_target_keeps_room_to_grow
 #[test]
 fn copy_needs_twice_the_size_of_the_shard_and_the_reserve() {
     let empty = DiskCapacity { total_bytes: 1_000, free_bytes: 1_000, bytes_in_replicas: 0 };
-    assert_eq!([450, 451].map(|shard_bytes| empty.has_room_for(shard_bytes)), [true, false]);
+    assert_eq!([450, 451].map(|shard_bytes| empty.has_space_for(shard_bytes)), [true, false]);
     let shared = DiskCapacity { total_bytes: 1 << 40, free_bytes: 2 << 30, bytes_in_replicas: 1 << 20 };
-    assert!(shared.has_room_for(1 << 20), "small replicas need a small reserve");
+    assert!(shared.has_space_for(1 << 20), "small replicas need a small reserve");
     assert!(DiskCapacity { bytes_in_replicas: 3 << 30, ..shared }.is_nearly_full());
     assert!(!DiskCapacity { bytes_in_replicas: 1 << 39, free_bytes: 5 << 30, ..shared }.is_nearly_full());
 }

@@ -63,7 +63,7 @@ pub(crate) enum ItemStatus {
     New,
     Applied,
     Rejected(Rejection),
-    /// The id is no longer accepted, or not yet. The item may have been applied.
+    /// The id has expired, was evicted or is too far ahead of the shard's time. The item may have been applied.
     Expired,
 }
 

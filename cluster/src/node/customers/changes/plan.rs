@@ -1,4 +1,4 @@
-//! Decides what a change does to a shard's records. It reads no clock and no file, and sends no request.
+//! Plans the effect of a change on a shard's records. It reads no clock and no file, and sends no request.
 
 use crate::node::customers::key_ring::{StoredKey, entry_kind_and_number};
 use crate::node::customers::protocol::{ChangeOutcome, ChangePart};
@@ -125,7 +125,7 @@ fn time_of_record_version(version: u64) -> u64 {
 }
 
 /// Returns whether a customer was certainly erased after a request's id was issued. Such a request has no result, so its client
-/// has given up or is still waiting. An erasure in the future was dated by a wrong clock, and must not block new requests.
+/// has timed out or is still waiting. An erasure in the future was dated by a wrong clock, and must not block new requests.
 fn was_erased_since(records: &CustomerRecords, customer: u64, issued_at_ns: u64, now_ns: u64) -> bool {
     let erased_at_ns = time_of_record_version(records.last_erasure_version(customer));
     let earliest_ns = erased_at_ns.saturating_sub(CLOCK_DIFFERENCE_MAX_NS);

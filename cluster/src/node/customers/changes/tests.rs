@@ -105,7 +105,7 @@ impl Call {
     }
 }
 
-/// The specification. It knows nothing of ids, versions or shards.
+/// The specification. It has no ids, versions or shards.
 #[derive(Default)]
 struct Model {
     calls: Vec<Call>,
