@@ -40,7 +40,7 @@ impl Book {
     }
 
     /// Returns the balance that is neither reserved nor held, treating the amount `released` as no longer held. The
-    /// overdraft limit is not included, and a closed account has no free funds.
+    /// overdraft limit and a remainder that is queued for another shard are not included, and a closed account has no free funds.
     pub(super) fn unencumbered_balance(&self, slot: AccountSlot, released: Money) -> Money {
         let account = self.accounts.get(slot);
         if account.flags.contains(AccountFlags::CLOSED) || !self.has_overflow_safe_totals(slot) {
@@ -49,6 +49,7 @@ impl Book {
         let held = self.account_restrictions.get(slot).map_or(0, AccountRestrictions::total_held);
         let held = held.saturating_sub(released.to_amount().get());
         let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());
+        let debits = debits.saturating_add(self.queued_remainder_amount(slot));
         Money::from_minor(account.credits_posted.get().saturating_sub(debits).saturating_sub(held))
     }
 
