@@ -2,6 +2,7 @@
 
 use super::cluster_pair::{Request, SingleAndShardedClusters, customer_on_shard};
 use crate::test_cluster::{BANK, CNY, pay};
+use fen_book::home::home;
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Account, AccountFlags, AccountId, BusinessDate, Code};
 use fen_cluster::directory::DirectoryChange;
@@ -215,6 +216,53 @@ async fn cross_shard_remainder_is_paid_once_and_leaves_held_funds() {
     run(&mut clusters, day_end("2026-05-06")).await;
     assert_balance(&clusters, payer, 600).await;
     assert_balance(&clusters, payee, 1_400).await;
+    clusters.stop().await;
+}
+
+/// The remainder ends the payer's first chunk, and cannot be paid. The reconciler must still finish that shard's day.
+#[tokio::test(flavor = "multi_thread")]
+async fn remainder_for_a_lost_shard_does_not_delay_receivables_between_healthy_shards() {
+    // Two splits of the first shard leave each of these on a shard of its own.
+    let customers = [1, 2, 3].map(|quarter| customer_on_shard(quarter, 4, 0));
+    let [debtor, supplier, payee] = customers;
+    let fund = customer_on_shard(1, 4, 1);
+    let mut clusters =
+        SingleAndShardedClusters::with_customers(1, &[debtor, fund, supplier, payee], 1_000).await;
+    run(&mut clusters, day_end("2026-04-30")).await;
+    run(&mut clusters, rule_request(fund, payee)).await;
+    run(&mut clusters, confirm_receivable_request(1, debtor, supplier, 300, "2026-05-02")).await;
+    clusters.add_shard(2).await;
+    clusters.add_shard(3).await;
+    let request = Request::Json(day_end("2026-05-02"));
+    clusters.single_shard_cluster.send(&request).await.unwrap();
+
+    // A node restarts its stopped replicas whenever the cluster directory changes, so the shard is stopped last.
+    let deadline = Instant::now() + Duration::from_mins(2);
+    let router = &clusters.sharded_cluster.node.context().shard_router;
+    let groups = customers.map(|id| router.directory().shard_of_slot(home(id).slot().unwrap()).unwrap());
+    router.submit_directory_change(&DirectoryChange::CloseDay { through: MAY_2 }, deadline).await.unwrap();
+    for group in groups {
+        let body = LoanCommand::DayEnd { through: BusinessDate::new(MAY_2), loans_max: 0 }.encode();
+        let chunk = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LOANS, body: body.into() });
+        router.request_from_leader(group, &chunk, deadline).await.unwrap();
+    }
+    let removed = router.stop_serving_shard(groups[2]).unwrap();
+    loop {
+        let mut accounts = clusters.sharded_cluster.client.lookup_accounts(&[supplier]).await.unwrap();
+        if accounts.remove(0).unwrap().credits_posted.get() == 1_300 {
+            break;
+        }
+        assert!(Instant::now() < deadline, "the receivable must be paid during the outage");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+
+    router.start_serving_shard(groups[2], removed);
+    while clusters.sharded_cluster.send(&request).await.is_err() {
+        assert!(Instant::now() < deadline, "the day-end must complete after the outage");
+        tokio::time::sleep(Duration::from_millis(50)).await;
+    }
+    clusters.compare_balances(Duration::from_mins(2)).await.unwrap();
+    assert_balance(&clusters, payee, 2_000).await;
     clusters.stop().await;
 }
 

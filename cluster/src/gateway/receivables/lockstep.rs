@@ -16,17 +16,22 @@
 //! round is derived from the shards' state alone, so callers, retries and the reconciler can alternate or overlap.
 //!
 //! **Limits.** A shard that is down is left out, and so is one whose payments need it, so that the others can continue.
+//! The latter first finishes the day on which it stopped, because its receivables may be due to healthy shards.
 //! A remainder leaves its shard's list just before it arrives, so a concurrent sender can start the next day too early.
 
 use super::outage::customer_shards;
-use super::{retain_day_end_payments, retain_ordered_through};
+use super::{decode_payments, retain_day_end_payments, retain_ordered_through};
 use crate::directory::Directory;
 use crate::directory::closed_day::is_too_far_ahead;
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway};
 use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
-use crate::shard::reads::{DayEndProgress, is_day_end_payment};
+use crate::shard::kind;
+use crate::shard::reads::{DayEndProgress, RECEIVABLE_PAYMENTS_MAX, is_day_end_payment};
+use bytes::Bytes;
+use fen_book::loan::command::LoanCommand;
+use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::{Behaviour, BusinessDate, Transfer};
 use fen_raft::GroupId;
 use futures_util::future::join_all;
@@ -89,6 +94,13 @@ fn decode_progress(responses: ShardResponses) -> Result<ProgressByShard, ServeEr
         shards.insert(group, peer_request::decode_message(response)?);
     }
     Ok(shards)
+}
+
+/// Returns whether a shard with these outstanding payments may defer a chunk: it does so for a receivable that is due, but
+/// not for a remainder or a sale. A full list of sales may hide such a receivable.
+fn may_defer_chunk(mut outstanding: Vec<Transfer>) -> bool {
+    outstanding.retain(|payment| payment.code.get() != RULE_REMAINDER_TRANSFER_CODE);
+    outstanding.len() >= RECEIVABLE_PAYMENTS_MAX || outstanding.iter().any(is_day_end_payment)
 }
 
 impl Gateway {
@@ -190,7 +202,12 @@ impl Gateway {
                 retain_ordered_through(due, day);
                 due.retain(|payment| customer_shards(&directory, payment).is_disjoint(&down));
             };
-            Box::pin(self.pay_for_receivables_on_shards(Some(payers), &select, call)).await?;
+            loop {
+                Box::pin(self.pay_for_receivables_on_shards(Some(payers.clone()), &select, call)).await?;
+                if down.is_empty() || !Box::pin(self.continue_stopped_day(payers.clone(), day, call)).await? {
+                    break;
+                }
+            }
             let groups: Vec<GroupId> = round.shards.keys().copied().collect();
             shards = decode_progress(self.query_shards(groups, &query, &leader_call).await?)?;
             if !down.is_empty() {
@@ -198,11 +215,46 @@ impl Gateway {
             }
         }
     }
+
+    /// Sends a chunk through `day` to each of `payers` that has stopped within that day, and returns whether it sent any.
+    ///
+    /// A remainder ends its chunk before the day's receivables are collected, and cannot be paid while its payee's shard is
+    /// down. That day's steps count it as paid, and no later day starts. A shard that may defer the chunk is skipped, so that repeated
+    /// calls end.
+    async fn continue_stopped_day(
+        &self,
+        payers: Vec<GroupId>,
+        day: i32,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        let leader_call = call.with_leader_only_reads();
+        let progress = self.query_shards(payers, &ShardQuery::DayEndProgress, &leader_call).await?;
+        let mut stopped = decode_progress(progress)?;
+        stopped.retain(|_, shard| shard.business_date == Some(day));
+        if stopped.is_empty() {
+            return Ok(false);
+        }
+        let groups: Vec<GroupId> = stopped.into_keys().collect();
+        let responses = self.query_shards(groups, &ShardQuery::ReceivablePayments, &leader_call).await?;
+        let body =
+            Bytes::from(LoanCommand::DayEnd { through: BusinessDate::new(day), loans_max: 0 }.encode());
+        let mut has_sent = false;
+        for (group, response) in responses {
+            let outstanding = decode_payments(response)?;
+            if !may_defer_chunk(outstanding) {
+                self.submit_to_shard(group, kind::LOANS, body.clone(), call).await?;
+                has_sent = true;
+            }
+        }
+        Ok(has_sent)
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::Code;
+    use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
 
     fn shard(date: i32, unpaid_day: Option<i32>, next_collection_day: Option<i32>) -> DayEndProgress {
         DayEndProgress { business_date: Some(date), unpaid_day, next_collection_day }
@@ -235,6 +287,18 @@ mod tests {
         assert_eq!([1, 2].map(|group| round.waiting_date(GroupId(group))), [Some(2), None]);
         assert!(round.payers().is_empty());
         assert_eq!(plan(stopped, stopped).payers(), [GroupId(1), GroupId(2)]);
+    }
+
+    #[test]
+    fn stopped_day_continues_behind_remainders_but_not_behind_receivables() {
+        let [remainder, sale, receivable, recourse] =
+            [RULE_REMAINDER_TRANSFER_CODE, SALE_CODE, CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE]
+                .map(|code| Transfer { code: Code::new(code), ..Transfer::default() });
+        assert!(!may_defer_chunk(vec![remainder, sale]));
+        assert!(!may_defer_chunk(vec![remainder; RECEIVABLE_PAYMENTS_MAX]));
+        assert!(may_defer_chunk(vec![remainder, receivable]));
+        assert!(may_defer_chunk(vec![remainder, recourse]));
+        assert!(may_defer_chunk(vec![sale; RECEIVABLE_PAYMENTS_MAX]));
     }
 
     #[test]
