@@ -63,6 +63,28 @@ impl SimRun {
         leader_statuses.all(|status| status.voters.len() > 2)
     }
 
+    /// Returns whether a member other than this node has lost its disk and is not yet replaced.
+    fn has_other_lost_disk(&self, node: usize) -> bool {
+        let directory = self.cluster_directory();
+        let is_member =
+            |id: u64| directory.as_ref().is_none_or(|directory| directory.nodes.contains_key(&id));
+        let mut hosts = self.sim_cluster.hosts.iter().enumerate();
+        hosts.any(|(index, host)| index != node && host.abandon_reason.is_some() && is_member(host.node_id))
+    }
+
+    /// Waits until a node with a stale disk is replaced, because corrupting a second disk could cost a shard its quorum
+    /// permanently. Returns `false` after a timeout.
+    pub(super) async fn wait_until_disk_can_be_corrupted(&mut self, node: usize) -> bool {
+        let deadline = Instant::now() + QUIESCENCE_TIMEOUT;
+        while self.has_other_lost_disk(node) {
+            if Instant::now() > deadline {
+                return false;
+            }
+            self.run_supervision_round().await;
+        }
+        true
+    }
+
     pub(super) async fn restore_disk_image(&mut self, node: usize) {
         let id = self.sim_cluster.hosts[node].node_id;
         let deadline = Instant::now() + QUIESCENCE_TIMEOUT;

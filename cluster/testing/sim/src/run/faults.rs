@@ -16,6 +16,11 @@ const BOOTSTRAPPED_LOG_BYTES_MIN: u64 = 32 << 10;
 impl SimRun {
     /// Injects one fault.
     pub(super) async fn inject_fault(&mut self, fault: PlannedFault) {
+        if let PlannedFault::SilentCorruption { node, .. } | PlannedFault::BitRot { node, .. } = fault
+            && !self.wait_until_disk_can_be_corrupted(node).await
+        {
+            return self.trace.record_coverage("corruption fault skipped");
+        }
         let description = format!("{fault:?}");
         let kind = description
             .trim_start_matches("Membership(")
