@@ -3,14 +3,11 @@
 //! A round's response time is the time until half of its requests have completed, so a few slow or lost shards do not
 //! affect it. The queueing delay is its excess over the fastest round so far, which stands for the network and the disks.
 //! This needs no CPU counters and covers every cause: saturated cores, a CPU quota or a slow disk, on either side.
-//!
-//! The estimate rises only if the last three rounds all had a longer delay, and falls only if two of them had a shorter
-//! one. Under a CPU quota, a round that finds most nodes running is fast although they have no capacity to spare.
 
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The number of consecutive rounds that must be slow. One stall then has no effect.
+/// The number of consecutive rounds that must be slow. One stall then has no effect, and one fast round ends congestion.
 const ROUNDS_OBSERVED: usize = 3;
 /// A shorter queueing delay is ordinary jitter.
 const QUEUEING_DELAY_MIN: Duration = Duration::from_millis(8);
@@ -23,8 +20,6 @@ pub(super) struct QueueingDelayEstimator {
     fastest_response_time: Option<Duration>,
     /// The queueing delays of the latest rounds, newest first.
     recent_delays: [Duration; ROUNDS_OBSERVED],
-    /// The estimate. It is between the minimum and the median of `recent_delays`.
-    estimated_delay: Duration,
     last_recorded_at: Option<Instant>,
 }
 
@@ -38,19 +33,16 @@ impl QueueingDelayEstimator {
         let fastest = self.fastest_response_time.map_or(response_time, |fastest| fastest.min(response_time));
         self.recent_delays.rotate_right(1);
         self.recent_delays[0] = response_time.saturating_sub(fastest);
-        let mut sorted_delays = self.recent_delays;
-        sorted_delays.sort_unstable();
-        let [shortest, median, _] = sorted_delays;
-        self.estimated_delay = self.estimated_delay.clamp(shortest, median);
         (self.fastest_response_time, self.last_recorded_at) = (Some(fastest), Some(now));
     }
 
-    /// Returns the estimated queueing delay, or zero if there is no congestion.
+    /// Returns the queueing delay that all recent rounds had, or zero if there is no congestion.
     pub(super) fn queueing_delay_ms(&self, now: Instant) -> u64 {
-        if self.estimated_delay < QUEUEING_DELAY_MIN || self.has_expired(now) {
+        let delay = self.recent_delays.into_iter().min().unwrap_or_default();
+        if delay < QUEUEING_DELAY_MIN || self.has_expired(now) {
             return 0;
         }
-        u64::try_from(self.estimated_delay.as_millis()).unwrap_or(u64::MAX)
+        u64::try_from(delay.as_millis()).unwrap_or(u64::MAX)
     }
 
     fn has_expired(&self, now: Instant) -> bool {
@@ -85,13 +77,8 @@ mod tests {
     }
 
     #[test]
-    fn three_slow_rounds_are_congestion_until_two_fast_ones() {
-        assert_eq!(estimates_ms(&[2, 302, 202, 402, 502, 502, 3, 3]), [0, 0, 0, 200, 200, 400, 400, 0]);
-    }
-
-    #[test]
-    fn isolated_fast_rounds_do_not_end_congestion() {
-        assert_eq!(estimates_ms(&[2, 202, 202, 202, 3, 202, 202, 3, 202])[3..], [200; 6]);
+    fn three_slow_rounds_are_congestion_until_a_fast_one() {
+        assert_eq!(estimates_ms(&[2, 302, 202, 402, 502, 502, 3]), [0, 0, 0, 200, 200, 400, 0]);
     }
 
     #[test]
