@@ -411,7 +411,7 @@ fn error_without_response(error: AttemptError, last_node_error: Option<&AttemptE
         // An unreachable node says nothing about a shard that another node reported as unavailable.
         return (*code, cause.clone(), reason.clone());
     }
-    // This attempt may have been executed, so the code and cause of a definite rejection no longer apply.
+    // This attempt may have been executed, so the code and cause of a definite rejection do not apply.
     let cause = cause.clone().filter(|_| *code == ErrorCode::Unavailable);
     (ErrorCode::Unavailable, cause, format!("{reason} (a later attempt failed: {})", error.2))
 }
