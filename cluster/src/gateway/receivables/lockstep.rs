@@ -25,6 +25,7 @@ use crate::directory::Directory;
 use crate::directory::closed_day::is_too_far_ahead;
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway};
+use crate::join::join_all;
 use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::kind;
@@ -34,7 +35,6 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::{Behaviour, BusinessDate, Transfer};
 use fen_raft::GroupId;
-use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 
 type ProgressByShard = BTreeMap<GroupId, DayEndProgress>;
