@@ -7,8 +7,12 @@
 //! [`membership`](crate::shard::membership), and on real processes in `ops/fen/tests/membership.rs`.
 
 mod balancer;
+mod day_end;
 mod quorum_checks;
+mod quorum_selection;
 mod shard_split;
+
+pub(crate) use day_end::PrepareDayEndChunks;
 
 use crate::config::BalancerConfig;
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, ShardEntry};
@@ -25,13 +29,13 @@ use crate::shard::membership::{self, MembershipStep, next_membership_step};
 use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
+use day_end::DayEndProgressByShard;
 use fen_api::wire;
-use fen_book::loan::command::LoanCommand;
-use fen_book::{Behaviour, BusinessDate};
+use fen_book::Behaviour;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::BoxFuture;
 use quorum_checks::QuorumChecks;
+use quorum_selection::{describe_blocked_change, find_shards_without_quorum};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -48,22 +52,8 @@ const RECONCILE_IDLE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// independent of the cluster's size, up to the longest interval.
 const RECONCILE_IDLE_INTERVAL_PER_SHARD: Duration = Duration::from_millis(250);
 const RECONCILE_IDLE_INTERVAL_MAX: Duration = Duration::from_secs(10);
-/// How long a shard's day-end may stall before the reconciler resumes it.
-const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for preparing a round's resumed chunks. It includes about 2 s for finding that another shard is down.
-const DAY_END_PREPARATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
-/// The time in which a shard that appears to have no quorum must prove otherwise, to be reconciled in a round.
-const QUORUM_CHECK_TIMEOUT: Duration = Duration::from_millis(500);
-
-/// Makes the cross-shard payments that must precede some shards' next chunks of a day-end through a given day, within a
-/// timeout. Returns one result for each shard, in order. The gateway implements it.
-pub(crate) type PrepareDayEndChunks =
-    Box<dyn Fn(Vec<GroupId>, BusinessDate, Duration) -> PreparedDayEndChunks + Send + Sync>;
-type PreparedDayEndChunks = BoxFuture<'static, Result<Vec<PreparedDayEndChunk>, ServeError>>;
-/// The last day that a chunk may close, or `None` if the shard must wait for others.
-type PreparedDayEndChunk = Result<Option<BusinessDate>, ServeError>;
 
 /// Runs until the node stops.
 pub(crate) async fn run(
@@ -136,48 +126,6 @@ async fn is_confirmed_leader(router: &ShardRouter) -> bool {
     matches!(tokio::time::timeout(STEP_TIMEOUT, group.read_index()).await, Ok(Ok(_)))
 }
 
-/// Returns the shards that a round skips, because each request to them would delay the other shards by
-/// [`STEP_TIMEOUT`]. The nodes' health only selects the shards to check: the failed replicas may not be voters.
-async fn find_shards_without_quorum(
-    router: &ShardRouter,
-    directory: &Directory,
-    timers: &BalancerTimers,
-    checks: &mut QuorumChecks,
-) -> Vec<u32> {
-    let mut suspects = Vec::new();
-    for shard in &directory.shards {
-        if !timers.has_working_quorum(shard.group, &shard.replica_nodes) {
-            suspects.push(shard.group);
-        }
-    }
-    let check = |group: u32| -> BoxFuture<'static, bool> {
-        let (router, deadline) = (router.clone(), Instant::now() + QUORUM_CHECK_TIMEOUT);
-        // A leader without a quorum still reports its status, but cannot confirm a read.
-        Box::pin(async move {
-            router.request_from_leader(GroupId(group), &PeerRequest::ReadIndex, deadline).await.is_ok()
-        })
-    };
-    checks.find_failing(suspects, check).await
-}
-
-/// Describes the change that a shard without a quorum has yet to make, if any. The command that requested it keeps waiting.
-fn describe_blocked_change(directory: &Directory, shard: &ShardEntry) -> Option<String> {
-    let change = if sorted_ids(&shard.replica_nodes) != sorted_ids(&shard.desired_voters) {
-        "change its replicas"
-    } else if shard.behaviour_version < directory.behaviour_version {
-        "activate the behaviour version"
-    } else if shard.registered_product_count < directory.products.len() {
-        "register the latest products"
-    } else if shard.behaviour_version >= GRANTS_SINCE
-        && directory.access_control.next_grants_update(shard.grants_version).is_some()
-    {
-        "apply the latest grants"
-    } else {
-        return None;
-    };
-    Some(format!("shard {}: cannot {change} until it has a quorum", shard.group))
-}
-
 /// Returns whether the cluster directory changes within `timeout`, or `None` if the node stops.
 async fn wait_for_change(changes: &mut watch::Receiver<Arc<Directory>>, timeout: Duration) -> Option<bool> {
     match tokio::time::timeout(timeout, changes.changed()).await {
@@ -213,10 +161,6 @@ fn idle_interval(shards: usize) -> Duration {
         RECONCILE_IDLE_INTERVAL_PER_SHARD.saturating_mul(u32::try_from(shards).unwrap_or(u32::MAX));
     interval.clamp(RECONCILE_IDLE_INTERVAL_MIN, RECONCILE_IDLE_INTERVAL_MAX)
 }
-
-/// Each shard's business date and the time since which it is unchanged, while a day is being closed. The
-/// caller that requested the day-end drives it; the reconciler only resumes abandoned work.
-type DayEndProgressByShard = BTreeMap<u32, (Option<i32>, Instant)>;
 
 struct ReconcilerRound<'a> {
     router: &'a ShardRouter,
@@ -652,94 +596,6 @@ impl ReconcilerRound<'_> {
             return Ok(());
         }
         Err(ServeError::conflict("it is not the shard's next product"))
-    }
-
-    /// Checks whether a shard's day-end lags behind the others because it is new or was interrupted, and queues it once it has stalled.
-    async fn check_day_end(&mut self, shard: &ShardEntry) {
-        let Some(through) = self.cluster_directory.last_closed_day else { return };
-        let group = GroupId(shard.group);
-        let date = match self.request_from_leader(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {
-            Ok(response) => <[u8; 4]>::try_from(&response[..]).ok().map(i32::from_le_bytes),
-            Err(error) => {
-                self.pending_steps.push(format!("shard {}: {error}", shard.group));
-                return;
-            }
-        };
-        if date.is_some_and(|date| date > through) {
-            self.day_end_progress_by_shard.remove(&shard.group);
-            return;
-        }
-        if let Some(closed) = date.map(|date| date.saturating_sub(1))
-            && self.cluster_directory.replaces_rejected_closed_day(closed)
-        {
-            self.pending_steps
-                .push(format!("shard {}: cancelling a day-end that is too far ahead", shard.group));
-            self.try_change_directory(&DirectoryChange::CloseDay { through: closed }).await;
-            return;
-        }
-        let now = Instant::now();
-        let progress = self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
-        if progress.0 != date {
-            *progress = (date, now);
-        }
-        if progress.1.elapsed() >= DAY_END_TIMEOUT {
-            self.stalled_day_ends.push(group);
-        } else {
-            self.record_running_day_end(group);
-        }
-    }
-
-    fn record_running_day_end(&mut self, group: GroupId) {
-        self.running_day_ends += 1;
-        self.pending_steps.push(format!("shard {}: day-end is in progress", group.0));
-    }
-
-    /// Resumes the stalled day-ends. Their chunks are prepared together, because that queries every shard.
-    async fn resume_day_ends(&mut self) {
-        let Some(through) = self.cluster_directory.last_closed_day else { return };
-        let groups = std::mem::take(&mut self.stalled_day_ends);
-        if groups.is_empty() {
-            return;
-        }
-        let through = BusinessDate::new(through);
-        let prepared = (self.prepare_day_end_chunks)(groups.clone(), through, DAY_END_PREPARATION_TIMEOUT);
-        let chunks = match prepared.await {
-            Ok(chunks) => chunks,
-            Err(error) => {
-                for group in groups {
-                    self.pending_steps.push(format!("shard {}: day-end: {error}", group.0));
-                }
-                return;
-            }
-        };
-        for (group, chunk) in groups.into_iter().zip(chunks) {
-            match self.resume_day_end(group, chunk).await {
-                Ok(true) => {
-                    self.has_advanced = true;
-                    self.pending_steps.push(format!("shard {}: resuming day-end", group.0));
-                }
-                Ok(false) => self.record_running_day_end(group),
-                Err(error) => self.pending_steps.push(format!("shard {}: day-end: {error}", group.0)),
-            }
-        }
-    }
-
-    /// Sends the next chunk of a stalled day-end, unless the shard must wait for others. Returns whether it was sent.
-    async fn resume_day_end(
-        &mut self,
-        group: GroupId,
-        chunk: PreparedDayEndChunk,
-    ) -> Result<bool, ServeError> {
-        let Some(through) = chunk? else { return Ok(false) };
-        let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
-        let reply = self.submit_loan_command(group, command).await?;
-        // The reconciler's own progress does not end the stall, so the next chunk follows without a new wait.
-        if let (Some(step), Some(progress)) =
-            (reply.day_end, self.day_end_progress_by_shard.get_mut(&group.0))
-        {
-            progress.0 = Some(step.business_date);
-        }
-        Ok(true)
     }
 }
 
