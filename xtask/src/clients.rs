@@ -3,9 +3,8 @@
 
 use crate::{
     command_without_package_env, debug_binary_path, find_or_build_program, install_packages,
-    prepare_cargo_test_arguments, run_cargo, run_program,
+    prepare_cargo_test_arguments, run, run_cargo, run_program,
 };
-use std::ffi::OsStr;
 use std::process::ExitCode;
 
 const GO_CLIENT_DIR: &str = "cluster/clients/go";
@@ -30,16 +29,15 @@ pub(crate) fn check_clients(arguments: &[String]) -> Result<(), ExitCode> {
     lint_go()?;
     lint_typescript()?;
     let (program, options) = find_or_build_program(arguments, &[])?;
-    // The packages and features of the tests, so that their build is reused.
-    let selection = prepare_cargo_test_arguments()?;
-    run_cargo(&[&["build"], &selection[1..], &["--example", RUST_CONFORMANCE_DRIVER]].concat())?;
-    let driver = debug_binary_path("examples").join(RUST_CONFORMANCE_DRIVER);
-    let check = ["-B", "cluster/clients/check.py", "--rust-driver"].map(OsStr::new);
-    run_program(
-        "python3",
-        check.into_iter().chain([driver.as_os_str(), program.as_os_str()]).chain(options),
-        None,
-    )
+    let mut check = command_without_package_env("python3");
+    check.args(["-B", "cluster/clients/check.py"]);
+    if !arguments.iter().any(|argument| argument == "--rust-driver") {
+        // The packages and features of the tests, so that their build is reused.
+        let selection = prepare_cargo_test_arguments()?;
+        run_cargo(&[&["build"], &selection[1..], &["--example", RUST_CONFORMANCE_DRIVER]].concat())?;
+        check.arg("--rust-driver").arg(debug_binary_path("examples").join(RUST_CONFORMANCE_DRIVER));
+    }
+    run(check.arg(program).args(options))
 }
 
 pub(crate) fn install_client_toolchains() -> Result<(), ExitCode> {

@@ -58,7 +58,7 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
                              match the trial balance (installs them from PyPI into target/python)
        cargo xtask messages  creates payment files with third-party libraries, and validates and parses Fen's responses
                              against the ISO 20022 schemas (installs them from PyPI into target/python)
-       cargo xtask clients [--program FILE] [--seed N]
+       cargo xtask clients [--program FILE] [--rust-driver FILE] [--seed N]
                              lints the client libraries, runs their tests and README examples, and runs the conformance
                              suite on all five clients
        cargo xtask relay [--program FILE] [--events N] [--kills N] [--seed N]
