@@ -125,7 +125,7 @@ impl Gateway {
 }
 
 /// Decodes the response to a [`ShardQuery::BusinessDate`].
-fn decode_business_date(response: &[u8]) -> Result<Option<BusinessDate>, ServeError> {
+pub(in crate::gateway) fn decode_business_date(response: &[u8]) -> Result<Option<BusinessDate>, ServeError> {
     if response.is_empty() {
         return Ok(None);
     }
