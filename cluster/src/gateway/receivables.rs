@@ -29,7 +29,6 @@ use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementO
 use fen_book::agreement::status::AgreementStatus;
 use fen_book::home::{Home, home};
 use fen_book::loan::bank_days::explicit_value_date;
-use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::order::{ReceivableAction, ReceivableOperation};
 use fen_book::receivables::status::ReceivableStatus;
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
@@ -41,6 +40,7 @@ use fen_json::receivables::{AssignmentResponse, ReceivableResponse};
 use fen_json::report::report_query;
 use fen_raft::{GroupId, task};
 use fen_terms::Day;
+use outage::{is_remainder, remainder_payee_shards, shard_of_customer};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -99,7 +99,7 @@ fn retain_ordered_through(due: &mut Vec<Transfer>, through: i32) {
 /// Removes the payments that day-end ordered, which may be waiting for a lost shard that a sale does not need. A full
 /// list of payments for receivables is kept, because sales may be queued behind it.
 fn retain_sale_payments(due: &mut Vec<Transfer>) {
-    due.retain(|payment| payment.code.get() != RULE_REMAINDER_TRANSFER_CODE);
+    due.retain(|payment| !is_remainder(payment));
     if due.len() < RECEIVABLE_PAYMENTS_MAX {
         due.retain(|payment| !is_day_end_payment(payment));
     }
@@ -111,15 +111,6 @@ fn retain_day_end_payments(due: &mut Vec<Transfer>) {
     if due.len() < RECEIVABLE_PAYMENTS_MAX {
         due.retain(is_day_end_payment);
     }
-}
-
-/// Returns the shards of the customers who receive the remainders among these payments.
-fn remainder_payee_shards(directory: &Directory, payments: &[Transfer]) -> BTreeSet<GroupId> {
-    payments
-        .iter()
-        .filter(|payment| payment.code.get() == RULE_REMAINDER_TRANSFER_CODE)
-        .filter_map(|payment| directory.shard_of_slot(home(payment.credit_account_id).slot()?))
-        .collect()
 }
 
 /// Overwrites a command's result status.
@@ -492,8 +483,7 @@ impl Gateway {
             let value_on = explicit_value_date(payment).or_else(|| days.get(&payment.id.get()).copied());
             let Some(value_on) = value_on else { continue };
             for account_id in [payment.debit_account_id, payment.credit_account_id] {
-                let Home::Slot(slot) = home(account_id) else { continue };
-                let Some(group) = directory.shard_of_slot(slot) else { continue };
+                let Some(group) = shard_of_customer(&directory, account_id) else { continue };
                 let action =
                     AgreementAction::ValueTransfer { transfer_id: payment.id, value_on, correction: None };
                 let order =
@@ -527,7 +517,7 @@ impl Gateway {
         for (payment, result) in due.iter().zip(results.ok_or_else(malformed_response)?) {
             let status = CreateTransferStatus::from_number(result.status).ok_or_else(malformed_response)?;
             payments.insert(payment.id.get(), status);
-            if payment.code.get() == RULE_REMAINDER_TRANSFER_CODE {
+            if is_remainder(payment) {
                 continue;
             }
             let action = ReceivableAction::Settle { id: payment.id.get(), is_paid: is_paid(status) };
@@ -555,6 +545,7 @@ impl Gateway {
 mod tests {
     use super::*;
     use fen_book::Code;
+    use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 
     #[test]
     fn day_end_chunk_waits_for_sales_only_if_they_may_hide_its_own_payments() {

@@ -19,7 +19,7 @@
 //! The latter first finishes the day on which it stopped, because its receivables may be due to healthy shards.
 //! A remainder leaves its shard's list just before it arrives, so a concurrent sender can start the next day too early.
 
-use super::outage::customer_shards;
+use super::outage::{customer_shards, is_remainder};
 use super::{decode_payments, retain_day_end_payments, retain_ordered_through};
 use crate::directory::Directory;
 use crate::directory::closed_day::is_too_far_ahead;
@@ -32,7 +32,6 @@ use crate::shard::kind;
 use crate::shard::reads::{DayEndProgress, RECEIVABLE_PAYMENTS_MAX, is_day_end_payment};
 use bytes::Bytes;
 use fen_book::loan::command::LoanCommand;
-use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::{Behaviour, BusinessDate, Transfer};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -99,7 +98,7 @@ fn decode_progress(responses: ShardResponses) -> Result<ProgressByShard, ServeEr
 /// Returns whether a shard with these outstanding payments may defer a chunk: it does so for a receivable that is due, but
 /// not for a remainder or a sale. A full list of sales may hide such a receivable.
 fn may_defer_chunk(mut outstanding: Vec<Transfer>) -> bool {
-    outstanding.retain(|payment| payment.code.get() != RULE_REMAINDER_TRANSFER_CODE);
+    outstanding.retain(|payment| !is_remainder(payment));
     outstanding.len() >= RECEIVABLE_PAYMENTS_MAX || outstanding.iter().any(is_day_end_payment)
 }
 
@@ -254,6 +253,7 @@ impl Gateway {
 mod tests {
     use super::*;
     use fen_book::Code;
+    use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
     use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
 
     fn shard(date: i32, unpaid_day: Option<i32>, next_collection_day: Option<i32>) -> DayEndProgress {

@@ -7,19 +7,35 @@ use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway};
 use crate::join::join_all;
-use fen_book::Transfer;
 use fen_book::home::home;
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
+use fen_book::{AccountId, Transfer};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
 use tokio::time::Instant;
+
+/// Returns whether a payment is the remainder of a spending rule.
+pub(super) fn is_remainder(payment: &Transfer) -> bool {
+    payment.code.get() == RULE_REMAINDER_TRANSFER_CODE
+}
+
+/// Returns the shard of a customer's account, or `None` for an account without a slot, such as the bank's.
+pub(super) fn shard_of_customer(directory: &Directory, account: AccountId) -> Option<GroupId> {
+    directory.shard_of_slot(home(account).slot()?)
+}
 
 /// Returns the shards of a payment's customers.
 pub(super) fn customer_shards(directory: &Directory, payment: &Transfer) -> BTreeSet<GroupId> {
     [payment.debit_account_id, payment.credit_account_id]
         .into_iter()
-        .filter_map(|account| directory.shard_of_slot(home(account).slot()?))
+        .filter_map(|account| shard_of_customer(directory, account))
         .collect()
+}
+
+/// Returns the shards of the customers who receive the remainders among these payments.
+pub(super) fn remainder_payee_shards(directory: &Directory, payments: &[Transfer]) -> BTreeSet<GroupId> {
+    let remainders = payments.iter().filter(|payment| is_remainder(payment));
+    remainders.filter_map(|payment| shard_of_customer(directory, payment.credit_account_id)).collect()
 }
 
 /// Divides payments into the batches to submit in order: the unblocked payments, the blocked payments for receivables,
@@ -27,7 +43,7 @@ pub(super) fn customer_shards(directory: &Directory, payment: &Transfer) -> BTre
 fn split_blocked_payments(due: Vec<Transfer>, is_blocked: impl Fn(&Transfer) -> bool) -> [Vec<Transfer>; 3] {
     let (blocked, unblocked): (Vec<Transfer>, Vec<Transfer>) = due.into_iter().partition(is_blocked);
     let (remainders, receivables): (Vec<Transfer>, Vec<Transfer>) =
-        blocked.into_iter().partition(|payment| payment.code.get() == RULE_REMAINDER_TRANSFER_CODE);
+        blocked.into_iter().partition(is_remainder);
     [unblocked, receivables, remainders]
 }
 
@@ -82,8 +98,8 @@ impl Gateway {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_book::Code;
     use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
-    use fen_book::{AccountId, Code};
 
     #[test]
     fn payments_to_a_lost_shard_follow_the_others() {

@@ -12,6 +12,7 @@
 
 use super::{decode_payments, retain_day_end_payments, retain_ordered_through};
 use crate::error::ServeError;
+use crate::gateway::loans::first_date::decode_business_date;
 use crate::gateway::{CALL_TIMEOUT_MAX, CallContext, Gateway};
 use crate::peer_request::ShardQuery;
 use fen_book::{Transfer, TransferId};
@@ -48,7 +49,7 @@ impl AbandonmentTimer {
 
 /// Returns whether a response to [`ShardQuery::BusinessDate`] shows that `day` is closed.
 fn has_closed_day(response: &[u8], day: i32) -> bool {
-    <[u8; 4]>::try_from(response).is_ok_and(|date| i32::from_le_bytes(date) > day)
+    matches!(decode_business_date(response), Ok(Some(date)) if date.get() > day)
 }
 
 impl Gateway {
