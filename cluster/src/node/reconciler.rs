@@ -29,7 +29,7 @@ use crate::shard::membership::{self, MembershipStep, next_membership_step};
 use balancer::BalancerTimers;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
-use day_end::DayEndProgressByShard;
+use day_end::DayEndTimersByShard;
 use fen_api::wire;
 use fen_book::Behaviour;
 use fen_net::NodeId;
@@ -64,7 +64,7 @@ pub(crate) async fn run(
     prepare_day_end_chunks: PrepareDayEndChunks,
 ) {
     let mut changes = router.subscribe_to_directory();
-    let mut day_end_progress_by_shard = DayEndProgressByShard::new();
+    let mut day_end_timers_by_shard = DayEndTimersByShard::new();
     let mut balancer_timers = BalancerTimers::new(config.clone());
     let mut quorum_checks = QuorumChecks::default();
     loop {
@@ -74,14 +74,14 @@ pub(crate) async fn run(
             balancer_timers.update_for_round(&router, &directory, &disk_reports);
             let shards_without_quorum =
                 find_shards_without_quorum(&router, &directory, &balancer_timers, &mut quorum_checks).await;
-            let (day_end_progress_by_shard, balancer_timers, leaders_by_group) =
-                (&mut day_end_progress_by_shard, &mut balancer_timers, BTreeMap::new());
+            let (day_end_timers_by_shard, balancer_timers, leaders_by_group) =
+                (&mut day_end_timers_by_shard, &mut balancer_timers, BTreeMap::new());
             ReconcilerRound {
                 router: &router,
                 prepare_day_end_chunks: &prepare_day_end_chunks,
                 cluster_directory: &directory,
                 disk_reports: &disk_reports,
-                day_end_progress_by_shard,
+                day_end_timers_by_shard,
                 balancer_timers,
                 shards_without_quorum,
                 stalled_day_ends: Vec::new(),
@@ -167,7 +167,7 @@ struct ReconcilerRound<'a> {
     prepare_day_end_chunks: &'a PrepareDayEndChunks,
     cluster_directory: &'a Directory,
     disk_reports: &'a PeerDiskReports,
-    day_end_progress_by_shard: &'a mut DayEndProgressByShard,
+    day_end_timers_by_shard: &'a mut DayEndTimersByShard,
     balancer_timers: &'a mut BalancerTimers,
     /// The shards that this round skips. They add nothing to `pending_steps`, so the balancer does not wait for them.
     shards_without_quorum: Vec<u32>,

@@ -27,7 +27,7 @@ type PreparedDayEndChunk = Result<Option<BusinessDate>, ServeError>;
 
 /// Each shard's business date and the time since which it is unchanged, while a day is being closed. The
 /// caller that requested the day-end drives it; the reconciler only resumes abandoned work.
-pub(super) type DayEndProgressByShard = BTreeMap<u32, (Option<i32>, Instant)>;
+pub(super) type DayEndTimersByShard = BTreeMap<u32, (Option<i32>, Instant)>;
 
 impl ReconcilerRound<'_> {
     /// Checks whether a shard's day-end lags behind the others because it is new or was interrupted, and queues it once it has stalled.
@@ -42,7 +42,7 @@ impl ReconcilerRound<'_> {
             }
         };
         if date.is_some_and(|date| date > through) {
-            self.day_end_progress_by_shard.remove(&shard.group);
+            self.day_end_timers_by_shard.remove(&shard.group);
             return;
         }
         if let Some(closed) = date.map(|date| date.saturating_sub(1))
@@ -54,7 +54,7 @@ impl ReconcilerRound<'_> {
             return;
         }
         let now = Instant::now();
-        let progress = self.day_end_progress_by_shard.entry(shard.group).or_insert((date, now));
+        let progress = self.day_end_timers_by_shard.entry(shard.group).or_insert((date, now));
         if progress.0 != date {
             *progress = (date, now);
         }
@@ -110,8 +110,7 @@ impl ReconcilerRound<'_> {
         let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
         let reply = self.submit_loan_command(group, command).await?;
         // The reconciler's own progress does not end the stall, so the next chunk follows without a new wait.
-        if let (Some(step), Some(progress)) =
-            (reply.day_end, self.day_end_progress_by_shard.get_mut(&group.0))
+        if let (Some(step), Some(progress)) = (reply.day_end, self.day_end_timers_by_shard.get_mut(&group.0))
         {
             progress.0 = Some(step.business_date);
         }

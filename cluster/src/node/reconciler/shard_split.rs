@@ -60,8 +60,8 @@ impl ReconcilerRound<'_> {
             for node in required.iter().filter(|_| !shard_split.is_slot_release_requested) {
                 if self.balancer_timers.is_down(*node) {
                     let outage = self.balancer_timers.describe_outage(*node);
-                    let has_disk_fault = self.balancer_timers.has_unwritable_disk(*node);
-                    let remedy = if has_disk_fault { "make it writable" } else { "restart it" };
+                    let is_unwritable = self.balancer_timers.has_unwritable_disk(*node);
+                    let remedy = if is_unwritable { "make it writable" } else { "restart it" };
                     return Ok(format!("{outage}: {remedy}, or run fen cluster cancel-split"));
                 }
                 if !self.router.hosts_shard(NodeId(*node), child_id).await {
