@@ -2199,8 +2199,9 @@ pub struct RebalanceMove {
     /// Whether the move transfers the shard's leadership (true) or relocates a replica (false).
     #[prost(bool, tag = "4")]
     pub is_leadership: bool,
-    /// The reason for the move: `lost_node` (the replica's node is lost), `zones` (to spread replicas over zones),
-    /// `replicas` or `leaders` (to even out their numbers per node).
+    /// The reason for the move: `lost_node` (the replica's node is lost, its disk is stalled or full, or the replica has
+    /// stopped or cannot start), `zones` (to spread replicas over zones), `replicas` or `leaders` (to even out their
+    /// numbers per node).
     #[prost(string, tag = "5")]
     pub reason: ::prost::alloc::string::String,
     #[prost(string, tag = "6")]
