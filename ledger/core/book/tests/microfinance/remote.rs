@@ -1,6 +1,6 @@
 //! Security whose parties are in different books. A single book with all of them is the oracle.
 
-use super::bank::{Bank, CASH, product, square_loans_example_terms};
+use super::bank::{Bank, CASH, day, product, square_loans_example_terms};
 use super::security::{disburse_ordinary, loan_event, set_cover_policy_action};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::customer::{CustomerRecord, CustomerState};
@@ -8,6 +8,7 @@ use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanAction;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
+use fen_book::purpose::rule::SpendingRule;
 use fen_book::{
     AccountId, Amount, BusinessDate, Command, LedgerCode, Reply, Transfer, TransferFlags, TransferId,
 };
@@ -357,6 +358,31 @@ fn split(whole: &mut Bank, moving: &[u128], staying: &[u128]) -> [Bank; 2] {
         bank.book.set_visible_and_owned_slots(&slots_of(served), &slots_of(served));
         bank
     })
+}
+
+/// The rule ends on the day on which the loan's first minimum is due. One book pays the remainder first, so the loan finds no funds.
+#[test]
+fn takings_loan_does_not_collect_a_remainder_that_is_queued_for_another_shard() {
+    let mut whole = Bank::new(product(), [ANNA, BO]);
+    assert_eq!(whole.disburse(ANNA, TAKINGS_LOAN_ID, square_loans_example_terms()), "created");
+    let rule =
+        SpendingRule { until: Some(day(60)), rest_to: Some(AccountId::new(BO)), ..SpendingRule::default() };
+    let order = AgreementOperation {
+        account_id: AccountId::new(ANNA),
+        effective_on: BusinessDate::default(),
+        act: AgreementAction::SetRule(Box::new(rule)),
+    };
+    whole.apply(&Command::Agreements(&AgreementCommand::Orders(vec![order]).encode()));
+    let [mut child, _parent] = split(&mut whole, &[ANNA], &[CASH, BO]);
+    for bank in [&mut whole, &mut child] {
+        bank.close_days(61);
+        let loan = bank.loan(TAKINGS_LOAN_ID);
+        assert_eq!((loan.repaid.get(), loan.overdue.get()), (0, 63_333));
+    }
+    assert_eq!(whole.balance(BO), 1_000_000);
+    let queued = child.book.spending_rule_remainder_payments(10);
+    assert_eq!(queued.iter().map(|payment| payment.amount.get()).collect::<Vec<_>>(), [1_000_000]);
+    assert_eq!(child.balance(ANNA), 1_000_000);
 }
 
 impl ShardedTestBooks {
