@@ -92,6 +92,12 @@ fn path(key: u128, kind: &str) -> PathBuf {
     Path::new(REMITTANCE_TEXTS_DIR).join(format!("{key:032x}.{kind}"))
 }
 
+/// Parses the key and the extension from a file name.
+fn parse_file_name(name: &str) -> Option<(u128, &str)> {
+    let (key, kind) = name.split_once('.')?;
+    Some((u128::from_str_radix(key, 16).ok()?, kind))
+}
+
 /// Returns the tombstone extension of an erased range.
 fn tombstone_extension(offset: u64, length: u64) -> String {
     format!("{ERASED_EXTENSION}-{offset}-{length}")
@@ -105,9 +111,9 @@ fn parse_erased_range(kind: &str) -> Option<(u64, u64)> {
 
 /// Parses the key, offset and length from the name of a partial erasure's tombstone.
 fn parse_partial_erasure(name: &str) -> Option<(u128, u64, u64)> {
-    let (key, kind) = name.split_once('.')?;
+    let (key, kind) = parse_file_name(name)?;
     let (offset, length) = parse_erased_range(kind)?;
-    Some((u128::from_str_radix(key, 16).ok()?, offset, length))
+    Some((key, offset, length))
 }
 
 fn digest_of_file_names(names: &BTreeSet<String>) -> Sha256Digest {
@@ -206,13 +212,7 @@ impl RemittanceTextStore {
         }
         let _guard = self.write_lock.lock().unwrap_or_else(PoisonError::into_inner);
         let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
-        let files: BTreeSet<(u128, &str)> = names
-            .iter()
-            .filter_map(|name| {
-                let (key, kind) = name.split_once('.')?;
-                Some((u128::from_str_radix(key, 16).ok()?, kind))
-            })
-            .collect();
+        let files: BTreeSet<(u128, &str)> = names.iter().filter_map(|name| parse_file_name(name)).collect();
         for &(key, kind) in &files {
             if kind == ERASED_EXTENSION && DATA_EXTENSIONS.iter().any(|data| files.contains(&(key, *data))) {
                 self.remove_texts(key)?;
@@ -347,10 +347,10 @@ impl RemittanceTextStore {
     fn list_keys_after(&self, after: u128, loans_only: bool) -> io::Result<BTreeSet<u128>> {
         let names = none_if_not_found(self.disk.list(Path::new(REMITTANCE_TEXTS_DIR)))?.unwrap_or_default();
         let keys = names.iter().filter_map(|name| {
-            let (key, kind) = name.split_once('.')?;
+            let (key, kind) = parse_file_name(name)?;
             let matches =
                 kind == LOAN_TEXTS_FILE_EXTENSION || (kind == PLAIN_TEXTS_FILE_EXTENSION && !loans_only);
-            u128::from_str_radix(key, 16).ok().filter(|key| matches && *key > after)
+            (matches && key > after).then_some(key)
         });
         Ok(keys.take(TEXT_KEYS_PER_RESPONSE_MAX).collect())
     }

@@ -6,7 +6,7 @@
 
 use super::{
     CHUNK_BYTES_MAX, ERASED_EXTENSION, LOAN_TEXTS_FILE_EXTENSION, PLAIN_TEXTS_FILE_EXTENSION,
-    RemittanceTextStore, parse_erased_range,
+    RemittanceTextStore, parse_erased_range, parse_file_name,
 };
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
@@ -81,10 +81,8 @@ impl SyncPeer<'_> {
             return Ok(());
         }
         let local = store.run_blocking(RemittanceTextStore::list_stored_names).await?;
-        let kinds = peer_names.iter().filter(|name| !local.contains(*name)).filter_map(|name| {
-            let (key, kind) = name.split_once('.')?;
-            Some((u128::from_str_radix(key, 16).ok()?, kind))
-        });
+        let kinds =
+            peer_names.iter().filter(|name| !local.contains(*name)).filter_map(|name| parse_file_name(name));
         let (erased, stored): (BTreeSet<_>, BTreeSet<_>) =
             kinds.partition(|(_, kind)| kind.starts_with(ERASED_EXTENSION));
         for (key, kind) in &erased {
