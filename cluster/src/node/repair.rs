@@ -15,6 +15,7 @@
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::node::router::backoff::RetryBackoff;
+use crate::node::wait_log::WaitLog;
 use crate::peer_request::ShardQuery;
 use crate::shard::copy_start::CopiedShardLogStart;
 use crate::shard::proposer::Proposer;
@@ -161,7 +162,25 @@ pub(crate) fn build_segment_repairer(
                 let is_readable = if error.is_corruption() {
                     try_repair_segment((&router, &executor), group, &journal, (number, &error)).await
                 } else {
-                    wait_for_segment((&router, &executor), group, &journal, (number, &error)).await
+                    let mut wait_log = WaitLog::default();
+                    let is_readable = wait_for_segment(
+                        (&router, &executor),
+                        group,
+                        &journal,
+                        (number, &error),
+                        &mut wait_log,
+                    )
+                    .await;
+                    if let Some(waited_seconds) = wait_log.waited_seconds() {
+                        tracing::info!(
+                            group = group.0,
+                            segment = number,
+                            waited_seconds,
+                            is_readable,
+                            "wait for the archive ended"
+                        );
+                    }
+                    is_readable
                 };
                 router.failed_command_registry().for_shard(group.0).set_blocked_reason(None);
                 // There is no receiver if the state machine has been stopped.
@@ -211,6 +230,7 @@ async fn wait_for_segment(
     group: GroupId,
     journal: &Arc<Journal>,
     (number, error): (u32, &JournalError),
+    wait_log: &mut WaitLog,
 ) -> bool {
     let mut proposer = router.proposer(group);
     let backoff = RetryBackoff::start_with_limits(RETRY_DELAY, SEGMENT_RETRY_DELAY_MAX);
@@ -218,7 +238,12 @@ async fn wait_for_segment(
         let reason = match reopen_segment(executor, journal, (number, error)).await {
             SegmentState::Readable => return true,
             SegmentState::ArchiveUnavailable(error) => {
-                tracing::error!(group = group.0, segment = number, fault = %error, "archive unavailable; the replica is waiting for it");
+                // The shard supervisor logs the failures during a start.
+                if proposer.is_some()
+                    && let Some(waited_seconds) = wait_log.record_failure()
+                {
+                    tracing::error!(group = group.0, segment = number, waited_seconds, fault = %error, "archive unavailable; the replica is waiting for it");
+                }
                 format!("is paused until the bucket or directory with its old history is available: {error}")
             }
             SegmentState::NeedsRepair(error) => {

@@ -11,6 +11,7 @@ use crate::node::cross_shard_driver::CrossShardDriver;
 use crate::node::indexes::maintain_indexes;
 use crate::node::repair::{self, SnapshotFetcher};
 use crate::node::router::ShardRouter;
+use crate::node::wait_log::WaitLog;
 use crate::shard::copy_start::CopiedShardLogStart;
 use crate::shard::proposer::Proposer;
 use crate::shard::shard_dir::{CorruptionError, ShardDir};
@@ -98,6 +99,7 @@ impl ShardStarter {
         let mut log_usage = self.log_writer.watch_usage();
         let mut fences = WriteFences::new();
         let mut index_tasks = IndexTasks::new();
+        let mut failed_starts: BTreeMap<u32, WaitLog> = BTreeMap::new();
         loop {
             let directory = changes.borrow_and_update().clone();
             self.peer_connections.handshake_context().activate_behaviour(directory.behaviour_version);
@@ -115,6 +117,7 @@ impl ShardStarter {
                     tracing::info!(shard = proposer.group().id().0, "shard moved away from this node");
                 }
             }
+            failed_starts.retain(|group, _| directory.shard_entry(GroupId(*group)).is_some_and(is_assigned));
             let mut retry_after = None;
             for shard in directory.all_shard_entries().filter(|shard| is_assigned(shard)) {
                 let failures = self.router.failed_command_registry().for_shard(shard.group);
@@ -136,7 +139,18 @@ impl ShardStarter {
                     self.stop_shard(&proposer, &fences).await;
                 }
                 match Box::pin(self.start_shard(shard, &directory, &mut fences, &mut index_tasks)).await {
-                    Ok(ShardStartOutcome::Started) => failures.set_blocked_reason(None),
+                    Ok(ShardStartOutcome::Started) => {
+                        failures.set_blocked_reason(None);
+                        if let Some(waited_seconds) =
+                            failed_starts.remove(&shard.group).and_then(|log| log.waited_seconds())
+                        {
+                            tracing::info!(
+                                shard = shard.group,
+                                waited_seconds,
+                                "shard started after failed attempts"
+                            );
+                        }
+                    }
                     Ok(
                         ShardStartOutcome::InitialStateNotReady | ShardStartOutcome::PreviousInstanceWriting,
                     ) => {
@@ -144,7 +158,11 @@ impl ShardStarter {
                     }
                     Err(error) => {
                         let cause = start_failure_cause(&error);
-                        tracing::error!(shard = shard.group, fault = %cause, "shard failed to start; retrying");
+                        if let Some(waited_seconds) =
+                            failed_starts.entry(shard.group).or_default().record_failure()
+                        {
+                            tracing::error!(shard = shard.group, waited_seconds, fault = %cause, "shard failed to start; retrying");
+                        }
                         failures
                             .set_blocked_reason(Some(format!("cannot start, and is being retried: {cause}")));
                         retry_after = retry_after.or(Some(START_RETRY_INTERVAL));
