@@ -30,6 +30,7 @@ pub(crate) mod clocks;
 pub(crate) mod consoles;
 pub(crate) mod cross_shard_driver;
 pub(crate) mod customers;
+mod disk_fit;
 mod disk_monitor;
 pub(crate) mod disk_reports;
 pub(crate) mod disk_space;
@@ -55,6 +56,7 @@ pub(crate) mod security_courier;
 pub(crate) mod stale_disk;
 pub(crate) mod standby;
 pub(crate) mod upgrade;
+pub(crate) mod wait_log;
 pub(crate) mod write_ahead_log;
 pub(crate) mod zone;
 

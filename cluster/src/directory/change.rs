@@ -135,6 +135,14 @@ pub enum DirectoryChange {
         /// The node's id.
         node: u64,
     },
+    /// Like [`Self::Remove`], with replacements that were chosen by disk space. Available from
+    /// `Behaviour::balances_replicas`.
+    RemoveWithReplacements {
+        /// The node's id.
+        node: u64,
+        /// The node that takes the replica, by shard. An entry is ignored if that node can no longer take it.
+        replacements: BTreeMap<u32, u64>,
+    },
     /// Changes a node's addresses.
     Readdress {
         /// The node's id.
@@ -279,7 +287,10 @@ impl Directory {
                 Ok(())
             }
             DirectoryChange::NodeRemovalCompleted { node } => self.finish_node_removal(node),
-            DirectoryChange::Remove { node } => self.start_node_removal(node),
+            DirectoryChange::Remove { node } => self.start_node_removal(node, &BTreeMap::new()),
+            DirectoryChange::RemoveWithReplacements { node, replacements } => {
+                self.start_node_removal(node, &replacements)
+            }
             DirectoryChange::Readdress { node, entry } => self.change_node_addresses(node, entry),
             DirectoryChange::RecordDataDirectoryId { node, data_dir_id } => {
                 self.record_data_directory_id(node, data_dir_id);
@@ -381,6 +392,7 @@ impl DirectoryChange {
             | Self::DepartingReplicasRemoved { .. }
             | Self::NodeRemovalCompleted { .. }
             | Self::Remove { .. }
+            | Self::RemoveWithReplacements { .. }
             | Self::Readdress { .. }
             | Self::RecordDataDirectoryId { .. }
             | Self::CommandFailed { .. }

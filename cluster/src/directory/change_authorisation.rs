@@ -32,6 +32,7 @@ impl DirectoryChange {
             | Self::DepartingReplicasRemoved { .. }
             | Self::NodeRemovalCompleted { .. }
             | Self::Remove { .. }
+            | Self::RemoveWithReplacements { .. }
             | Self::Readdress { .. }
             | Self::RecordDataDirectoryId { .. }
             | Self::CommandFailed { .. } => Operation::ChangeMembers,

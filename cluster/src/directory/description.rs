@@ -12,7 +12,9 @@ impl DirectoryChange {
             Self::Replace { lost, node, entry } => {
                 format!("node {node}, at {}, takes the place of node {lost}", entry.peer_address)
             }
-            Self::Remove { node } => format!("node {node} leaves"),
+            Self::Remove { node } | Self::RemoveWithReplacements { node, .. } => {
+                format!("node {node} leaves")
+            }
             Self::Readdress { node, entry } => format!("node {node} is at {}", entry.peer_address),
             Self::Move { group, from, to } => {
                 format!("{}: its member on node {from} moves to node {to}", group_display_name(*group))

@@ -6,6 +6,7 @@
 use super::error::ChangeError;
 use super::{DIRECTORY_VOTERS, Directory, NodeEntry, ShardEntry};
 use fen_api::membership_status::{MembershipStatus, UnderReplicatedShard};
+use std::collections::BTreeMap;
 
 /// The first behaviour version in which the directory accepts these changes.
 pub(crate) const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
@@ -13,8 +14,13 @@ pub(crate) const NODE_REMOVAL_BEHAVIOUR_MIN: u16 = 2;
 const FULL_REPLICATION_RECORD_BEHAVIOUR_MIN: u16 = 6;
 
 impl Directory {
-    /// Starts the permanent removal of a node, reassigning all its replicas.
-    pub(super) fn start_node_removal(&mut self, node: u64) -> Result<(), ChangeError> {
+    /// Starts the permanent removal of a node, reassigning all its replicas. `preferred` has a replacement for some
+    /// shards, which may have become unsuitable since it was chosen.
+    pub(super) fn start_node_removal(
+        &mut self,
+        node: u64,
+        preferred: &BTreeMap<u32, u64>,
+    ) -> Result<(), ChangeError> {
         if self.removed_nodes.contains(&node) || self.departing_nodes.contains(&node) {
             return Ok(());
         }
@@ -35,7 +41,14 @@ impl Directory {
         }
         for index in 0..self.shards.len() {
             if self.shards[index].desired_voters.contains(&node) {
-                let replacement = self.choose_replacement(&self.shards[index], node, &others);
+                let current = &self.shards[index];
+                let is_suitable =
+                    |other: &u64| others.contains(other) && !current.desired_voters.contains(other);
+                let replacement = preferred
+                    .get(&current.group)
+                    .copied()
+                    .filter(is_suitable)
+                    .or_else(|| self.choose_replacement(current, node, &others));
                 let shard = &mut self.shards[index];
                 shard.desired_voters.retain(|replica| *replica != node);
                 if let Some(replacement) = replacement {

@@ -274,10 +274,16 @@ impl Gateway {
     ) -> BoxFuture<'a, RpcReply<wire::ClusterChangeReply>> {
         Box::pin(async move {
             self.check_involved_nodes_reachable(change, call).await.map_err(member_check_status)?;
+            let fitted = Box::pin(self.node_context.fit_to_disk_space(change, call.deadline))
+                .await
+                .map_err(to_grpc_status)?;
             self.authorise_command(CommandContent::DirectoryChange(change), call)
                 .await
                 .map_err(to_grpc_status)?;
-            self.node_context.commit_directory_change(change, call.deadline).await.map_err(to_grpc_status)?;
+            self.node_context
+                .commit_directory_change(&fitted, call.deadline)
+                .await
+                .map_err(to_grpc_status)?;
             self.record_operator_action(&change.describe());
             Ok(Response::new(wire::ClusterChangeReply {}))
         })
@@ -304,7 +310,7 @@ impl Gateway {
                 context.check_node_count(*node, matches!(change, DirectoryChange::Replace { .. }))?;
                 context.check_reachable_and_compatible(&node_entry_to_wire(*node, entry), deadline).await
             }
-            DirectoryChange::Remove { node } => {
+            DirectoryChange::Remove { node } | DirectoryChange::RemoveWithReplacements { node, .. } => {
                 context.check_supports_node_removal()?;
                 context.check_quorum_after_removal(*node, deadline).await
             }
@@ -317,7 +323,7 @@ impl Gateway {
                 for node in nodes {
                     context.check_member_reachable(*node, deadline).await?;
                 }
-                Box::pin(context.check_disk_space_for_split(change, deadline)).await.map_err(Into::into)
+                Ok(())
             }
             DirectoryChange::Balancer(_) | DirectoryChange::Split { .. } => {
                 context.check_has_balancer().map_err(Into::into)

@@ -478,7 +478,8 @@ impl Gateway {
         Ok(match decoded {
             DecodedProposal::DirectoryChange(change) => {
                 self.check_involved_nodes_reachable(&change, call).await?;
-                let change: DirectoryChange = change;
+                let change: DirectoryChange =
+                    Box::pin(self.node_context.fit_to_disk_space(&change, call.deadline)).await?;
                 self.node_context.commit_directory_change(&change, call.deadline).await?;
                 ProposalOutcome { description: "in progress".to_owned(), effect: Effect::Applied }
             }

@@ -1,5 +1,4 @@
-//! Checks before a membership change that every node involved responds and has the expected identity, and that
-//! the nodes of a new shard have the disk space for it.
+//! Checks before a membership change that every node involved responds and has the expected identity.
 //!
 //! Connections are only established between nodes of the same cluster, with the expected node id and, when
 //! certificates are used, that id's name (the `fen_net` handshake). One response therefore proves that the
@@ -8,12 +7,10 @@
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE, NODES_MAX};
 use crate::error::ServeError;
 use crate::node::NodeContext;
-use crate::node::disk_reports::DiskUsage;
 use fen_api::findings::{Finding, FindingCode};
 use fen_api::{ErrorCause, wire};
 use fen_book::Behaviour;
 use fen_net::NodeId;
-use fen_raft::GroupId;
 use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -128,61 +125,6 @@ impl NodeContext {
         let (peer_address, client_address) = (entry.peer_address.clone(), entry.client_address.clone());
         self.check_reachable_and_compatible(&wire::Node { id: node, peer_address, client_address }, deadline)
             .await
-    }
-
-    /// Rejects a new split if one of its nodes lacks the disk space for a copy of the parent shard. A retry of a split
-    /// passes, and so does a change that the cluster directory rejects itself.
-    pub(crate) async fn check_disk_space_for_split(
-        &self,
-        change: &DirectoryChange,
-        deadline: Instant,
-    ) -> Result<(), ServeError> {
-        let mut directory = Directory::clone(&self.shard_router.directory());
-        if directory.split_in_progress.is_some() || directory.apply_change(change.clone()).is_err() {
-            return Ok(());
-        }
-        // The nodes' measurements are a few seconds old, and the operator may have just freed space.
-        let until = deadline.min(Instant::now() + RESPONSE_TIMEOUT);
-        while let Some(error) = self.split_disk_space_error(&directory).await {
-            if Instant::now() + RETRY_DELAY >= until {
-                return Err(error);
-            }
-            tokio::time::sleep(RETRY_DELAY).await;
-        }
-        Ok(())
-    }
-
-    /// Returns an error for the first node of the active split that reports too little disk space.
-    async fn split_disk_space_error(&self, directory: &Directory) -> Option<ServeError> {
-        let split = directory.active_split()?;
-        let parent = directory.shard_entry(GroupId(split.parent_shard))?;
-        let mut shard_bytes = 0;
-        for node in &parent.replica_nodes {
-            if let Some(usage) = self.fetch_disk_usage(directory, *node).await {
-                shard_bytes = usage.stored_bytes(parent.group).max(shard_bytes);
-            }
-        }
-        for node in &split.new_shard.desired_voters {
-            let Some(usage) = self.fetch_disk_usage(directory, *node).await else { continue };
-            let capacity = usage.capacity();
-            if !capacity.has_space_for(shard_bytes) {
-                return Some(ServeError::conflict(format!(
-                    "node {node} has {} MiB of free disk space, but needs {} MiB to take a copy of shard {}. Nothing \
-                     was changed: free space or choose another node, and retry",
-                    capacity.free_bytes >> 20,
-                    capacity.required_bytes(shard_bytes).div_ceil(1 << 20),
-                    parent.group
-                )));
-            }
-        }
-        None
-    }
-
-    /// Returns `None` if the node does not respond or reports no measurement, as in earlier releases.
-    async fn fetch_disk_usage(&self, directory: &Directory, node: u64) -> Option<DiskUsage> {
-        let entry = directory.node_entry(NodeId(node))?;
-        let (_release, disk) = self.shard_router.probe_node(NodeId(node), &entry.peer_address).await.ok()?;
-        disk.usage
     }
 
     /// Rejects the removal of a running node if the voters that remain in one of its groups have no quorum. Such a

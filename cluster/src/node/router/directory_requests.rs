@@ -156,6 +156,15 @@ impl ShardRouter {
         Ok((!client_address.is_empty()).then_some(client_address))
     }
 
+    /// Fetches the condition of the disk of another node, at exactly this address.
+    pub(crate) async fn fetch_disk_report_at_address(
+        &self,
+        node: NodeId,
+        address: &str,
+    ) -> Result<DiskReport, ServeError> {
+        peer_request::decode_message(self.request_versions_at_address(node, address).await?)
+    }
+
     async fn request_versions_at_address(&self, node: NodeId, address: &str) -> Result<Bytes, ServeError> {
         let link = self.peer_connections.link_to_address(node, address, StreamKind::ForwardedRequests);
         let result = fen_raft::forward_to_leader(
