@@ -47,8 +47,11 @@ async fn delayed_setting_is_rejected_after_a_later_change_through_any_node() {
             };
             let (later, deadline) = (set_limit(changed, 5), Instant::now() + Duration::from_mins(3));
             gateway.request_from_leader(SHARD, &later, deadline).await.unwrap();
-            let response = deliver(leader, SHARD, delayed(changed)).await;
-            assert!(matches!(response, Err(ServeError::NotLeader(_))), "{response:?}");
+            let error = deliver(leader, SHARD, delayed(changed)).await.unwrap_err();
+            if matches!(error, ServeError::NotLeader(_)) {
+                return false;
+            }
+            assert_eq!(error.cause(), Some(&ErrorCause::ConcurrentChange), "{error:?}");
             deliver(leader, SHARD, delayed(unchanged)).await.is_ok()
         })
         .await;

@@ -290,7 +290,7 @@ impl ShardRouter {
     ) -> Result<RoutedResponse, ServeError> {
         delay_setting_after_pause(request).await;
         let mut disk_full_nodes = BTreeSet::new();
-        let mut other_shard_error = None;
+        let mut leader_error = None;
         let mut has_retried_on_leader = false;
         let mut attempt = 0_usize;
         let is_command =
@@ -319,7 +319,7 @@ impl ShardRouter {
                 }
                 Ok(Err(error)) => {
                     // The other shard may have recovered, and this one may have failed since.
-                    other_shard_error = None;
+                    leader_error = None;
                     error
                 }
                 Err(_elapsed) => ServeError::timed_out(),
@@ -354,15 +354,20 @@ impl ShardRouter {
                     }
                     // Return to the leader, because a redirect or a stopped follower would replace its error.
                     hint = Some(target);
-                    other_shard_error = Some(error.clone());
+                    leader_error = Some(error.clone());
                     OTHER_SHARD_RETRY_DELAY
                 }
                 ServeError::NotLeader(Some(leader)) if *leader != target => {
                     hint = Some(*leader);
                     Duration::ZERO
                 }
-                // A leader names itself when a setting was overtaken, and then admits the retry in token order. Return to
-                // it only once, because a replica that has stopped can also name itself.
+                // The leader admits the retry in token order.
+                ServeError::Unavailable(_) if is_overtaken_setting(request, &error) => {
+                    (hint, leader_error) = (Some(target), Some(error.clone()));
+                    backoff.next_delay()
+                }
+                // A re-elected leader names itself for a command of its previous term. Return to it only once, because a
+                // replica that has stopped can also name itself.
                 ServeError::NotLeader(Some(_)) if !has_retried_on_leader => {
                     has_retried_on_leader = true;
                     hint = Some(target);
@@ -376,15 +381,15 @@ impl ShardRouter {
                 },
             };
             if Instant::now() + delay >= deadline {
-                // The deadline may have cut short an attempt that was waiting for that other shard again.
-                return Err(other_shard_error.unwrap_or_else(|| self.shard_failure_error(group, error)));
+                // The deadline may have cut short an attempt that the leader would have rejected in the same way.
+                return Err(leader_error.unwrap_or_else(|| self.shard_failure_error(group, error)));
             }
             // A follower redirects at once. A late `NotLeader` comes from a deposed leader, which may have
             // replicated the command.
             let may_be_applied =
                 matches!(error, ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. })
                     || sent_at.elapsed() >= LEADER_POLL_INTERVAL;
-            if may_be_applied && is_command {
+            if may_be_applied && is_command && !is_overtaken_setting(request, &error) {
                 Caller::record_retry();
             }
             if !delay.is_zero() {
@@ -549,6 +554,13 @@ impl ShardRouter {
             }
         })
     }
+}
+
+/// Returns whether a leader has rejected a setting because a later one overtook it; see `shard/setting_order.rs`.
+fn is_overtaken_setting(request: &PeerRequest, error: &ServeError) -> bool {
+    matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::CustomerRecords(_))
+        && matches!(error, ServeError::Unavailable(_))
+        && error.cause() == Some(&ErrorCause::ConcurrentChange)
 }
 
 /// Returns the time within which a healthy peer responds to a request.

@@ -399,7 +399,13 @@ impl Proposer {
 
     /// Returns the error for a setting whose token is superseded or from another term. The router retries on it.
     fn invalid_token_error(&self) -> ServeError {
-        ServeError::NotLeader(self.raft_group.status().leader)
+        if self.raft_group.leader_term().is_none() {
+            return ServeError::NotLeader(self.raft_group.status().leader);
+        }
+        ServeError::concurrent_change(format!(
+            "later commands on shard {} overtook this one: retry it, or send it to the shard's leader",
+            self.raft_group.id().0
+        ))
     }
 
     /// Returns the shard's secondary indexes, if it has any and they have not been closed.

@@ -105,10 +105,19 @@ async fn unavailable_shard_after(errors: Vec<ServeError>) -> Option<u32> {
 
 #[tokio::test(start_paused = true)]
 async fn leader_that_names_itself_gets_one_retry() {
-    let overtaken = || ServeError::NotLeader(Some(NodeId(2)));
-    assert_eq!(final_error_after(vec![overtaken(), ServeError::Busy], 3).await, Some(ServeError::Busy));
-    let error = final_error_after(vec![overtaken(), overtaken(), ServeError::Busy], 3).await;
+    let redirect = || ServeError::NotLeader(Some(NodeId(2)));
+    assert_eq!(final_error_after(vec![redirect(), ServeError::Busy], 3).await, Some(ServeError::Busy));
+    let error = final_error_after(vec![redirect(), redirect(), ServeError::Busy], 3).await;
     assert!(matches!(error, Some(ServeError::ShardUnavailable { shard: 1, .. })), "{error:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn overtaken_setting_is_retried_on_the_leader_and_keeps_its_cause() {
+    let mut errors = vec![ServeError::concurrent_change("overtaken"); 3];
+    let error = final_error_after(errors.clone(), 3).await.unwrap();
+    assert_eq!(error.cause(), Some(&ErrorCause::ConcurrentChange), "the deadline interrupts the last retry");
+    errors.push(ServeError::Busy);
+    assert_eq!(final_error_after(errors, 3).await, Some(ServeError::Busy));
 }
 
 #[tokio::test(start_paused = true)]
