@@ -5,8 +5,11 @@
 
 mod diagnosis;
 mod host;
+mod key_archive;
 
 pub use diagnosis::{Diagnosis, Problem};
+#[doc(hidden)]
+pub use key_archive::{key_archive_failure, log_archives};
 
 #[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
 pub use crate::deprecated::Trouble;
@@ -108,6 +111,7 @@ fn collect_problems(status: &ClusterStatus, under_replicated: &[UnderReplicatedS
         host::append_host_problems(health, &mut problems);
     }
     append_log_archive_problems(status, &mut problems);
+    problems.extend(status.healths.iter().flat_map(key_archive::key_archive_problems));
     problems.extend(fenced_or_lagging_site_problem(status));
     problems.extend(stalled_standby_problems(status));
     problems
@@ -291,7 +295,7 @@ fn network_partition_problem(status: &ClusterStatus, group: &wire::RaftGroupStat
 /// Reports stalled log archives, using the smallest lag that any replica reports.
 fn append_log_archive_problems(status: &ClusterStatus, problems: &mut Vec<Diagnosis>) {
     let mut all: BTreeMap<u32, &wire::LogArchiveHealth> = BTreeMap::new();
-    for archive in status.healths.iter().flat_map(|health| &health.archives) {
+    for archive in status.healths.iter().flat_map(log_archives) {
         let existing = all.entry(archive.group).or_insert(archive);
         if (!archive.is_diverged, archive.behind_ms) < (!existing.is_diverged, existing.behind_ms) {
             *existing = archive;

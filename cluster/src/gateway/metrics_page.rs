@@ -284,9 +284,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     gauges.write_gauge(
         "fen_archive_behind_seconds",
         "Age of the oldest change that is not yet in the log archive, as seen by this node",
-        health
-            .archives
-            .iter()
+        fen_api::problems::log_archives(&health)
             .map(|archive| (group_label(archive.group), format_ms_as_seconds(archive.behind_ms))),
     );
     if let Some(days) = health.certificate_days {

@@ -50,15 +50,17 @@ use fen_raft::task;
 use fen_store::disk::Disk;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use key_archive_schedule::KeyArchiveSchedule;
 use key_ring::KeyRing;
 use local_file::LocalCustomerFile;
 use name_search::CustomerNameIndex;
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::io;
 use std::path::PathBuf;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{Notify, Semaphore};
+use tokio::time::Instant;
 
 /// The directory of the keys, within a node's data directory.
 const CUSTOMER_KEYS_DIR: &str = "customer-keys";
@@ -78,6 +80,8 @@ pub(crate) struct NodeCustomerRecordState {
     log_archive_disk: Option<Arc<dyn Disk>>,
     source_archive_read_permits: Arc<Semaphore>,
     leader_state_by_shard: Mutex<HashMap<GroupId, Arc<CustomerLeaderState>>>,
+    /// The errors that keep this node from archiving keys, for its health report.
+    key_archive_errors: Mutex<BTreeMap<GroupId, ServeError>>,
 }
 
 /// The state of a shard's leader that can be rebuilt from the records.
@@ -103,6 +107,7 @@ impl NodeCustomerRecordState {
             log_archive_disk: environment.log_archive_disk.clone(),
             source_archive_read_permits: Arc::new(Semaphore::new(SOURCE_ARCHIVE_READS_MAX)),
             leader_state_by_shard: Mutex::default(),
+            key_archive_errors: Mutex::default(),
         }
     }
 
@@ -153,6 +158,26 @@ async fn run_blocking<T: Send + 'static>(
 }
 
 impl NodeContext {
+    /// Returns the shards whose keys this node has failed to archive for some time, with the errors.
+    pub(crate) fn key_archive_errors(&self) -> BTreeMap<GroupId, ServeError> {
+        self.customer_record_state.key_archive_errors.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Replaces the result of [`Self::key_archive_errors`], given the schedules of all replicas on this node.
+    fn record_key_archive_errors<'a>(
+        &self,
+        schedules: impl Iterator<Item = (GroupId, &'a KeyArchiveSchedule)>,
+    ) {
+        let errors = schedules.filter_map(|(group, schedule)| {
+            let leader_term =
+                self.shard_router.proposer(group).and_then(|proposer| proposer.group().leader_term());
+            Some((group, schedule.lasting_error(leader_term, Instant::now())?))
+        });
+        let errors: BTreeMap<GroupId, ServeError> = errors.collect();
+        *self.customer_record_state.key_archive_errors.lock().unwrap_or_else(PoisonError::into_inner) =
+            errors;
+    }
+
     /// Performs a linearizable read of a shard's records. Fails unless this node is the shard's leader.
     async fn read_records_as_leader(&self, group: GroupId) -> Result<CustomerRecordsView, ServeError> {
         let proposer = self.shard_router.proposer(group).ok_or(ServeError::NotLeader(None))?;

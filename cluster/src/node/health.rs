@@ -24,6 +24,7 @@ use bytes::Bytes;
 use fen_api::cluster_status::replica_stopped_prefix;
 use fen_api::compat_0_2_0_3::encode_rejected_node;
 use fen_api::findings::{Finding, FindingCode};
+use fen_api::problems::key_archive_failure;
 use fen_api::wire;
 use fen_net::{Credentials, NodeId};
 use fen_raft::GroupId;
@@ -275,7 +276,7 @@ impl NodeContext {
         stopped
     }
 
-    /// Returns this node's view of the archive lag of each of its groups.
+    /// Returns this node's view of the archive lag of each of its groups, followed by its failing key archives.
     fn archive_health(&self) -> Vec<wire::LogArchiveHealth> {
         let status = self.log_archiver.as_ref().map(LogArchiver::statuses_by_group).unwrap_or_default();
         let health = |(group, status): (u32, ArchiveStatus)| wire::LogArchiveHealth {
@@ -284,7 +285,9 @@ impl NodeContext {
             fault: status.last_error,
             is_diverged: status.is_diverged,
         };
-        status.into_iter().map(health).collect()
+        let key_errors = self.key_archive_errors().into_iter();
+        let key_failures = key_errors.map(|(group, error)| key_archive_failure(group.0, error.to_string()));
+        status.into_iter().map(health).chain(key_failures).collect()
     }
 
     async fn probe_groups(&self) -> Vec<wire::RaftGroupHealth> {

@@ -21,6 +21,8 @@ const RETRY_DELAY_MIN: Duration = Duration::from_millis(100);
 const RETRY_DELAY_MAX: Duration = Duration::from_secs(10);
 /// How long an update may run before it is reported as overdue.
 const UPDATE_OVERDUE_AFTER: Duration = Duration::from_mins(1);
+/// How long updates must fail before the cluster status shows it. An election also fails an update.
+const FAILURE_REPORT_DELAY: Duration = Duration::from_secs(30);
 
 /// A shard's Raft term and its number of slots. All files are checked when either changes.
 pub(super) type LeaderEpoch = (u64, u32);
@@ -50,6 +52,8 @@ pub(super) struct KeyArchiveSchedule {
     update_task: JoinSet<Result<(), ServeError>>,
     /// The time of the next attempt and the error, if the last update failed.
     failure: Option<(Instant, ServeError)>,
+    /// The term of the last failed update, and the time since which all updates in that term have failed.
+    failing_since: Option<(u64, Instant)>,
     retry_delay: Duration,
 }
 
@@ -79,6 +83,16 @@ impl KeyArchiveSchedule {
                 "an update of the key archive has not completed within {seconds} s: erased keys may remain there"
             ),
         ))
+    }
+
+    /// Returns the error that needs an operator's attention at `now`: an overdue update, or updates that keep failing in
+    /// the term in which this node is the leader.
+    pub(super) fn lasting_error(&self, leader_term: Option<u64>, now: Instant) -> Option<ServeError> {
+        if let Err(error) = self.check_not_overdue(now) {
+            return Some(error);
+        }
+        let (term, since) = self.failing_since?;
+        self.last_result().err().filter(|_| leader_term == Some(term) && now >= since + FAILURE_REPORT_DELAY)
     }
 
     /// Starts an update if one is due at `now`. [`Self::wait_for_update`] collects its result.
@@ -117,12 +131,16 @@ impl KeyArchiveSchedule {
         let Ok(Some(result)) = timeout(wait_max, self.update_task.join_next()).await else { return };
         let Some(update) = self.in_flight.take() else { return };
         if let Err(error) = result.map_err(ServeError::internal).flatten() {
+            let (term, _slot_count) = update.epoch;
+            if self.failing_since.is_none_or(|(failed_term, _)| failed_term != term) {
+                self.failing_since = Some((term, Instant::now()));
+            }
             self.mark_outdated(update.files);
             self.retry_delay = (self.retry_delay * 2).clamp(RETRY_DELAY_MIN, RETRY_DELAY_MAX);
             self.failure = Some((Instant::now() + self.retry_delay, error));
             return;
         }
-        (self.failure, self.retry_delay) = (None, Duration::ZERO);
+        (self.failure, self.failing_since, self.retry_delay) = (None, None, Duration::ZERO);
         if update.is_full_check {
             self.last_full_check = Some((Instant::now(), update.epoch));
         }
@@ -181,6 +199,20 @@ mod tests {
         schedule.wait_for_update(Duration::MAX).await;
         let (files, _sender) = start(&mut schedule, now).unwrap();
         assert_eq!(files, BTreeSet::from([7]), "the file changed after the update had started");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_lasting_failure_of_the_leader_is_reported() {
+        let mut schedule = KeyArchiveSchedule::default();
+        let failure = || Err(ServeError::Busy);
+        for (result, expected) in [(failure(), None), (failure(), Some(ServeError::Busy)), (Ok(()), None)] {
+            start(&mut schedule, Instant::now()).unwrap().1.send(result).unwrap();
+            schedule.wait_for_update(RETRY_DELAY_MIN).await;
+            assert_eq!(schedule.lasting_error(Some(1), Instant::now()), expected);
+            assert_eq!(schedule.lasting_error(Some(2), Instant::now()), None);
+            assert_eq!(schedule.lasting_error(None, Instant::now()), None);
+            tokio::time::advance(FAILURE_REPORT_DELAY).await;
+        }
     }
 
     #[tokio::test]

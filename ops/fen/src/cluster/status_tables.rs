@@ -10,7 +10,7 @@ const EMPTY_CELL: &str = "-";
 /// Returns the age of a group's oldest change that is not in the log archive. A diverged archive protects
 /// nothing. Only the replica that writes the archive is up to date, so the smallest lag counts.
 pub(super) fn rpo_ms(status: &ClusterStatus, group: u32) -> Option<u64> {
-    let archives = status.healths.iter().flat_map(|health| &health.archives);
+    let archives = status.healths.iter().flat_map(fen_api::problems::log_archives);
     let archives = archives.filter(|archive| archive.group == group);
     if archives.clone().any(|archive| archive.is_diverged) {
         return None;
