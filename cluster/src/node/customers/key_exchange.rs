@@ -104,9 +104,7 @@ impl NodeContext {
     }
 
     pub(super) async fn local_keys(&self, wanted: Vec<KeyRef>) -> Result<Vec<StoredKey>, ServeError> {
-        self.customer_record_state
-            .run_with_key_ring(move |ring| Ok(wanted.iter().filter_map(|key| ring.get(*key)).collect()))
-            .await
+        self.customer_record_state.run_with_key_ring(move |ring| ring.read_keys(&wanted)).await
     }
 
     async fn count_missing_keys(&self, group: GroupId) -> Result<usize, ServeError> {

@@ -11,6 +11,7 @@ use super::key_exchange::needs_keys_of_slot;
 use super::key_ring::{KeyRef, StoredKey};
 use super::protocol::CustomerLeaderRequest;
 use super::{replicates_customer_records, run_blocking};
+use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::NodeContext;
@@ -156,33 +157,10 @@ async fn write_key_archive(
     group: GroupId,
     update: KeyArchiveUpdate,
 ) -> Result<(), ServeError> {
-    let KeyArchiveUpdate { files, is_full_check, is_first_check, .. } = update;
     let directory = context.shard_router.directory();
     // A deposed leader must not write a key that its successor has erased.
     let records = read_leader_records(&context, group).await?;
-    let slot_map = directory.clone();
-    let listing = context.customer_record_state.run_with_key_ring(move |ring| {
-        let mut keys: BTreeMap<u16, Vec<StoredKey>> = files.iter().map(|file| (*file, Vec::new())).collect();
-        for slot in ring.slots().filter(|slot| slot_map.shard_of_slot(*slot) == Some(group)) {
-            keys.entry(key_file_number(slot)).and_modify(|keys| keys.extend(ring.keys_in_slot(slot)));
-        }
-        Ok(keys)
-    });
-    let (keys, cluster, node) = (listing.await?, context.cluster_id.clone(), context.node_id.0);
-    let writing = run_blocking(move || {
-        let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
-        if is_full_check {
-            archive.remove_temporary_files()?;
-        }
-        if is_first_check && fen_objects::archive_keys()?.is_some() {
-            archive.reencrypt_files()?;
-        }
-        let is_needed = |key: &StoredKey| {
-            directory.shard_of_slot(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
-        };
-        keys.into_iter().try_for_each(|(file, keys)| archive.update(file, keys, is_needed))
-    });
-    let written = writing.await;
+    let written = write_key_files(&context, disk, group, update, (directory, records)).await;
     // A successor may have updated a file before this write. If the successor is this node, its next update checks
     // all files, because the term has changed.
     if read_leader_records(&context, group).await.is_err() {
@@ -192,6 +170,45 @@ async fn write_key_archive(
             .await?;
     }
     written
+}
+
+/// Writes the files of an update one after the other, so that only the keys of one file are in memory.
+async fn write_key_files(
+    context: &NodeContext,
+    disk: Arc<dyn Disk>,
+    group: GroupId,
+    update: KeyArchiveUpdate,
+    (directory, records): (Arc<Directory>, CustomerRecords),
+) -> Result<(), ServeError> {
+    let KeyArchiveUpdate { files, is_full_check, is_first_check, .. } = update;
+    let (cluster, node) = (context.cluster_id.clone(), context.node_id.0);
+    let opening = run_blocking(move || {
+        let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
+        if is_full_check {
+            archive.remove_temporary_files()?;
+        }
+        if is_first_check && fen_objects::archive_keys()?.is_some() {
+            archive.reencrypt_files()?;
+        }
+        Ok(archive)
+    });
+    let archive: Arc<ArchivedKeys> = Arc::new(opening.await?);
+    for file in files {
+        let slot_map = directory.clone();
+        let listing = context.customer_record_state.run_with_key_ring(move |ring| {
+            let is_in_file =
+                |slot: &Slot| key_file_number(*slot) == file && slot_map.shard_of_slot(*slot) == Some(group);
+            let slots: Vec<Slot> = ring.slots().filter(is_in_file).collect();
+            ring.read_keys_in_slots(&slots)
+        });
+        let keys: Vec<StoredKey> = listing.await?;
+        let (archive, directory, records) = (archive.clone(), directory.clone(), records.clone());
+        let is_needed = move |key: &StoredKey| {
+            directory.shard_of_slot(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
+        };
+        run_blocking(move || archive.update(file, keys, is_needed)).await?;
+    }
+    Ok(())
 }
 
 /// Runs until the node stops.
@@ -289,9 +306,8 @@ async fn hand_over_keys_of_slots(
     slots: Vec<Slot>,
 ) -> Result<(), ServeError> {
     let listed = slots.clone();
-    let listing = context
-        .customer_record_state
-        .run_with_key_ring(move |ring| Ok(listed.iter().flat_map(|slot| ring.keys_in_slot(*slot)).collect()));
+    let listing =
+        context.customer_record_state.run_with_key_ring(move |ring| ring.read_keys_in_slots(&listed));
     let keys: Vec<StoredKey> = listing.await?;
     context.replicate_keys(GroupId(group), &keys).await?;
     let sent: BTreeSet<KeyRef> = keys.iter().map(StoredKey::key_ref).collect();
