@@ -3,8 +3,8 @@
 //! `node/customers.rs`.
 //!
 //! **Invariants.** A write names the version that it replaces, and a command is applied completely or not at
-//! all. A record's version only grows. An erased record stays as a tombstone, so that no older copy can
-//! replace it. Erasing a customer erases their payment texts, and no text with an earlier version is stored afterwards.
+//! all. A record's version only grows. An erased customer stays as a tombstone, so that no older copy can
+//! replace them. Erasing a customer removes their payment texts, and no text with an earlier version is stored afterwards.
 //! A client's request is applied at most once; see `customer_records/requests.rs`.
 //!
 //! **Limits.** Records are held in memory. A clone shares the slots with
@@ -15,7 +15,7 @@ mod requests;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use codec::{RecordPages, page_group};
+pub(crate) use codec::RecordPages;
 pub(crate) use requests::{ItemStatus, RecentRequests, Rejection, RejectionReason, RequestReceipt};
 
 use bytes::Bytes;
@@ -170,7 +170,7 @@ impl CustomerRecords {
         self.get(id).filter(|record| !record.is_erased())
     }
 
-    /// Returns a record's version, or 0 if it never existed.
+    /// Returns a record's version, or 0 if the shard has neither the record nor its tombstone.
     pub(crate) fn record_version(&self, id: CustomerRecordId) -> u64 {
         self.get(id).map_or(0, |record| record.version)
     }
@@ -260,7 +260,7 @@ impl CustomerRecords {
     pub(crate) fn apply(&mut self, command: CustomerRecordsCommand, now_ns: u64) -> bool {
         let is_later = |write: &RecordWrite| {
             write.record.version > write.expected_version
-                // An erasure leaves no tombstone for a payment text that the shard does not have yet.
+                // A customer's tombstone also covers their payment texts.
                 && write.record.version > self.last_erasure_version(write.id.customer_id)
         };
         let is_applicable = command
@@ -285,13 +285,29 @@ impl CustomerRecords {
         true
     }
 
+    /// Removes the texts that a customer's tombstone of this version covers. A later one, which was stored while the erasure was
+    /// in flight, gets its own tombstone.
     fn erase_payment_texts(&mut self, customer: u64, version: u64) {
-        let texts = self
-            .records_of_customer(customer)
-            .filter(|(id, text)| id.payment_id_low_bits.is_some() && !text.is_erased());
-        let versions: Vec<_> = texts.map(|(id, text)| (id, text.version.saturating_add(1))).collect();
-        for (id, next_version) in versions {
-            self.insert(id, EncryptedCustomerRecord::tombstone(version.max(next_version)));
+        let texts = self.records_of_customer(customer).filter(|(id, _)| id.payment_id_low_bits.is_some());
+        let texts: Vec<_> = texts.map(|(id, text)| (id, text.version, text.is_erased())).collect();
+        for (id, text_version, is_erased) in texts {
+            if text_version < version {
+                self.remove(id);
+            } else if !is_erased {
+                self.insert(id, EncryptedCustomerRecord::tombstone(text_version.saturating_add(1)));
+            }
+        }
+    }
+
+    fn remove(&mut self, id: CustomerRecordId) {
+        let state = Arc::make_mut(&mut self.0);
+        if let Some(payment) = id.payment_id_low_bits
+            && let Some(payers) = state.payers_by_payment.get_mut(&slot_of_customer(payment))
+        {
+            Arc::make_mut(payers).remove(&(payment, id.customer_id));
+        }
+        if let Some(records) = state.records_by_slot.get_mut(&id.slot()) {
+            *records = Arc::new(records.remove(&id).0);
         }
     }
 

@@ -11,14 +11,14 @@
 //! checkpoint  is migrated 1, floor request, count 8, results; for each record: id, record
 //! ```
 //! A checkpoint has a group of pages for the header, and one for each bucket of slots. Only the buckets that have
-//! changed are written. Their number doubles with the number of records, which rewrites all of them once.
+//! changed are encoded, and only the pages that have changed are written. A bucket is ordered by version, so a new record
+//! changes only its last page. The number of buckets doubles with the number of records, which rewrites all of them once.
 
 use super::{
     CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, CustomerRecordsCommand,
     CustomerRecordsState, EncryptedCustomerRecord, RecentRequests, RecordWrite, RequestReceipt,
 };
 use crate::shard::error::CheckpointTableError;
-use crate::shard::page_changes::PageChanges;
 use crate::shard::slot_ownership::split_into_pages;
 use bytes::{Buf as _, BufMut as _, Bytes};
 use fen_book::home::{SLOTS, Slot};
@@ -31,9 +31,20 @@ const BUCKET_RECORDS_MAX: usize = 256;
 /// The low bits of a page number, which count the pages of its group.
 const PAGE_GROUP_SHIFT: u32 = 19;
 
-/// Returns the group of a checkpoint page, as in [`PageChanges::unchanged_page_groups`].
-pub(crate) fn page_group(page: u32) -> u32 {
-    page >> PAGE_GROUP_SHIFT
+/// The records' pages in a new checkpoint. Those that are neither written nor kept are removed.
+#[derive(Default)]
+pub(crate) struct RecordPageChanges {
+    pub(crate) pages_to_write: Vec<(PageId, Vec<u8>)>,
+    unchanged_groups: BTreeSet<u32>,
+    /// The unchanged pages of the other groups.
+    unchanged_pages: BTreeSet<u32>,
+}
+
+impl RecordPageChanges {
+    /// Returns whether a page of the previous checkpoint is kept.
+    pub(crate) fn keeps_page(&self, page: u32) -> bool {
+        self.unchanged_groups.contains(&(page >> PAGE_GROUP_SHIFT)) || self.unchanged_pages.contains(&page)
+    }
 }
 
 fn decode_bool(bytes: &mut &[u8]) -> Option<bool> {
@@ -117,7 +128,9 @@ impl CustomerRecords {
     /// Encodes the whole state. The result is identical on all replicas, and empty for unused records.
     pub(crate) fn encode(&self) -> Vec<u8> {
         let mut out = self.encode_header();
-        self.encode_records_in_slots(&self.occupied_slots().collect::<Vec<_>>(), &mut out);
+        for slot in self.occupied_slots() {
+            self.encode_records_in_slots(&[slot], &mut out);
+        }
         out
     }
 
@@ -132,7 +145,9 @@ impl CustomerRecords {
     }
 
     fn encode_records_in_slots(&self, slots: &[Slot], out: &mut Vec<u8>) {
-        for (id, record) in slots.iter().flat_map(|slot| self.records_in_slot(*slot)) {
+        let mut records: Vec<_> = slots.iter().flat_map(|slot| self.records_in_slot(*slot)).collect();
+        records.sort_unstable_by_key(|(id, record)| (record.version, *id));
+        for (id, record) in records {
             id.encode(out);
             record.encode(out);
         }
@@ -147,12 +162,15 @@ impl CustomerRecords {
             recent_requests: RecentRequests::decode(&mut bytes)?,
             ..CustomerRecordsState::default()
         };
-        let mut records = Self(Arc::new(state));
+        Self(Arc::new(state)).with_decoded_records(bytes)
+    }
+
+    fn with_decoded_records(mut self, mut bytes: &[u8]) -> Option<Self> {
         while !bytes.is_empty() {
             let id = CustomerRecordId::decode(&mut bytes)?;
-            records.insert(id, EncryptedCustomerRecord::decode(&mut bytes)?);
+            self.insert(id, EncryptedCustomerRecord::decode(&mut bytes)?);
         }
-        Some(records)
+        Some(self)
     }
 
     fn bucket_count(&self) -> u32 {
@@ -161,8 +179,13 @@ impl CustomerRecords {
         buckets.min(SLOTS.into()).next_power_of_two()
     }
 
-    /// Returns the changes to the checkpoint that holds `previous`.
-    pub(crate) fn page_changes_since(&self, previous: &Self) -> PageChanges {
+    /// Returns the changes to the checkpoint that holds `previous`, which is empty if that state is unknown. `is_stored` returns
+    /// whether that checkpoint has a page with these bytes.
+    pub(crate) fn page_changes_since(
+        &self,
+        previous: &Self,
+        is_stored: impl Fn(PageId, &[u8]) -> bool,
+    ) -> RecordPageChanges {
         let buckets = self.bucket_count();
         let group_of = |slot: Slot| 1 + u32::from(slot.number()) % buckets;
         let changed: BTreeSet<u32> = self.changed_slots(previous).into_iter().map(group_of).collect();
@@ -171,35 +194,54 @@ impl CustomerRecords {
         for slot in self.occupied_slots() {
             groups.entry(group_of(slot)).or_default().push(slot);
         }
-        let mut changes = PageChanges::default();
+        let mut changes = RecordPageChanges::default();
         for (group, slots) in groups {
             if group > 0 && has_same_buckets && !changed.contains(&group) {
-                changes.unchanged_page_groups.insert(group);
+                changes.unchanged_groups.insert(group);
                 continue;
             }
             let mut bytes = if group == 0 { self.encode_header() } else { Vec::new() };
             self.encode_records_in_slots(&slots, &mut bytes);
             let ids =
                 (group << PAGE_GROUP_SHIFT..).map(|page| PageId { table: CUSTOMER_RECORDS_TABLE_ID, page });
-            changes.pages_to_write.extend(ids.zip(split_into_pages(&bytes)));
+            for (id, page) in ids.zip(split_into_pages(&bytes)) {
+                if is_stored(id, &page) {
+                    changes.unchanged_pages.insert(id.page);
+                } else {
+                    changes.pages_to_write.push((id, page));
+                }
+            }
         }
         changes
     }
 }
 
-/// Accumulates the pages of a checkpoint, in order.
+/// Decodes the pages of a checkpoint, in order and one group at a time.
 #[derive(Default)]
-pub(crate) struct RecordPages(Vec<u8>);
+pub(crate) struct RecordPages {
+    /// The state so far, once the header is decoded.
+    records: Option<CustomerRecords>,
+    pending_bytes: Vec<u8>,
+}
 
 impl RecordPages {
     pub(crate) fn push_page(&mut self, mut page: &[u8]) -> Result<(), CheckpointTableError> {
         let length = page.try_get_u64_le().ok().and_then(|length| usize::try_from(length).ok());
         let payload = length.and_then(|length| page.get(..length));
-        self.0.extend_from_slice(payload.ok_or(CheckpointTableError::TruncatedCustomerPage)?);
+        let payload = payload.ok_or(CheckpointTableError::TruncatedCustomerPage)?;
+        self.pending_bytes.extend_from_slice(payload);
+        // A page that is not full is the last of its group, so it ends with a complete record.
+        if payload.len() < page.len() {
+            self.records = Some(std::mem::take(self).decode()?);
+        }
         Ok(())
     }
 
     pub(crate) fn decode(self) -> Result<CustomerRecords, CheckpointTableError> {
-        CustomerRecords::decode(&self.0).ok_or(CheckpointTableError::MalformedCustomerRecords)
+        let records = match self.records {
+            Some(records) => records.with_decoded_records(&self.pending_bytes),
+            None => CustomerRecords::decode(&self.pending_bytes),
+        };
+        records.ok_or(CheckpointTableError::MalformedCustomerRecords)
     }
 }

@@ -70,12 +70,12 @@ fn state_and_commands_survive_their_encoding() {
         write(text, (0, 6), &[7; 100_000]),
     ];
     let (mut records, logged) = (CustomerRecords::default(), sample_records_command(1, writes));
-    assert!(records.page_changes_since(&CustomerRecords::default()).pages_to_write.is_empty());
+    assert!(records.page_changes_since(&CustomerRecords::default(), |_, _| false).pages_to_write.is_empty());
     assert_eq!(CustomerRecordsCommand::decode(&logged.encode()).as_ref(), Some(&logged));
     assert_eq!(CustomerRecordsCommand::decode(&logged.encode()[..200]), None);
     assert!(records.apply(logged, NOW_NS));
     let mut pages = RecordPages::default();
-    for (_, page) in records.page_changes_since(&CustomerRecords::default()).pages_to_write {
+    for (_, page) in records.page_changes_since(&CustomerRecords::default(), |_, _| false).pages_to_write {
         pages.push_page(&page).unwrap();
     }
     let mut restored = pages.decode().unwrap();
@@ -88,27 +88,78 @@ fn state_and_commands_survive_their_encoding() {
     assert_eq!(restored.payment_text_record_id(9), None, "the text is erased with its payer");
 }
 
-#[test]
-fn checkpoint_writes_only_changed_buckets() {
-    let (mut previous, mut disk) = (CustomerRecords::default(), BTreeMap::new());
-    let mut checkpoint = |records: &CustomerRecords| {
-        let changes = records.page_changes_since(&previous);
+/// The record pages of a checkpoint, and the state of its writer.
+#[derive(Default)]
+struct TestCheckpoint {
+    previous: CustomerRecords,
+    pages: BTreeMap<u32, Vec<u8>>,
+}
+
+impl TestCheckpoint {
+    /// Writes the records and checks that they can be restored. Returns the number of pages written.
+    fn write(&mut self, records: &CustomerRecords) -> usize {
+        let changes = records.page_changes_since(&self.previous, |id, bytes| {
+            self.pages.get(&id.page).is_some_and(|stored| stored.as_slice() == bytes)
+        });
         let written = changes.pages_to_write.len();
-        disk.retain(|page: &u32, _: &mut Vec<u8>| changes.unchanged_page_groups.contains(&page_group(*page)));
-        disk.extend(changes.pages_to_write.into_iter().map(|(id, bytes)| (id.page, bytes)));
+        self.pages.retain(|page, _| changes.keeps_page(*page));
+        self.pages.extend(changes.pages_to_write.into_iter().map(|(id, bytes)| (id.page, bytes)));
         let mut pages = RecordPages::default();
-        for page in disk.values() {
+        for page in self.pages.values() {
             pages.push_page(page).unwrap();
         }
         assert_eq!(pages.decode().unwrap().encode(), records.encode());
-        previous = records.clone();
+        self.previous = records.clone();
         written
-    };
+    }
+}
+
+fn text_id(payment: u64) -> CustomerRecordId {
+    CustomerRecordId { customer_id: 1, payment_id_low_bits: Some(payment) }
+}
+
+fn erase_payer(version: u64) -> RecordWrite {
+    let id = CustomerRecordId::for_customer_details(1);
+    RecordWrite { id, expected_version: 0, record: EncryptedCustomerRecord::tombstone(version) }
+}
+
+#[test]
+fn erasure_leaves_a_tombstone_only_for_a_text_that_is_later() {
+    let (mut records, earlier) = (CustomerRecords::default(), write(text_id(8), (0, 6), b"rent"));
+    let texts = vec![earlier.clone(), write(text_id(9), (0, 7), b"rent")];
+    assert!(records.apply(sample_records_command(1, texts), NOW_NS));
+    assert!(records.apply(sample_records_command(2, vec![erase_payer(7)]), NOW_NS));
+    assert_eq!(records.get(text_id(8)), None);
+    assert_eq!(records.get(text_id(9)), Some(&EncryptedCustomerRecord::tombstone(8)));
+    assert_eq!(records.0.payers_by_payment.values().map(|payers| payers.len()).sum::<usize>(), 1);
+    assert!(!records.apply(sample_records_command(3, vec![earlier]), NOW_NS));
+}
+
+#[test]
+fn new_payment_text_changes_one_page_of_its_bucket() {
+    let (mut records, mut checkpoint) = (CustomerRecords::default(), TestCheckpoint::default());
+    // Each text has a lower id than all earlier ones.
+    let text = |version: u64| write(text_id(1_000 - version), (0, version), &[7; 1_000]);
+    assert!(records.apply(sample_records_command(1, (1..=200).map(text).collect()), NOW_NS));
+    assert_eq!(checkpoint.write(&records), 1 + 4);
+    assert!(records.apply(sample_records_command(2, vec![text(201)]), NOW_NS));
+    assert_eq!(checkpoint.write(&records), 1 + 1);
+    checkpoint.previous = CustomerRecords::default();
+    assert_eq!(checkpoint.write(&records), 0, "a restart rewrites nothing");
+    assert!(records.apply(sample_records_command(3, vec![erase_payer(202)]), NOW_NS));
+    assert_eq!(checkpoint.write(&records), 1 + 1);
+    assert_eq!(checkpoint.pages.len(), 1 + 1, "the pages of erased texts are removed");
+}
+
+#[test]
+fn checkpoint_writes_only_changed_buckets() {
+    let mut stored = TestCheckpoint::default();
+    let mut checkpoint = |records: &CustomerRecords| stored.write(records);
     let create = |customer| write(CustomerRecordId::for_customer_details(customer), (0, 1), b"name");
     let mut records = CustomerRecords::default();
     assert!(records.apply(sample_records_command(1, (1..=1_000).map(create).collect()), NOW_NS));
     assert_eq!(checkpoint(&records), 1 + 4);
-    assert_eq!(checkpoint(&records), 1);
+    assert_eq!(checkpoint(&records), 0);
     assert!(records.apply(
         sample_records_command(2, vec![write(CustomerRecordId::for_customer_details(9), (1, 2), b"")]),
         NOW_NS
@@ -117,5 +168,5 @@ fn checkpoint_writes_only_changed_buckets() {
     assert!(records.apply(sample_records_command(3, (1_001..=1_030).map(create).collect()), NOW_NS));
     assert_eq!(checkpoint(&records), 1 + 8, "the buckets are divided");
     records.retain_slots(|slot| slot == slot_of_customer(9));
-    assert_eq!(checkpoint(&records), 1 + 1);
+    assert_eq!(checkpoint(&records), 1, "the header has not changed");
 }

@@ -75,6 +75,13 @@ pub(super) enum CheckpointWriteProgress {
     WriterBusy,
 }
 
+/// Returns a function that checks whether a checkpoint has a page with the given bytes. It reads no page.
+fn has_page_in(checkpoint: Arc<Generation>) -> impl Fn(PageId, &[u8]) -> bool {
+    move |id: PageId, page: &[u8]| {
+        checkpoint.location(id).is_some_and(|location| fen_proof::sha256(&[page]).starts_with(&location.hash))
+    }
+}
+
 impl CheckpointWriter {
     /// Starts the writer. `sealed` is notified when the journal has a new chunk.
     pub(super) fn start(
@@ -84,10 +91,11 @@ impl CheckpointWriter {
         sealed: Receiver<u32>,
         disk_space: DiskSpace,
     ) -> io::Result<Self> {
-        // The records in the last checkpoint that this writer wrote. Its first checkpoint has all records.
+        // The records in the last checkpoint that this writer wrote. Its first checkpoint encodes all records.
         let mut previous = CustomerRecords::default();
         let work = move |mut job: CheckpointJob| {
-            let mut customers = job.customer_records.page_changes_since(&previous);
+            let mut customers =
+                job.customer_records.page_changes_since(&previous, has_page_in(store.current()));
             previous = job.customer_records;
             job.extra_pages.append(&mut job.forwarding_record_pages.pages_to_write);
             job.extra_pages.append(&mut customers.pages_to_write);
@@ -95,9 +103,7 @@ impl CheckpointWriter {
                 id_records::FORWARDING_RECORDS_TABLE_ID => {
                     job.forwarding_record_pages.unchanged_page_groups.contains(&id.page)
                 }
-                customer_records::CUSTOMER_RECORDS_TABLE_ID => {
-                    customers.unchanged_page_groups.contains(&customer_records::page_group(id.page))
-                }
+                customer_records::CUSTOMER_RECORDS_TABLE_ID => customers.keeps_page(id.page),
                 _rewritten => false,
             };
             let request = checkpoint::Checkpoint {
