@@ -74,6 +74,11 @@ impl Error {
         Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.stale_form, RemedyHint::Reload)
     }
 
+    /// Creates an error for a form that was already processed with different input.
+    pub(crate) fn edited_form() -> Self {
+        Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.edited_form, RemedyHint::Reload)
+    }
+
     /// Creates an error for a form whose request id has expired.
     pub(crate) fn expired_form() -> Self {
         Self::new(StatusCode::CONFLICT, MessageCatalog::current().errors.expired_form, RemedyHint::Reload)

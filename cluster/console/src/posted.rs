@@ -60,16 +60,18 @@ impl PostedForm {
     /// not deduplicate by id, and that another user may have changed since.
     ///
     /// # Errors
-    /// Returns an error if the form has no id, or is too old for its state to be known.
+    /// Returns an error if the form has no id, was edited after it was processed, or is too old for its state to
+    /// be known.
     pub(crate) fn response_if_already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
         let messages = MessageCatalog::current();
-        match self.session.processed_forms.form_state(&self.session.principal, self.id()?) {
+        match self.session.processed_forms.form_state(&self.session.principal, self.id()?, &self.input()) {
             FormState::NotYetProcessed => Ok(None),
             FormState::AlreadyProcessed => Ok(Some(redirect_with_flash(
                 &self.session,
                 return_path,
                 messages.staff_pages.already_processed,
             ))),
+            FormState::Edited => Err(Error::edited_form()),
             FormState::Unknown => Err(Error::stale_form()),
         }
     }
@@ -77,8 +79,13 @@ impl PostedForm {
     /// Marks the form as processed: see [`PostedForm::response_if_already_processed`].
     pub(crate) fn mark_processed(&self) {
         if let Ok(form) = self.id() {
-            self.session.processed_forms.record_processed(&self.session.principal, form);
+            self.session.processed_forms.record_processed(&self.session.principal, form, &self.input());
         }
+    }
+
+    /// Returns the fields without the CSRF token and the confirmation, which can differ between copies of one submission.
+    fn input(&self) -> Vec<(&str, &str)> {
+        self.raw_fields().filter(|(name, _)| !matches!(*name, "form" | "sure")).collect()
     }
 
     /// Parses a field as a number.

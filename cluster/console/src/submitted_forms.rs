@@ -5,7 +5,8 @@
 //! **Limit.** Nodes do not share this set, so a form that one node has processed can be processed again by
 //! another.
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::{HashMap, VecDeque};
+use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Mutex, PoisonError};
 use uuid::Uuid;
 
@@ -17,7 +18,8 @@ type SubmittedFormKey = (String, u128);
 
 #[derive(Default)]
 struct ProcessedFormSet {
-    processed_keys: HashSet<SubmittedFormKey>,
+    /// The hash of the input with which each form was processed.
+    input_hashes: HashMap<SubmittedFormKey, u64>,
     insertion_order: VecDeque<SubmittedFormKey>,
 }
 
@@ -25,12 +27,17 @@ struct ProcessedFormSet {
 pub(crate) struct SubmittedForms {
     /// A time-ordered id that marks when tracking started.
     tracking_start_id: Uuid,
+    input_hasher: RandomState,
     processed_forms: Mutex<ProcessedFormSet>,
 }
 
 impl Default for SubmittedForms {
     fn default() -> Self {
-        Self { tracking_start_id: Uuid::now_v7(), processed_forms: Mutex::default() }
+        Self {
+            tracking_start_id: Uuid::now_v7(),
+            input_hasher: RandomState::new(),
+            processed_forms: Mutex::default(),
+        }
     }
 }
 
@@ -39,37 +46,40 @@ impl Default for SubmittedForms {
 pub(crate) enum FormState {
     NotYetProcessed,
     AlreadyProcessed,
+    /// The form was processed with different input, and then edited.
+    Edited,
     /// The form's page predates tracking, so its state is unknown.
     Unknown,
 }
 
 impl SubmittedForms {
-    pub(crate) fn form_state(&self, principal: &str, form: u128) -> FormState {
-        let is_done = {
+    pub(crate) fn form_state(&self, principal: &str, form: u128, input: &[(&str, &str)]) -> FormState {
+        let processed_input_hash = {
             let forms = self.processed_forms.lock().unwrap_or_else(PoisonError::into_inner);
-            forms.processed_keys.contains(&(principal.to_owned(), form))
+            forms.input_hashes.get(&(principal.to_owned(), form)).copied()
         };
         let page = Uuid::from_u128(form);
         // Pages issue version 7 UUIDs, which start with their timestamp.
         let is_older = page.get_version_num() == 7 && page < self.tracking_start_id;
-        match (is_done, is_older) {
-            (true, _) => FormState::AlreadyProcessed,
-            (false, true) => FormState::Unknown,
-            (false, false) => FormState::NotYetProcessed,
+        match processed_input_hash {
+            Some(hash) if hash == self.input_hasher.hash_one(input) => FormState::AlreadyProcessed,
+            Some(_) => FormState::Edited,
+            None if is_older => FormState::Unknown,
+            None => FormState::NotYetProcessed,
         }
     }
 
-    pub(crate) fn record_processed(&self, principal: &str, form: u128) {
+    pub(crate) fn record_processed(&self, principal: &str, form: u128, input: &[(&str, &str)]) {
         let mut forms = self.processed_forms.lock().unwrap_or_else(PoisonError::into_inner);
         let sent = (principal.to_owned(), form);
-        if !forms.processed_keys.insert(sent.clone()) {
+        if forms.input_hashes.insert(sent.clone(), self.input_hasher.hash_one(input)).is_some() {
             return;
         }
         forms.insertion_order.push_back(sent);
         if forms.insertion_order.len() > REMEMBERED_FORMS_MAX
             && let Some(oldest) = forms.insertion_order.pop_front()
         {
-            forms.processed_keys.remove(&oldest);
+            forms.input_hashes.remove(&oldest);
         }
     }
 }
@@ -83,19 +93,21 @@ mod tests {
         let before = Uuid::now_v7().as_u128();
         let forms = SubmittedForms::default();
         let form = Uuid::now_v7().as_u128();
-        assert_eq!(forms.form_state("anna", form), FormState::NotYetProcessed);
-        forms.record_processed("anna", form);
+        let input = [("limit", "5")];
+        assert_eq!(forms.form_state("anna", form, &input), FormState::NotYetProcessed);
+        forms.record_processed("anna", form, &input);
+        assert_eq!(forms.form_state("anna", form, &[("limit", "6")]), FormState::Edited);
         assert_eq!(
-            [forms.form_state("anna", form), forms.form_state("bo", form)],
+            [forms.form_state("anna", form, &input), forms.form_state("bo", form, &input)],
             [FormState::AlreadyProcessed, FormState::NotYetProcessed]
         );
         assert_eq!(
-            forms.form_state("anna", before),
+            forms.form_state("anna", before, &input),
             FormState::Unknown,
             "a form id issued before the node started has an unknown state"
         );
         assert_eq!(
-            forms.form_state("anna", 77),
+            forms.form_state("anna", 77, &input),
             FormState::NotYetProcessed,
             "an id chosen by a client program"
         );

@@ -215,8 +215,12 @@ async fn product_is_repriced_from_its_page() {
     let repriced =
         submit_and_follow(&mut owner, &product, action, &fields("9.5", "year", "2026-04-12")).await;
     assert_shows(&repriced, &["The open loans get the new rate from 2026-04-12", "9.5 %"]);
-    let repeated = submit_and_follow(&mut owner, &product, action, &fields("20", "year", "2026-04-12")).await;
+    let repeated =
+        submit_and_follow(&mut owner, &product, action, &fields("9.5", "year", "2026-04-12")).await;
     assert_shows(&repeated, &["already processed"]);
+    let edited = owner.submit(&product, action, &fields("20", "year", "2026-04-12")).await;
+    assert_eq!(edited.status, 409);
+    assert_shows(&edited, &["the new input was not applied"]);
     assert!(
         connection.execute_line(r#"{"op":"day_end","through":"2026-04-12"}"#).unwrap().contains("created")
     );

@@ -493,6 +493,25 @@ async fn customer_names_are_displayed_until_erased() {
 }
 
 #[tokio::test]
+async fn resubmitted_opening_form_does_not_undo_an_erasure() {
+    let directory = tempfile::tempdir().unwrap();
+    let customers = Arc::new(CustomerStore::new(directory.path().join("customers"), 0));
+    let host = EmbeddedHost::without_login(bank()).with_customer_file(customers);
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
+    let (form, action) = (teller.open("/console/customers").await, "/console/accounts");
+    let fields = |currency| [("name", "Li Na"), ("currency", currency)];
+    submit_and_follow(&mut teller, &form, action, &fields("CNY")).await;
+    let customer = teller.open("/console/search?q=na+li").await;
+    let erase = customer.text.split('"').find(|text| text.ends_with("/erase")).unwrap();
+    submit_and_follow(&mut teller, &customer, erase, &[]).await;
+
+    let repeated = submit_and_follow(&mut teller, &form, action, &fields("CNY")).await;
+    assert_shows(&repeated, &["already processed", "did not save the customer"]);
+    assert_shows(&teller.submit(&form, action, &fields("EUR")).await, &["the new input was not applied"]);
+    assert_shows(&teller.open("/console/search?q=na+li").await, &["No results."]);
+}
+
+#[tokio::test]
 async fn duplicate_identity_number_needs_confirmation() {
     let directory = tempfile::tempdir().unwrap();
     let customers = Arc::new(CustomerStore::new(directory.path().join("customers"), 0));

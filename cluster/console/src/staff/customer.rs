@@ -194,6 +194,14 @@ impl AccountOpeningForm {
                 }
                 return Ok((number, outcome));
             }
+            // The next number would register the same person again, possibly after their erasure.
+            if self.customer.is_none()
+                && connection
+                    .account(AccountId::new(number))?
+                    .is_some_and(|existing| existing.user_data_128 == self.form_id)
+            {
+                return Err(FormError::for_field("", MessageCatalog::current().errors.edited_form).into());
+            }
             number += 1;
         }
     }
@@ -271,15 +279,20 @@ pub(super) async fn open(posted: PostedForm) -> PageResult {
     };
     match opened {
         Ok((number, outcome)) => {
+            let mut flash =
+                confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
             if let Some(details) = customer_details {
                 // The account already exists. If saving the name fails, it can be entered again on the
                 // customer page.
-                let change = CustomerRequest::Change(vec![(customer::customer_number(number), details)]);
-                customer_changes::submit_after_command(&posted, change, outcome.is_duplicate()).await?;
+                let owner = customer::customer_number(number);
+                let change = CustomerRequest::Change(vec![(owner, details)]);
+                if !customer_changes::submit_after_command(&posted, owner, change, outcome.is_duplicate())
+                    .await?
+                {
+                    flash = format!("{flash} {}", strings.details_not_saved);
+                }
             }
-            let strings =
-                confirmation_message(&outcome, &fill!(strings.opened, account = show::name(number)));
-            Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &strings))
+            Ok(redirect_with_flash(session, &format!("/console/accounts/{}", format_id(number)), &flash))
         }
         Err(error) => {
             let form = render_account_opening_form(

@@ -34,6 +34,13 @@ fn posted_id(posted: &PostedForm, request: &CustomerRequest) -> Option<RequestId
     RequestId::parse(posted.field_text(REQUEST_ID_FIELD)).map(|page_id| submission_id(page_id, request))
 }
 
+/// Returns whether an id is too old. This only explains a conflict, because ids do not expire before behaviour version 6.
+fn has_expired(posted: &PostedForm, id: Option<RequestId>) -> bool {
+    // A new id has the node's time.
+    let new_id = posted.session.backend_host.issue_request_id();
+    id.zip(new_id).is_some_and(|(id, new_id)| id.is_expired_at(new_id.issued_at_ns))
+}
+
 fn execute_with_id(
     file: &dyn CustomerFile,
     id: Option<RequestId>,
@@ -48,9 +55,7 @@ pub(super) async fn submit(
     request: CustomerRequest,
 ) -> Result<Option<CustomerReply>, Error> {
     let id = posted_id(posted, &request);
-    // A new id has the node's time. The cluster decides, because ids do not expire before behaviour version 6.
-    let new_id = posted.session.backend_host.issue_request_id();
-    let is_expired = id.zip(new_id).is_some_and(|(id, new_id)| id.is_expired_at(new_id.issued_at_ns));
+    let is_expired = has_expired(posted, id);
     let change = move |file: &dyn CustomerFile| match execute_with_id(file, id, request) {
         Err(error) if id.is_some() && is_conflict(&error) => Ok(Err(error)),
         result => result.map(Ok),
@@ -64,25 +69,50 @@ fn conflict_error(conflict: &ConnectionError, is_expired: bool) -> Error {
     if is_expired { Error::expired_form() } else { Error::customer_conflict(conflict.to_string()) }
 }
 
-/// Submits the change that accompanies a form's new account or payment. The ledger knows whether the form `is_duplicate`, so
-/// a page whose id has expired does not fail: its first submission uses a new id, and later ones change nothing.
+/// One submission of a form whose command the ledger has accepted.
+#[derive(Clone, Copy)]
+struct Submission {
+    id: Option<RequestId>,
+    is_expired: bool,
+    /// Whether the ledger had already executed the command.
+    is_duplicate: bool,
+}
+
+/// Submits the change to a customer's records that accompanies a form's new account or payment, and returns whether it is
+/// stored. A conflict is not an error, because the user would enter the account or payment again.
 pub(super) async fn submit_after_command(
     posted: &PostedForm,
+    customer: u64,
     request: CustomerRequest,
     is_duplicate: bool,
-) -> Result<(), Error> {
+) -> Result<bool, Error> {
     let id = posted_id(posted, &request);
-    let change = move |file: &dyn CustomerFile| match execute_with_id(file, id, request.clone()) {
+    let submission = Submission { id, is_expired: has_expired(posted, id), is_duplicate };
+    let change = move |file: &dyn CustomerFile| store_unless_erased(file, submission, customer, request);
+    Ok(posted.session.query_customer_file(change).await?.unwrap_or(true))
+}
+
+fn store_unless_erased(
+    file: &dyn CustomerFile,
+    Submission { id, is_expired, is_duplicate }: Submission,
+    customer: u64,
+    request: CustomerRequest,
+) -> Result<bool, ConnectionError> {
+    // Without an id, the customer file cannot detect that the copy would undo an erasure or an edit.
+    if is_duplicate && id.is_none() {
+        return Ok(false);
+    }
+    match execute_with_id(file, id, request.clone()) {
         Err(error) if id.is_some() && is_conflict(&error) => {
-            if is_duplicate {
-                Ok(())
-            } else {
-                execute_with_id(file, None, request).map(drop)
+            // A shard also rejects an id that it has evicted, which is the cause if the customer still has a record.
+            let has_record = || file.lookup_details(customer).is_ok_and(|details| details.is_some());
+            if is_duplicate || !(is_expired || has_record()) {
+                return Ok(false);
             }
+            execute_with_id(file, None, request).map(|_| true)
         }
-        result => result.map(drop),
-    };
-    posted.session.query_customer_file(change).await.map(drop)
+        result => result.map(|_| true),
+    }
 }
 
 fn is_conflict(error: &ConnectionError) -> bool {
@@ -95,18 +125,55 @@ mod tests {
     use super::*;
     use crate::i18n::MessageCatalog;
     use fen_connection::{ErrorCode, RejectedRequest};
+    use fen_customers::CustomerDetails;
 
-    #[test]
-    fn conflict_is_translated_and_advises_a_reload() {
-        let conflict = ConnectionError::Rejected(RejectedRequest {
+    fn conflict() -> ConnectionError {
+        ConnectionError::Rejected(RejectedRequest {
             code: ErrorCode::InvalidRequest,
             cause: Some(Box::new(ErrorCause::Conflict)),
             message: "reason".to_owned(),
             is_outcome_unknown: false,
-        });
+        })
+    }
+
+    /// Rejects the page's id, and accepts a change without one.
+    struct RejectingFile {
+        has_record: bool,
+    }
+
+    impl CustomerFile for RejectingFile {
+        fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+            if matches!(request, CustomerRequest::Read(_)) {
+                Ok(CustomerReply::Details(self.has_record.then(CustomerDetails::default)))
+            } else if RequestId::current().is_some() {
+                Err(conflict())
+            } else {
+                Ok(CustomerReply::Done { missing: Vec::new() })
+            }
+        }
+    }
+
+    #[test]
+    fn change_rejected_after_an_erasure_is_not_sent_with_a_new_id() {
+        for (is_duplicate, is_expired, has_record, expected) in [
+            (false, false, false, false),
+            (false, false, true, true),
+            (false, true, false, true),
+            (true, true, true, false),
+        ] {
+            let submission = Submission { id: Some(RequestId::default()), is_expired, is_duplicate };
+            let request = CustomerRequest::Change(vec![(1, CustomerDetails::default())]);
+            let is_stored =
+                store_unless_erased(&RejectingFile { has_record }, submission, 1, request).unwrap();
+            assert_eq!(is_stored, expected, "{is_duplicate} {is_expired} {has_record}");
+        }
+    }
+
+    #[test]
+    fn conflict_is_translated_and_advises_a_reload() {
         let texts = &MessageCatalog::current().errors;
         for (is_expired, message) in [(false, texts.customer_conflict), (true, texts.expired_form)] {
-            let error = conflict_error(&conflict, is_expired);
+            let error = conflict_error(&conflict(), is_expired);
             assert_eq!((error.message(), error.remedy_text(texts)), (message, texts.hint_reload));
         }
     }

@@ -103,21 +103,18 @@ pub(super) async fn new_payee_warnings(
     Ok(if is_new.await? { vec![warning] } else { Vec::new() })
 }
 
-/// Stores the purpose of a payment, if one was entered.
+/// Stores the purpose of a payment, if one was entered. Returns `false` if one was entered but is not stored.
 pub(super) async fn save_payment_purpose(
     posted: &PostedForm,
     from: u128,
     payment: u128,
     is_duplicate: bool,
-) -> Result<(), Error> {
+) -> Result<bool, Error> {
     let text = posted.field_text("purpose").to_owned();
     if text.is_empty() {
-        return Ok(());
+        return Ok(true);
     }
-    let request = CustomerRequest::SetPaymentPurpose {
-        payment: payment_purpose_key(payment),
-        payer: customer::customer_number(from),
-        text,
-    };
-    customer_changes::submit_after_command(posted, request, is_duplicate).await
+    let payer = customer::customer_number(from);
+    let request = CustomerRequest::SetPaymentPurpose { payment: payment_purpose_key(payment), payer, text };
+    customer_changes::submit_after_command(posted, payer, request, is_duplicate).await
 }

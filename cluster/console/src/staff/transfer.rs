@@ -135,12 +135,15 @@ pub(super) async fn handle_payment_form(Path(from): Path<String>, posted: Posted
     let result = send(&posted, payment_input).await;
     // A payment that awaits approval is later posted under the same id.
     let is_accepted = result.as_ref().map_or_else(|error| error.proposal().is_some(), Result::is_ok);
+    let mut template = labels.paid;
     if let Some(payment_id) = payment_id.filter(|_| is_accepted) {
         let is_duplicate = matches!(&result, Ok(Ok((_, outcome))) if outcome.is_duplicate());
-        payee::save_payment_purpose(&posted, payer, payment_id, is_duplicate).await?;
+        if !payee::save_payment_purpose(&posted, payer, payment_id, is_duplicate).await? && !is_duplicate {
+            template = labels.paid_without_purpose;
+        }
     }
     let result = result?;
-    respond_to_payment_form(&posted, &from, result, labels.paid, |input, ledger| {
+    respond_to_payment_form(&posted, &from, result, template, |input, ledger| {
         (labels.pay, render_payment_form(session, &from, ledger, input))
     })
     .await

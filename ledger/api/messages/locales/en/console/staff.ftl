@@ -116,6 +116,7 @@ console-staff-reserve = Reserve
 console-staff-release = Release
 console-staff-reverse = Reverse
 console-staff-paid = Paid { $amount } from { $from } to { $to }.
+console-staff-paid-without-purpose = Paid { $amount } from { $from } to { $to }. The purpose was not saved. The payer's record may have been erased since the page was loaded.
 console-staff-reserved-for = Reserved { $amount } of { $from } for { $to }.
 console-staff-rest-released = Released { $released }.
 console-staff-released = released
@@ -126,6 +127,7 @@ console-staff-payment-reversed = Reversed: paid { $formatted_amount } back from 
 console-staff-reverse-confirm = Yes, reverse it
 console-staff-reversed-by = Reversed by
 console-staff-already-processed = This was already processed and was not repeated.
+console-staff-details-not-saved = This submission did not save the customer's details. Check them on the customer's page.
 console-staff-receivable = Receivable
 
 ## Loans.

@@ -116,6 +116,7 @@ console-staff-reserve = 预留
 console-staff-release = 释放
 console-staff-reverse = 冲正
 console-staff-paid = 已付 { $amount }，从 { $from } 到 { $to }。
+console-staff-paid-without-purpose = 已付 { $amount }，从 { $from } 到 { $to }。用途未保存：付款人的资料可能已在页面加载后被删除。
 console-staff-reserved-for = 已预留 { $amount }，从 { $from }，给 { $to }。
 console-staff-rest-released = 已释放 { $released }。
 console-staff-released = 已释放
@@ -126,6 +127,7 @@ console-staff-payment-reversed = 已冲正：{ $formatted_amount } 从 { $from }
 console-staff-reverse-confirm = 是，冲正
 console-staff-reversed-by = 冲正交易
 console-staff-already-processed = 此操作先前已执行；没有重复执行。
+console-staff-details-not-saved = 本次提交未保存客户资料，请在客户页面核对。
 console-staff-receivable = 应收账款
 
 ## Loans.
