@@ -5,7 +5,7 @@
 
 use crate::error::with_error_code_scope_blocking;
 use crate::texts::BlockingRemittanceTextClient;
-use crate::{Client, ClientError, CodedError, export, replies, with_error_code};
+use crate::{Client, ClientError, CodedError, ErrorCode, export, replies, with_error_code};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::payment_files::BatchOperation;
@@ -64,8 +64,8 @@ impl From<CodedError> for ConnectionError {
             }),
             ClientError::Unreachable { ref endpoints, seconds, ref last } => Self::Unavailable {
                 code,
-                // A node has responded if the error names a shard or a cause.
-                message: if code.shard().is_some() || cause.is_some() {
+                // A node has responded if the error names a shard or a cause, or reports an overload.
+                message: if code.shard().is_some() || cause.is_some() || code == ErrorCode::Overloaded {
                     format!("the request did not complete within {seconds} s: {last}")
                 } else {
                     error.to_string()

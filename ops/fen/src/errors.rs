@@ -145,6 +145,16 @@ impl From<ConnectionError> for Failure {
                 Self::unreachable(message)
                     .with_help(translate!("cli-connect-restore-nodes-of-shard", shard = shard_number))
             }
+            ConnectionError::Unavailable {
+                code: ErrorCode::Overloaded, elapsed_seconds, last_error, ..
+            } => {
+                let message = translate!(
+                    "cli-connect-request-did-not-complete",
+                    seconds = elapsed_seconds,
+                    reason = last_error
+                );
+                Self::unreachable(message).with_help(text!("cli-connect-cluster-is-overloaded"))
+            }
             // Only a node reports a cause, so the address and the certificates are correct.
             ConnectionError::Unavailable { cause: Some(_), elapsed_seconds, last_error, .. } => {
                 Self::unreachable(translate!(
@@ -244,6 +254,20 @@ mod tests {
         assert_eq!(failure.exit(), Exit::Unreachable);
         assert_eq!(failure.to_json()["error"]["reason"], reason);
         assert!(!failure.to_string().contains("certificates"), "{failure}");
+    }
+
+    #[test]
+    fn overload_is_not_reported_as_a_connection_problem() {
+        let error = ClientError::Unreachable { endpoints: "a:1".into(), seconds: 3, last: "detail".into() };
+        let mut coded = fen_api::CodedError::from(error);
+        coded.code = fen_api::ErrorCode::Overloaded;
+        let error = fen_connection::ConnectionError::from(coded);
+        let reason = "the request did not complete within 3 s: detail";
+        assert_eq!(error.to_string(), reason);
+        let failure = crate::exit::Failure::from(error);
+        assert_eq!(failure.exit(), Exit::Unreachable);
+        assert_eq!(failure.to_json()["error"]["reason"], reason);
+        assert!(failure.to_string().contains("send fewer requests"), "{failure}");
     }
 
     #[test]

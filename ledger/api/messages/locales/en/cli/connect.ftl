@@ -7,3 +7,5 @@ cli-connect-specify-directory-that-contains-authority-pem = specify the director
 cli-connect-no-node-responded = no node of { $nodes } responded within { $seconds } s; last error: { $reason }
 cli-connect-request-did-not-complete = the request did not complete within { $seconds } s: { $reason }
 cli-connect-restore-nodes-of-shard = find the nodes of shard { $shard } that are down with `fen cluster status`, restart or reconnect them, then retry
+cli-connect-cluster-is-overloaded = the cluster is overloaded: send fewer requests at a time, or retry later
+cli-connect-feed-waits-for-shard = warning: shard { $shard } is unavailable; the feed continues without its changes until it is back
