@@ -11,7 +11,13 @@ use fen_ledger::feed::Gap;
 use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest};
 use std::time::Duration;
 use tokio::time::Instant;
-use tonic::Streaming;
+use tonic::metadata::MetadataValue;
+use tonic::{Request, Streaming};
+
+/// The request metadata key and HTTP header with which a reader asks for errors that it would otherwise not receive. With `true`,
+/// a feed that follows ends with `shard_unavailable` after it has waited 10 s for a shard, and a REST feed sends its error as
+/// the last line. The reader resumes from its last position.
+pub const FEED_ERRORS_METADATA_KEY: &str = "fen-feed-errors";
 
 /// Default and maximum number of changes per page of the change feed.
 const CHANGES_PER_PAGE_MAX: u32 = 1_024;
@@ -90,16 +96,24 @@ pub struct Feed {
     stream: Option<Streaming<wire::FeedPage>>,
     /// The shard that has kept the feed from reaching its end, and the time at which a node first reported it.
     outage: Option<(u32, Instant)>,
+    on_unavailable_shard: Option<fn(u32)>,
 }
 
 impl Client {
     /// Creates a change feed reader that starts at the position in `request`. No request is sent yet.
     pub fn feed(&self, request: wire::FeedRequest) -> Feed {
-        Feed { client: self.clone(), request, stream: None, outage: None }
+        Feed { client: self.clone(), request, stream: None, outage: None, on_unavailable_shard: None }
     }
 }
 
 impl Feed {
+    /// Sets a function that receives the number of an unavailable shard, about every 10 s while a feed with `follow` waits for
+    /// it. Nodes of release 0.3.0 and earlier report none.
+    #[must_use]
+    pub fn on_unavailable_shard(self, callback: fn(u32)) -> Self {
+        Self { on_unavailable_shard: Some(callback), ..self }
+    }
+
     /// Returns the next page of changes, or `None` at the end of the feed. The feed never ends if the request sets
     /// `follow`.
     ///
@@ -110,9 +124,14 @@ impl Feed {
             let stream = match &mut self.stream {
                 Some(stream) => stream,
                 none => {
-                    let request = &self.request;
+                    let (request, wants_errors) = (&self.request, self.on_unavailable_shard.is_some());
                     let open_stream = |channel| {
-                        let request = request.clone();
+                        let mut request = Request::new(request.clone());
+                        if wants_errors {
+                            request
+                                .metadata_mut()
+                                .insert(FEED_ERRORS_METADATA_KEY, MetadataValue::from_static("true"));
+                        }
                         async move { new_ledger_client(channel).feed(request).await }
                     };
                     none.insert(self.client.call_with_retry(open_stream).await?)
@@ -129,13 +148,16 @@ impl Feed {
                 }
                 Err(status) if is_retryable(status.code()) => {
                     self.stream = None;
-                    let lost_shard = error_code_from_status(&status).shard().filter(|_| !self.request.follow);
-                    if let Some(shard) = lost_shard {
+                    let lost_shard = error_code_from_status(&status).shard();
+                    if let Some(shard) = lost_shard.filter(|_| !self.request.follow) {
                         let outage = self.outage.take().filter(|(earlier, _)| *earlier == shard);
                         let since = outage.map_or_else(Instant::now, |(_, since)| since);
                         self.client.back_off_from_unavailable_shard(&status, since).await?;
                         self.outage = Some((shard, since));
                     } else {
+                        if let Some((callback, shard)) = self.on_unavailable_shard.zip(lost_shard) {
+                            callback(shard);
+                        }
                         tokio::time::sleep(REOPEN_DELAY).await;
                     }
                 }

@@ -11,8 +11,9 @@
 //! authorised again for each page, so a stream ends when its role is revoked or narrowed. A stream that does not
 //! follow reports its end only after confirming that a split has not added a shard.
 //!
-//! **A lost shard** does not hold up the others, and its position stays unchanged. A stream that follows waits for it. Any
-//! other stream delivers all changes of the healthy shards, and then ends with an error that names the lost ones.
+//! **A lost shard** does not hold up the others, and its position stays unchanged. A stream that follows waits for it,
+//! unless its reader has asked for [`OutagePolicy::Report`]. Any other stream delivers all changes of the healthy shards, and then
+//! ends with an error that names the lost ones.
 
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
@@ -47,10 +48,28 @@ const FEED_RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 const OUTAGE_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long a stream that does not follow retries a busy shard.
 const BUSY_SHARD_TIMEOUT: Duration = Duration::from_secs(10);
+/// How long a stream that follows waits for a shard before it reports an outage. The other shards make progress in this time.
+const OUTAGE_REPORT_DELAY: Duration = Duration::from_secs(10);
 /// How long a stream waits for the shards, or for the directory, to confirm the list of shards.
 const SHARD_LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
+
+/// What a stream that follows does while a shard is unavailable.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum OutagePolicy {
+    /// Wait without an error. Readers of earlier releases rely on this.
+    Wait,
+    /// End with an error that names the shard, after [`OUTAGE_REPORT_DELAY`].
+    Report,
+}
+
+impl OutagePolicy {
+    /// Converts the value of a request's [`FEED_ERRORS_METADATA_KEY`](fen_api::feed::FEED_ERRORS_METADATA_KEY).
+    pub(crate) fn from_header(value: Option<&[u8]>) -> Self {
+        if matches!(value, Some(b"true")) { Self::Report } else { Self::Wait }
+    }
+}
 
 /// A message from a shard's task to the merged stream.
 enum ShardUpdate {
@@ -115,18 +134,22 @@ fn shards_changed_error() -> ServeError {
 }
 
 /// Reads a page, and retries for a limited time while the shard is busy. In follow mode it retries without a limit, and
-/// also while the shard is unavailable, because a leader will be elected.
+/// also while the shard is unavailable, because a leader will be elected, until `outages` requires a report.
 async fn read_page_with_retry<F: Future<Output = ShardFeedPage>>(
     is_following: bool,
+    outages: OutagePolicy,
     read: impl Fn() -> F,
 ) -> ShardFeedPage {
-    let deadline = Instant::now() + BUSY_SHARD_TIMEOUT;
+    let started_at = Instant::now();
     let is_retryable = |error: &ServeError| {
         let is_busy = matches!(error, ServeError::Busy);
         if is_following {
-            is_busy || error.is_outcome_unknown()
+            let is_report_due = outages == OutagePolicy::Report
+                && error.code().shard().is_some()
+                && started_at.elapsed() >= OUTAGE_REPORT_DELAY;
+            is_busy || (error.is_outcome_unknown() && !is_report_due)
         } else {
-            is_busy && Instant::now() < deadline
+            is_busy && started_at.elapsed() < BUSY_SHARD_TIMEOUT
         }
     };
     let backoff = RetryBackoff::start_with_minimum(FEED_RETRY_DELAY_MIN);
@@ -145,6 +168,7 @@ impl Gateway {
     pub(crate) fn start_change_feed(
         &self,
         request: &wire::FeedRequest,
+        outages: OutagePolicy,
     ) -> Result<mpsc::Receiver<ShardFeedPage>, ServeError> {
         let mut request = request.clone();
         Self::set_audit_subject(|| {
@@ -174,7 +198,7 @@ impl Gateway {
         for shard in &shards {
             let from = cursor.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
             let request = wire::FeedRequest { from, ..request.clone() };
-            let stream = self.clone().stream_shard_changes(*shard, request, parts_tx.clone());
+            let stream = self.clone().stream_shard_changes(*shard, request, outages, parts_tx.clone());
             // The shard checks each page against its own grants.
             match Caller::current() {
                 Some(caller) => task::spawn(caller.run_in_scope(stream)),
@@ -258,11 +282,12 @@ impl Gateway {
         &self,
         shard: u32,
         request: &wire::FeedRequest,
+        outages: OutagePolicy,
         is_first: bool,
         pages: &mpsc::Sender<(u32, ShardUpdate)>,
     ) -> ShardFeedPage {
         let mut read =
-            pin!(read_page_with_retry(request.follow, || self.read_shard_feed_page(shard, request)));
+            pin!(read_page_with_retry(request.follow, outages, || self.read_shard_feed_page(shard, request)));
         if !request.follow && Caller::current_fails_fast() {
             return tokio::select! {
                 biased;
@@ -299,12 +324,13 @@ impl Gateway {
         self,
         shard: u32,
         mut request: wire::FeedRequest,
+        outages: OutagePolicy,
         pages: mpsc::Sender<(u32, ShardUpdate)>,
     ) {
         let mut last_sent_at: Option<Instant> = None;
         loop {
             let page = tokio::select! {
-                page = self.read_next_page(shard, &request, last_sent_at.is_none(), &pages) => page,
+                page = self.read_next_page(shard, &request, outages, last_sent_at.is_none(), &pages) => page,
                 () = pages.closed() => return,
             };
             let page = match page {
@@ -497,15 +523,29 @@ mod tests {
                 let has_recovered = Instant::now() >= recovers_at;
                 std::future::ready(has_recovered.then(wire::FeedPage::default).ok_or_else(|| error.clone()))
             };
-            assert!(read_page_with_retry(true, read).await.is_ok());
+            assert!(read_page_with_retry(true, OutagePolicy::Wait, read).await.is_ok());
             // Attempts at the minimum delay would number 200.
             assert!(attempts.get() <= 70, "{} attempts", attempts.get());
             assert!(recovers_at.elapsed() <= Duration::from_millis(250));
         }
         let unavailable = || std::future::ready(Err(ServeError::timed_out()));
-        assert!(read_page_with_retry(false, unavailable).await.is_err());
+        assert!(read_page_with_retry(false, OutagePolicy::Wait, unavailable).await.is_err());
         let busy = || std::future::ready(Err(ServeError::Busy));
-        assert_eq!(read_page_with_retry(false, busy).await, Err(ServeError::Busy));
+        assert_eq!(read_page_with_retry(false, OutagePolicy::Wait, busy).await, Err(ServeError::Busy));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn following_feed_names_a_lost_shard_only_on_request() {
+        let lost = || std::future::ready(Err(ServeError::timed_out().attribute_to_shard(GroupId(3))));
+        let read = |header: Option<&[u8]>| {
+            let page = read_page_with_retry(true, OutagePolicy::from_header(header), lost);
+            tokio::time::timeout(2 * OUTAGE_REPORT_DELAY, page)
+        };
+        assert!(read(None).await.is_err());
+        let started_at = Instant::now();
+        let error = read(Some(b"true".as_slice())).await.unwrap().unwrap_err();
+        assert_eq!(error.code().shard(), Some(3));
+        assert!(started_at.elapsed() >= OUTAGE_REPORT_DELAY);
     }
 
     #[tokio::test(start_paused = true)]

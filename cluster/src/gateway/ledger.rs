@@ -1,9 +1,11 @@
 //! The `Ledger` gRPC service. It only converts messages; the logic is implemented in other modules.
 
+use super::feed::OutagePolicy;
 use super::{CallContext, ExecuteError, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::shard::kind;
 use bytes::{BufMut, Bytes, BytesMut};
+use fen_api::feed::FEED_ERRORS_METADATA_KEY;
 use fen_api::records::{self, PackedResult};
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{ErrorCause, reports, wire};
@@ -11,6 +13,7 @@ use futures_util::{Stream, stream};
 use std::convert::Infallible;
 use std::fmt::Display;
 use std::pin::Pin;
+use tonic::metadata::AsciiMetadataValue;
 use tonic::{Request, Response, Status};
 use zerocopy::IntoBytes;
 
@@ -165,7 +168,8 @@ service! {
     }
 
     async fn feed(&self, request: Request<wire::FeedRequest>) -> RpcReply<Self::FeedStream> {
-        let statement = Self::start_change_feed(self, &request.into_inner()).map_err(to_grpc_status)?;
+        let outages = OutagePolicy::from_header(request.metadata().get(FEED_ERRORS_METADATA_KEY).map(AsciiMetadataValue::as_encoded_bytes));
+        let statement = Self::start_change_feed(self, &request.into_inner(), outages).map_err(to_grpc_status)?;
         let pages = stream::unfold(statement, |mut statement| async {
             let page = statement.recv().await?.map_err(to_grpc_status);
             Some((page, statement))

@@ -1,6 +1,7 @@
 //! Operator commands for a two-site deployment, and the calls that a fenced site or a removed node still
 //! serves.
 
+use super::feed::OutagePolicy;
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use super::{CallContext, Gateway, cross_shard_transfers, to_grpc_status};
 use crate::directory::{Directory, DirectoryChange, SiteChange, SiteFence};
@@ -182,7 +183,7 @@ impl Gateway {
             return Err(ServeError::conflict(reason));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
-        let mut pages = self.start_change_feed(&request)?;
+        let mut pages = self.start_change_feed(&request, OutagePolicy::Wait)?;
         let mut reply = wire::FailoverLossPage::default();
         // The key includes the accounts, because an id is unique only on its payer's shard.
         let mut records: BTreeMap<(TransferId, AccountId, AccountId), Transfer> = BTreeMap::new();

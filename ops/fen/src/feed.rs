@@ -6,7 +6,7 @@
 use crate::books::{LedgerArguments, LedgerLocation};
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::errors::{ledger_failure, open_existing};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, print_stderr, print_stdout};
 use crate::ids;
 use clap::Args;
 use fen_api::{records, wire};
@@ -139,6 +139,11 @@ fn is_data_directory_locked(data: &Path) -> bool {
     matches!(RealDisk::open(data), Err(OpenError::Locked { .. }))
 }
 
+fn warn_of_unavailable_shard(shard: u32) {
+    let warning = translate!("cli-connect-feed-waits-for-shard", shard);
+    print_stderr(format_args!("fen: {warning}\n"));
+}
+
 async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Exit, Failure> {
     let request = wire::FeedRequest {
         from: arguments.from.clone().unwrap_or_default(),
@@ -148,7 +153,7 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
         follow: arguments.follow,
         limit: 0,
     };
-    let mut feed = reach.create_client()?.feed(request);
+    let mut feed = reach.create_client()?.feed(request).on_unavailable_shard(warn_of_unavailable_shard);
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
     let mut exit = Exit::Success;
     while remaining > 0 {

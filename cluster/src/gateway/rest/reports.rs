@@ -4,13 +4,14 @@
 use super::parameters::{self, RestQueryParameter};
 use super::{
     JsonEndpointRequest, JsonEndpointResponse, Place, error_response, error_response_for_status,
-    json_response_with_status,
+    json_response_with_status, serve_error_response,
 };
 use crate::error::ServeError;
+use crate::gateway::feed::OutagePolicy;
 use crate::gateway::{CallContext, ExecuteError, Gateway};
-use axum::body::{Body, Bytes};
+use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{RawQuery, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use fen_api::{RESPONSE_AGE_METADATA_KEY, feed, records, reports, statements, wire};
 use fen_book::BusinessDate;
@@ -23,6 +24,7 @@ use serde_json::{Value, json as value};
 use std::borrow::Cow;
 use std::fmt::Display;
 use std::time::Duration;
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 /// The default number of lines in a statement.
@@ -256,7 +258,10 @@ fn feed_position_error(error: ServeError) -> ExecuteError {
 pub(super) async fn stream_change_feed(
     State(gateway): State<Gateway>,
     RawQuery(query): RawQuery,
+    headers: HeaderMap,
 ) -> Response {
+    let outages =
+        OutagePolicy::from_header(headers.get(feed::FEED_ERRORS_METADATA_KEY).map(HeaderValue::as_bytes));
     let open_feed = || {
         let query = ParsedQueryString::from_query_string(query.as_deref(), parameters::FEED_PARAMETERS)?;
         let number = |name: &str| {
@@ -272,7 +277,7 @@ pub(super) async fn stream_change_feed(
             follow: query.parse_boolean_parameter("follow")?,
             limit: 0,
         };
-        Ok((gateway.start_change_feed(&request).map_err(feed_position_error)?, request.follow))
+        Ok((gateway.start_change_feed(&request, outages).map_err(feed_position_error)?, request.follow))
     };
     let (mut pages, follows) = match open_feed() {
         Err(reason) => return error_response(&reason),
@@ -288,23 +293,39 @@ pub(super) async fn stream_change_feed(
     match first {
         Some(Err(error)) => error_response(&feed_position_error(error)),
         first => {
-            let lines = stream::unfold((first, pages), move |(first, mut pages)| async move {
-                let page = match first {
-                    Some(page) => page,
-                    None => pages.recv().await?,
-                };
-                if page.is_err() {
-                    tokio::time::sleep(FEED_ABORT_DELAY).await;
-                }
-                let lines = page.and_then(|page| format_feed_page(&page)).map(|lines| {
-                    Bytes::from(if follows && lines.is_empty() { " ".to_owned() } else { lines })
-                });
-                Some((lines, (None, pages)))
-            });
-            let body = Body::from_stream(lines);
+            let body = feed_body(first, pages, follows, outages);
             (StatusCode::OK, [(header::CONTENT_TYPE, "application/x-ndjson")], body).into_response()
         }
     }
+}
+
+/// Returns the lines of a feed. An error aborts the body, after a line with the error if the reader has asked for reports.
+fn feed_body(
+    first: Option<Result<wire::FeedPage, ServeError>>,
+    pages: mpsc::Receiver<Result<wire::FeedPage, ServeError>>,
+    follows: bool,
+    outages: OutagePolicy,
+) -> Body {
+    let state = (first, pages, outages == OutagePolicy::Report);
+    Body::from_stream(stream::unfold(state, move |(next, mut pages, needs_error_line)| async move {
+        let page = match next {
+            Some(page) => page,
+            None => pages.recv().await?,
+        };
+        if let Err(error) = &page {
+            if needs_error_line {
+                let json =
+                    to_bytes(serve_error_response(error).into_body(), usize::MAX).await.unwrap_or_default();
+                let line = Bytes::from([json.trim_ascii_end(), b"\n".as_slice()].concat());
+                return Some((Ok(line), (Some(page), pages, false)));
+            }
+            tokio::time::sleep(FEED_ABORT_DELAY).await;
+        }
+        let lines = page
+            .and_then(|page| format_feed_page(&page))
+            .map(|lines| Bytes::from(if follows && lines.is_empty() { " ".to_owned() } else { lines }));
+        Some((lines, (None, pages, needs_error_line)))
+    }))
 }
 
 fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
@@ -328,6 +349,22 @@ fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use fen_raft::GroupId;
+    use futures_util::StreamExt as _;
+
+    #[tokio::test(start_paused = true)]
+    async fn aborted_feed_has_an_error_line_only_on_request() {
+        let chunks = |outages| {
+            let lost = ServeError::timed_out().attribute_to_shard(GroupId(3));
+            feed_body(Some(Err(lost)), mpsc::channel(1).1, false, outages).into_data_stream()
+        };
+        assert!(chunks(OutagePolicy::Wait).next().await.unwrap().is_err());
+        let mut reported = chunks(OutagePolicy::Report);
+        let line = reported.next().await.unwrap().unwrap();
+        assert_eq!(line.iter().position(|byte| *byte == b'\n'), Some(line.len() - 1));
+        assert_eq!(serde_json::from_slice::<Value>(&line).unwrap()["error"]["shard"], 3);
+        assert!(reported.next().await.unwrap().is_err());
+    }
 
     fn describe_parsed_query(text: &str) -> String {
         let parse = || {
