@@ -25,6 +25,10 @@ type nodePicker struct {
 	onlyNodeTried string
 	// The message of the last shard_unavailable, which names the shard.
 	outage string
+	// The last reason that a node gave.
+	lastRejection string
+	// The error of the last attempt, with lastRejection.
+	lastError string
 	// Whether the attempt has too little time to replace outage.
 	isAttemptShort bool
 	// The minimum wait before the next attempt.
@@ -50,6 +54,12 @@ func (p *nodePicker) failed(err error, isCutShort bool) {
 	p.transport.setLastError(message)
 	var rejection *RequestError
 	hasResponse := errors.As(err, &rejection)
+	p.lastError = message
+	if hasResponse {
+		p.lastRejection = message
+	} else if p.lastRejection != "" {
+		p.lastError = p.lastRejection + " (a later attempt failed: " + message + ")"
+	}
 	if hasResponse && rejection.Status == http.StatusTooManyRequests {
 		return
 	}
@@ -88,6 +98,14 @@ func (p *nodePicker) end() {
 	if p.onlyNodeTried != "" {
 		p.transport.failOver(p.onlyNodeTried)
 	}
+}
+
+// timeoutReason returns the most informative error of the attempts, or fallback if there was none.
+func (p *nodePicker) timeoutReason(fallback string) string {
+	if p.lastError == "" {
+		return fallback
+	}
+	return p.outageOr(p.lastError)
 }
 
 // outageOr returns the message that names the unavailable shard, if there is one.

@@ -135,6 +135,14 @@ func TestShortAttemptDoesNotChangeTheShardInTheError(t *testing.T) {
 	}
 }
 
+func TestTimeoutKeepsTheReasonOfANodeAfterAnAttemptWithoutAResponse(t *testing.T) {
+	picker := newMockCluster(t).client.transport.newPicker()
+	picker.failed(&RequestError{Status: http.StatusServiceUnavailable, Code: ErrorCodeOverloaded, Reason: "busy"}, false)
+	picker.failed(context.DeadlineExceeded, true)
+	reason := picker.timeoutReason("")
+	expectEqual(t, reason, strings.Contains(reason, "busy") && strings.Contains(reason, "a later attempt failed"), true)
+}
+
 func TestChoiceOfNodesDuringAnOutage(t *testing.T) {
 	for name, test := range map[string]struct {
 		errors  []ErrorCode

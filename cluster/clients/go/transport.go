@@ -210,7 +210,7 @@ func (t *transport) send(ctx context.Context, req request, state *call) ([]byte,
 		if !t.clock().Before(deadline) {
 			t.lock.Lock()
 			defer t.lock.Unlock()
-			return nil, &Unreachable{fmt.Sprintf("no response within %s; %s", timeout, picker.outageOr(t.lastError))}
+			return nil, &Unreachable{fmt.Sprintf("no response within %s; %s", timeout, picker.timeoutReason(t.lastError))}
 		}
 		picker.isAttemptShort = deadline.Sub(t.clock()) < shortAttempt
 		address := picker.startAttempt()

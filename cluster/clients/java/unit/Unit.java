@@ -106,6 +106,7 @@ public final class Unit {
                 Unit::onlyTheFailingCallTriesOtherNodesUntilOneSucceeds,
                 Unit::unreachablePreferredNodeIsReplacedDuringAnOutage,
                 Unit::timeoutNamesTheShardAfterUnreachableNodes,
+                Unit::timeoutKeepsTheReasonOfANode,
                 Unit::shortAttemptDoesNotChangeTheShardInTheError,
                 Unit::attemptWithEnoughTimeChangesTheShardInTheError,
                 Unit::timeoutBeforeASecondNodeMovesThePreferredNode,
@@ -231,6 +232,13 @@ public final class Unit {
     private void timeoutNamesTheShardAfterUnreachableNodes() {
         payBesideHealthyCalls(true, SHARD, DROP, DROP);
         expectVisits("abc", "aaaa");
+    }
+
+    private void timeoutKeepsTheReasonOfANode() {
+        errors.addAll(List.of("overloaded", DROP, LATE));
+        Throwable error = submitter.sendAlone(Records.Kind.TRANSFERS, transfer(SCRIPTED), call)
+                .handle((results, thrown) -> thrown == null ? null : Futures.unwrap(thrown)).join();
+        expect(String.valueOf(error).contains("mock (a later attempt failed: "), "the error is " + error);
     }
 
     private void shortAttemptDoesNotChangeTheShardInTheError() {

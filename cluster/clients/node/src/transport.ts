@@ -102,6 +102,8 @@ export class Call {
 export class NodePicker {
   /** The message of the last `shard_unavailable`, which names the shard. */
   outage: string | undefined;
+  /** The error of the last attempt, with the last reason that a node gave. */
+  lastError: string | undefined;
   /** Whether the attempt has too little time to replace `outage`. */
   isAttemptShort = false;
   /** The minimum wait before the next attempt. */
@@ -110,6 +112,7 @@ export class NodePicker {
   private outageBackoffMs = OUTAGE_BACKOFF_FIRST_MS;
   /** The first node that reported the outage, until another one is tried. */
   private onlyNodeTried: string | undefined;
+  private lastRejection: string | undefined;
 
   constructor(private readonly transport: Transport) {
     this.address = transport.preferred;
@@ -126,6 +129,7 @@ export class NodePicker {
 
   /** Records a response with a retryable status. */
   rejected(rejection: RequestError): void {
+    this.lastError = this.lastRejection = `${this.address}: ${rejection.reason}`;
     if (rejection.code === ErrorCode.shard_unavailable) {
       if (this.outage === undefined) {
         this.onlyNodeTried = this.address;
@@ -139,6 +143,11 @@ export class NodePicker {
     if (rejection.status !== 429) {
       this.failed({ isUnreachable: false });
     }
+  }
+
+  /** Keeps a node's earlier reason, because an attempt without a response does not explain the failure. */
+  recordNetworkError(message: string): void {
+    this.lastError = this.lastRejection === undefined ? message : `${this.lastRejection} (a later attempt failed: ${message})`;
   }
 
   /** Moves on to the next node. */
@@ -224,7 +233,7 @@ export class Transport {
       const timeout = Math.min(call.timeoutMs, mayEndEarly ? this.retryMs(this.timeoutMs) : this.timeoutMs);
       const remaining = () => call.started + timeout - performance.now();
       if (remaining() < TIMER_SLACK_MS) {
-        throw new Unreachable(`no response within ${timeout / 1000} s; ${picker.outage ?? this.lastError}`);
+        throw new Unreachable(`no response within ${timeout / 1000} s; ${picker.outage ?? picker.lastError ?? this.lastError}`);
       }
       picker.isAttemptShort = remaining() < SHORT_ATTEMPT_MS;
       const address = picker.startAttempt();
@@ -255,6 +264,7 @@ export class Transport {
         const { code, message } = error as NodeJS.ErrnoException;
         call.wasRetried ||= code !== "ECONNREFUSED";
         this.lastError = `${address}: ${message || code}`;
+        picker.recordNetworkError(this.lastError);
         // An attempt that the call's deadline or cancellation cuts short says nothing about the node.
         picker.failed({ isUnreachable: remaining() >= TIMER_SLACK_MS && !call.signal?.aborted });
       }

@@ -185,6 +185,11 @@ testWithCluster("each merged call inherits an unknown outcome", async (client, c
   assert.equal(cluster.mergedRequests, 3);
 });
 
+testWithCluster("a timeout keeps the reason of a node after an attempt without a response", async (client, cluster) => {
+  cluster.errors = ["overloaded", DROP, LATE];
+  await assert.rejects(pay(client), { name: "Unreachable", message: /mock \(a later attempt failed: / });
+});
+
 testWithCluster("other errors do not pause merging", async (client, cluster) => {
   cluster.errors = ["overloaded", "unavailable"];
   await pay(client);

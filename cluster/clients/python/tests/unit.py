@@ -259,6 +259,9 @@ class OutageTest(unittest.TestCase):
         self.pay_beside_healthy_calls(SHARD, DROP, DROP, expires=True)
         self.assertEqual(self.cluster.healthy_visited, [0, 0, 0, 0])
 
+    def test_timeout_keeps_the_reason_of_a_node_after_an_attempt_without_a_response(self) -> None:
+        self.assertRaisesRegex(Unreachable, r": mock \(a later attempt failed: ", self.pay, "overloaded", DROP, LATE)
+
     def test_only_an_attempt_with_enough_time_changes_the_shard_in_the_error(self) -> None:
         def pay_with_last_attempt_of(seconds: float) -> None:
             def wait(_seconds: float) -> None:

@@ -114,6 +114,9 @@ class NodePicker:
         """The first node that reported the outage, until another one is tried."""
         self.outage: str | None = None
         """The message of the last `shard_unavailable`, which names the shard."""
+        self.last_error: str | None = None
+        """The error of the last attempt, with the last reason that a node gave."""
+        self._last_rejection: str | None = None
         self.is_attempt_short = False
         """Whether the attempt has too little time to replace `outage`."""
         self.delay_min = 0.0
@@ -128,6 +131,7 @@ class NodePicker:
 
     def rejected(self, rejection: RequestError) -> None:
         """Records a response with a retryable status."""
+        self.last_error = self._last_rejection = f"{self._address}: {rejection.reason}"
         if rejection.code == ErrorCode.SHARD_UNAVAILABLE:
             if self.outage is None:
                 self._only_node_tried = self._address
@@ -137,6 +141,10 @@ class NodePicker:
             self._outage_backoff = min(self._outage_backoff * 2, OUTAGE_BACKOFF_MAX_SECONDS)
         if rejection.status != 429:
             self.failed(is_unreachable=False)
+
+    def record_network_error(self, message: str) -> None:
+        """Keeps a node's earlier reason, because an attempt without a response does not explain the failure."""
+        self.last_error = f"{self._last_rejection} (a later attempt failed: {message})" if self._last_rejection else message
 
     def failed(self, *, is_unreachable: bool) -> None:
         """Moves on to the next node."""
@@ -215,7 +223,7 @@ class Transport:
             timeout = min(call.timeout, self.retry_seconds(self._timeout) if attempts > FIRST_CONTACT_ATTEMPTS else self._timeout)
             deadline = call.started + timeout
             if _has_passed(deadline):
-                raise Unreachable(f"no response within {timeout:g} s; {picker.outage or self._last_error}")
+                raise Unreachable(f"no response within {timeout:g} s; {picker.outage or picker.last_error or self._last_error}")
             picker.is_attempt_short = deadline - time.monotonic() < SHORT_ATTEMPT_SECONDS
             address = picker.start_attempt()
             try:
@@ -223,9 +231,11 @@ class Transport:
                 response, body = self._exchange(address, request, call, attempt_deadline)
             except NETWORK_ERRORS as error:
                 _raise_if_permanent(address, error)
-                self._last_error = f"{address}: {str(error) or type(error).__name__}"
+                message = f"{address}: {str(error) or type(error).__name__}"
                 if isinstance(error, TLS_CLOSED) and not self._has_responded:
-                    self._last_error = f"{address} closed the connection: does it accept the certificate in client.pem?"
+                    message = f"{address} closed the connection: does it accept the certificate in client.pem?"
+                self._last_error = message
+                picker.record_network_error(message)
                 # An attempt that the call's deadline cuts short says nothing about the node.
                 picker.failed(is_unreachable=not _has_passed(deadline))
             else:

@@ -129,6 +129,9 @@ final class Transport {
         private long outageBackoffMs = OUTAGE_BACKOFF_FIRST_MS;
         /** The first node that reported the outage, until another one is tried. */
         private String onlyNodeTried;
+        private String lastRejection;
+        /** The error of the last attempt, with the last reason that a node gave. */
+        private String attemptError;
 
         /** Returns the node's address. */
         private String startAttempt() {
@@ -141,7 +144,9 @@ final class Transport {
 
         /** Records a response with a retryable status. */
         private void rejected(FenException.RequestRefused rejection) {
-            lastError = address + ": " + rejection.reason;
+            lastRejection = address + ": " + rejection.reason;
+            attemptError = lastRejection;
+            lastError = lastRejection;
             if (rejection.is(ErrorCode.SHARD_UNAVAILABLE)) {
                 if (outage == null) {
                     onlyNodeTried = address;
@@ -162,7 +167,8 @@ final class Transport {
             if (error.getCause() instanceof FenException.RequestRefused rejection) {
                 rejected(rejection);
             } else {
-                noteError(address, error);
+                String message = noteError(address, error);
+                attemptError = lastRejection == null ? message : lastRejection + " (a later attempt failed: " + message + ")";
                 moveOn(!isCutShort);
             }
         }
@@ -242,7 +248,8 @@ final class Transport {
         private byte[] attempt(long timeout) {
             long remaining = timeout - call.elapsedMs();
             if (remaining <= 0) {
-                String reason = picker.outage == null ? lastError : picker.outage;
+                String error = picker.attemptError == null ? lastError : picker.attemptError;
+                String reason = picker.outage == null ? error : picker.outage;
                 throw new FenException.Unreachable("no response within " + timeout / 1000.0 + " s; " + reason);
             }
             picker.isAttemptShort = remaining < SHORT_ATTEMPT_MS;
@@ -459,10 +466,10 @@ final class Transport {
     }
 
     /**
-     * Records an I/O error, or throws if the node's certificate is not trusted. Other TLS errors are retried: the
+     * Records and describes an I/O error, or throws if the node's certificate is not trusted. Other TLS errors are retried: the
      * JDK reports a connection that closes during the handshake with the same exception as a rejected client certificate.
      */
-    private void noteError(String address, IOException error) {
+    private String noteError(String address, IOException error) {
         for (Throwable cause = error; cause != null; cause = cause.getCause()) {
             if (cause instanceof CertificateException) {
                 throw new FenException(address + ": TLS failed, check the certificates: " + error.getMessage(), error);
@@ -472,7 +479,9 @@ final class Transport {
         if (!hasResponded && !usesTls && !(error instanceof ConnectException || error instanceof HttpTimeoutException)) {
             reason += " (does the node require certificates?)";
         }
-        lastError = address + ": " + (error instanceof SSLException ? "TLS: " : "") + reason;
+        String message = address + ": " + (error instanceof SSLException ? "TLS: " : "") + reason;
+        lastError = message;
+        return message;
     }
 
     void sleep(long ms) {
