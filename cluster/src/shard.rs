@@ -13,6 +13,7 @@
 //! | `lending_quotas` | this shard's share of the limits of loan products |
 //! | `reads` | serves queries on the leader or on any replica |
 //! | `setting_order` | keeps a delayed limit, hold or other setting from being logged after a later one |
+//! | `setting_requests` | applies a setting that has a request id at most once |
 //! | [`slot_check`] | commands that are applied only if the shard has not been split since their sender checked it |
 //! | `slot_ownership` | which customers the shard serves after a split |
 //! | `snapshot`, [`shard_dir`] | ledger copies for backups and new replicas; the ledger's on-disk location |
@@ -39,6 +40,7 @@ pub mod proposer;
 pub mod proposer_hints;
 pub(crate) mod reads;
 pub(crate) mod setting_order;
+pub(crate) mod setting_requests;
 pub mod shard_dir;
 pub mod skipped;
 pub mod slot_check;

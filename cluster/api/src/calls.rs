@@ -3,6 +3,7 @@
 
 use crate::client::{Client, call, decode_found_transfers, id_to_wire};
 use crate::error::ClientError;
+use crate::identified_calls::{agreement_command_needs_id, line_needs_id};
 use crate::mapping::MessageField as _;
 use crate::services::{new_cluster_client, new_ledger_client};
 use crate::{records, replies, wire};
@@ -83,13 +84,13 @@ impl Client {
     ) -> Result<Vec<TimestampedStatus<SetLimitStatus>>, ClientError> {
         let message =
             wire::SetOverdraftLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
+        let reply = self
+            .submit_with_request_id(message, None, |channel, request| async move {
+                new_ledger_client(channel).set_limits(request).await
+            })
+            .await?;
         require_one_result_per_event(
-            call!(self.submit_with_retry, new_ledger_client.set_limits(message))
-                .await?
-                .results
-                .iter()
-                .map(replies::decode_limit_change_result)
-                .collect(),
+            reply.results.iter().map(replies::decode_limit_change_result).collect(),
             changes.len(),
         )
     }
@@ -167,12 +168,15 @@ impl Client {
         command: &AgreementCommand,
     ) -> Result<Vec<TimestampedStatus<AgreementStatus>>, ClientError> {
         let message = wire::PackedLoanCommand { command: command.encode() };
-        let outcomes = call!(self.submit_with_retry, new_ledger_client.loans(message))
+        let reply = if agreement_command_needs_id(command) {
+            self.submit_with_request_id(message, None, |channel, request| async move {
+                new_ledger_client(channel).loans(request).await
+            })
             .await?
-            .results
-            .iter()
-            .map(replies::decode_agreement_result)
-            .collect::<Option<_>>();
+        } else {
+            call!(self.submit_with_retry, new_ledger_client.loans(message)).await?
+        };
+        let outcomes = reply.results.iter().map(replies::decode_agreement_result).collect::<Option<_>>();
         outcomes.ok_or(ClientError::Garbled("status not supported by this release"))
     }
 
@@ -209,6 +213,12 @@ impl Client {
     /// Executes any `fen exec` command given as JSON, and returns the line that `fen exec` would print.
     pub async fn execute(&self, command: &str) -> Result<String, ClientError> {
         let message = wire::JsonCommandRequest { json: command.to_owned() };
+        if line_needs_id(command) {
+            let reply = self.submit_with_request_id(message, None, |channel, request| async move {
+                new_ledger_client(channel).execute(request).await
+            });
+            return Ok(reply.await?.json);
+        }
         Ok(call!(self.submit_with_retry, new_ledger_client.execute(message)).await?.json)
     }
 

@@ -2,19 +2,15 @@
 
 use crate::client::{Client, ClientFuture};
 use crate::connection::ClusterConnection;
-use crate::request_id::{NEW_REQUEST_ID, RequestId};
+use crate::request_id::RequestId;
 use crate::services::new_cluster_client;
-use crate::token::AuthChannel;
-use crate::{REQUEST_ID_METADATA_KEY, wire};
+use crate::wire;
 use fen_connection::ConnectionError;
 use fen_customers::{
     ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage,
     export_bucket,
 };
 use serde_json::{Value, json};
-use std::sync::{Arc, OnceLock};
-use tonic::metadata::AsciiMetadataValue;
-use tonic::{Request, Response, Status};
 
 /// An export cursor at or above this value is this value plus a customer bucket number. Such cursors are used with
 /// nodes of release 0.3.0, which have no paged export and are read bucket by bucket.
@@ -25,40 +21,14 @@ fn malformed_json_error(error: serde_json::Error) -> ConnectionError {
     ConnectionError::Unreachable(error.to_string())
 }
 
-/// Makes one attempt at a change. If the call has no id yet, it obtains one and sends the change again.
-async fn attempt_change(
-    channel: AuthChannel,
-    message: wire::AccessCommandRequest,
-    call_id: Arc<OnceLock<RequestId>>,
-) -> Result<Response<wire::AccessCommandReply>, Status> {
-    loop {
-        let id = call_id.get().copied();
-        let value = id.map_or(AsciiMetadataValue::from_static(NEW_REQUEST_ID), |id| {
-            id.to_string().parse().expect("digits are a valid metadata value")
-        });
-        let mut request = Request::new(message.clone());
-        request.metadata_mut().insert(REQUEST_ID_METADATA_KEY, value);
-        let result = new_cluster_client(channel.clone()).access(request).await;
-        match result.as_ref().err().and_then(issued_request_id) {
-            Some(issued) if id.is_none() => {
-                let _already_set = call_id.set(issued);
-            }
-            Some(_) | None => return result,
-        }
-    }
-}
-
-fn issued_request_id(status: &Status) -> Option<RequestId> {
-    RequestId::parse(status.metadata().get(REQUEST_ID_METADATA_KEY)?.to_str().ok()?)
-}
-
 impl Client {
     /// Sends an access command that changes customer records. All attempts have the same id: this one, or one from a node.
     fn send_customer_change(&self, json: String, id: Option<RequestId>) -> ClientFuture<'_, String> {
         let message = wire::AccessCommandRequest { json };
-        let call_id = Arc::new(id.map_or_else(OnceLock::new, OnceLock::from));
-        let call = move |channel: AuthChannel| attempt_change(channel, message.clone(), Arc::clone(&call_id));
-        Box::pin(async move { Ok(self.submit_with_retry(call).await?.json) })
+        let reply = self.submit_with_request_id(message, id, |channel, request| async move {
+            new_cluster_client(channel).access(request).await
+        });
+        Box::pin(async move { Ok(reply.await?.json) })
     }
 }
 

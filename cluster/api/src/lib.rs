@@ -23,6 +23,7 @@ pub mod error;
 pub mod export;
 pub mod feed;
 pub mod findings;
+mod identified_calls;
 mod liveness;
 mod mapping;
 #[doc(hidden)]
@@ -127,8 +128,8 @@ pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 /// it. The caller must wait before it retries. Earlier releases ignore the key.
 pub const FAIL_FAST_METADATA_KEY: &str = "fen-fail-fast";
 
-/// The metadata key with which a change to customer records is applied at most once, from behaviour version 6. A node does not
-/// execute a request with the value `new`. It returns an error with an id under this key, which the client sends with every
+/// The metadata key with which a setting or a change to customer records is applied at most once, from behaviour version 6. A node
+/// does not execute a request with the value `new`. It returns an error with an id under this key, which the client sends with every
 /// further attempt of that call. Earlier releases ignore the key and execute the request.
 pub const REQUEST_ID_METADATA_KEY: &str = "fen-request-id";
 

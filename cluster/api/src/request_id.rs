@@ -1,5 +1,5 @@
-//! The id by which a cluster recognises every copy of one change to customer records. Nodes issue the ids, so that no
-//! client's clock matters; see [`REQUEST_ID_METADATA_KEY`](crate::REQUEST_ID_METADATA_KEY).
+//! The id by which a cluster recognises every copy of one setting or change to customer records. Nodes issue the ids, so
+//! that no client's clock matters; see [`REQUEST_ID_METADATA_KEY`](crate::REQUEST_ID_METADATA_KEY).
 
 use std::fmt::{self, Display};
 
@@ -38,7 +38,7 @@ impl RequestId {
         self.issued_at_ns < now_ns.saturating_sub(REQUEST_ID_LIFETIME_NS)
     }
 
-    /// Returns the id of the enclosing scope. Changes to customer records use it instead of a new one.
+    /// Returns the id of the enclosing scope. Settings and changes to customer records use it.
     pub fn current() -> Option<Self> {
         CURRENT_REQUEST_ID.try_with(|id| *id).ok().flatten()
     }

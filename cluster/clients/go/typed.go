@@ -118,6 +118,9 @@ func (route route) requests(args invocation) ([]request, error) {
 		return nil, err
 	}
 	req := request{method: route.method, path: route.path}
+	if route.isNotIdempotent {
+		req.id = newRequestID
+	}
 	for _, argument := range args.arguments {
 		req.path = strings.Replace(req.path, "{}", escape(fmt.Sprint(argument)), 1)
 	}

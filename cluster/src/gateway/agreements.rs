@@ -18,7 +18,10 @@ use crate::shard::new_ids::{
     IdKind, confirmed_receivable_id, id_created_by_agreement, ids_created_by_decided_loan,
     recorded_decision_id,
 };
+use crate::shard::setting_order::has_idempotency_key;
+use crate::shard::setting_requests::id_for_position;
 use data_encoding::HEXLOWER;
+use fen_api::request_id::RequestId;
 use fen_api::wire;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::agreement::lending::DecidedLoan;
@@ -167,16 +170,19 @@ impl Gateway {
         if parts.len() > 1 || operations.iter().any(is_separate) || may_set_first_date {
             self.authorise_agreements_on_shards(directory, operations, call).await?;
         }
+        let call_id = self.setting_request_id().filter(|_| !operations.iter().all(has_idempotency_key));
         for part in parts {
+            let id = id_for_position(call_id, results.len());
             if is_sharded && part.iter().any(lifts_bank_account_restriction) {
-                results.extend(Box::pin(self.apply_on_all_shards(directory, part, call)).await?);
+                results.extend(Box::pin(self.apply_on_all_shards(directory, part, id, call)).await?);
             } else if let [operation] = part
                 && is_separate(operation)
             {
-                results
-                    .push(Box::pin(self.apply_cross_shard_loan_security(directory, operation, call)).await?);
+                results.push(
+                    Box::pin(self.apply_cross_shard_loan_security(directory, operation, id, call)).await?,
+                );
             } else {
-                let applied = self.apply_authorized_agreements(directory, part.to_vec(), call).await?;
+                let applied = self.apply_authorized_agreements(directory, part.to_vec(), id, call).await?;
                 Box::pin(self.copy_consent_withdrawals(directory, part, &applied, call)).await?;
                 results.extend(applied);
             }
@@ -221,12 +227,14 @@ impl Gateway {
         &self,
         directory: &Directory,
         operation: &AgreementOperation,
+        id: Option<RequestId>,
         call: &CallContext,
     ) -> Result<wire::Result, ServeError> {
         if let Some(status) = self.check_loan_security_parties(operation, call).await? {
             return Ok(status_to_wire_result(Status::Microfinance(status)));
         }
-        let mut results = self.apply_authorized_agreements(directory, vec![operation.clone()], call).await?;
+        let mut results =
+            self.apply_authorized_agreements(directory, vec![operation.clone()], id, call).await?;
         let result = results.pop().ok_or_else(malformed_response)?;
         if [Status::Created, Status::Exists].iter().any(|status| status.name() == result.name) {
             self.deliver_messages_to_parties(operation, call).await?;
@@ -238,10 +246,11 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: Vec<AgreementOperation>,
+        request_id: Option<RequestId>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         if operations.iter().any(|operation| operation.act.is_bank_wide()) {
-            return self.apply_on_all_shards(directory, &operations, call).await;
+            return self.apply_on_all_shards(directory, &operations, request_id, call).await;
         }
         let mut rejections = self.rejections_by_parties(directory, &operations, call).await?;
         let closing = self.closures_blocked_by_receivables(directory, &operations, call).await?;
@@ -254,6 +263,7 @@ impl Gateway {
             let results = Box::pin(self.apply_authorized_agreements(
                 directory,
                 without_rejected(&rejections, operations),
+                request_id,
                 call,
             ))
             .await?;
@@ -289,8 +299,7 @@ impl Gateway {
         let sales = operations.iter().enumerate().filter(|(_, (_, operation))| is_sale(operation));
         let sales: Vec<_> =
             sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
-        let encode = |operations| AgreementCommand::Orders(operations).encode();
-        let mut results = self.submit_routed_commands(operations, kind::AGREEMENTS, encode, call).await?;
+        let mut results = self.submit_agreement_operations(operations, request_id, call).await?;
         // The lookup may have missed customers who moved to a new shard.
         if has_claims {
             self.check_no_shard_added(directory)?;
@@ -350,7 +359,7 @@ impl Gateway {
                     && shard_for_agreement(directory, decision.account_id)
                         .is_ok_and(|applicant| applicant != *group)
                 {
-                    self.apply_authorized_agreements(directory, vec![decision], call).await?;
+                    self.apply_authorized_agreements(directory, vec![decision], None, call).await?;
                     rejections.insert(index, Status::Loan(LoanStatus::LoanHasDifferentAccount));
                 }
             }
@@ -422,14 +431,14 @@ impl Gateway {
         &self,
         directory: &Directory,
         operations: &[AgreementOperation],
+        request_id: Option<RequestId>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
-        let encode = |operations| AgreementCommand::Orders(operations).encode();
         let mut results = Vec::with_capacity(operations.len());
         for operation in operations {
             let per_shard = directory.shards.iter().map(|shard| (GroupId(shard.group), operation.clone()));
-            let shard_result =
-                self.submit_routed_commands(per_shard.collect(), kind::AGREEMENTS, encode, call).await?;
+            let id = id_for_position(request_id, results.len());
+            let shard_result = self.submit_agreement_operations(per_shard.collect(), id, call).await?;
             // A rejection takes precedence over success, and `created` over `exists`.
             let worst =
                 shard_result.into_iter().max_by_key(|shard_result| match shard_result.name.as_str() {

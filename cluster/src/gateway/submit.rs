@@ -24,10 +24,15 @@ use crate::node::access::record_rejection;
 use crate::peer_request;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
+use crate::shard::setting_requests::{
+    IDENTIFIED_SETTINGS_BEHAVIOUR_MIN, attach_request_id, check_id_was_accepted,
+};
 use crate::shard::slot_check::wrap_command;
 use bytes::Bytes;
 use fen_api::records::{self, RECORD_BYTES};
+use fen_api::request_id::RequestId;
 use fen_api::wire;
+use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
 use fen_book::clearing::is_clearing;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::reversal::reversed_payment_id;
@@ -160,6 +165,13 @@ impl Gateway {
         Ok((response.bytes, response.leader))
     }
 
+    /// Returns the id of the current call, if it has one and all nodes can apply settings with an id.
+    pub(super) fn setting_request_id(&self) -> Option<RequestId> {
+        let id = RequestId::current()?;
+        let behaviour_version = self.node_context.shard_router.directory().behaviour_version;
+        (behaviour_version >= IDENTIFIED_SETTINGS_BEHAVIOUR_MIN).then_some(id)
+    }
+
     pub(super) async fn submit_sub_batches(
         &self,
         kind_number: u16,
@@ -168,21 +180,29 @@ impl Gateway {
     ) -> Result<Vec<(Vec<usize>, Bytes)>, ServeError> {
         let bodies = parts.iter().map(|(group, part)| (*group, &part.records[..])).collect();
         self.authorise_sub_batches(kind_number, bodies, call).await?;
+        let request_id = if kind_number == kind::SET_LIMITS { self.setting_request_id() } else { None };
         let (mut tasks, mut abort_guards) = (Vec::new(), Vec::new());
         for (group, part) in parts {
             let (router, merger, deadline) =
                 (self.node_context.shard_router.clone(), self.transfer_merger.clone(), call.deadline);
-            let records = part.records.freeze();
+            let command = attach_request_id(
+                PackedCommand { kind: kind_number, body: part.records.freeze() },
+                request_id,
+            );
             let (caller, priority) = (Caller::current(), call.priority);
             let work = async move {
                 if part.is_cross_shard && kind_number == kind::CREATE_TRANSFERS {
                     return cross_shard_transfers::submit_cross_shard(
-                        &router, group, records, priority, deadline,
+                        &router,
+                        group,
+                        command.body,
+                        priority,
+                        deadline,
                     )
                     .await;
                 }
                 let slot_count = Caller::current_assumed_slot_count(group);
-                let command = wrap_command(PackedCommand { kind: kind_number, body: records }, slot_count);
+                let command = wrap_command(command, slot_count);
                 Ok(merger.submit(&router, group, command, deadline).await?.bytes)
             };
             let task = task::spawn(async move {
@@ -191,7 +211,7 @@ impl Gateway {
                     None => work.await,
                 }
             });
-            // A limit change has no id. If it were retried after its client has left, it could undo a later one.
+            // A limit change may have no id. If it were retried after its client has left, it could undo a later one.
             if kind_number == kind::SET_LIMITS {
                 abort_guards.push(AbortOnDrop(task.abort_handle()));
             }
@@ -327,6 +347,9 @@ impl Gateway {
             self.confirm_if_single_shard(&directory, call).await?;
         }
         let responses = self.submit_sub_batches(kind::SET_LIMITS, parts, call).await?;
+        for (_events, response) in &responses {
+            check_id_was_accepted(response)?;
+        }
         let results = merge_responses(events, &responses, |part: wire::Results| part.results)?;
         Ok(wire::Results { results })
     }
@@ -359,7 +382,19 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let count = orders.len();
-        self.submit_shard_parts(encode_by_shard(orders, encode), count, kind_number, call).await
+        self.submit_shard_parts(encode_by_shard(orders, encode), count, kind_number, None, call).await
+    }
+
+    /// Like [`Self::submit_routed_commands`], for a client's agreement operations. With an id, each shard applies them at most once.
+    pub(super) async fn submit_agreement_operations(
+        &self,
+        operations: Vec<(GroupId, AgreementOperation)>,
+        request_id: Option<RequestId>,
+        call: &CallContext,
+    ) -> Result<Vec<wire::Result>, ServeError> {
+        let count = operations.len();
+        let parts = encode_by_shard(operations, |operations| AgreementCommand::Orders(operations).encode());
+        self.submit_shard_parts(parts, count, kind::AGREEMENTS, request_id, call).await
     }
 
     /// Submits the encoded parts of a batch of `count` commands.
@@ -368,6 +403,7 @@ impl Gateway {
         parts: Vec<ShardPart>,
         count: usize,
         kind_number: u16,
+        request_id: Option<RequestId>,
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let previews = parts.iter().map(|part| (part.group, &part.body[..])).collect();
@@ -379,7 +415,10 @@ impl Gateway {
             None
         };
         let tasks = parts.into_iter().map(|ShardPart { group, positions, body }| async move {
-            let (response, _leader) = self.submit_to_shard(group, kind_number, body.into(), call).await?;
+            let command =
+                attach_request_id(PackedCommand { kind: kind_number, body: body.into() }, request_id);
+            let (response, _leader) = self.submit_to_shard(group, command.kind, command.body, call).await?;
+            check_id_was_accepted(&response)?;
             Ok((positions, response))
         });
         let responses: Vec<(Vec<usize>, Bytes)> =

@@ -16,6 +16,7 @@ pub(crate) mod grants;
 mod id_homes;
 pub(crate) mod products;
 mod quotas;
+mod setting_requests;
 mod settlement;
 mod source;
 pub mod split_command;
@@ -39,6 +40,7 @@ use crate::shard::error::ledger_io_error;
 use crate::shard::id_entries;
 use crate::shard::id_records::ForwardingRecords;
 use crate::shard::lending_quotas::{self, LendingQuotas};
+use crate::shard::setting_requests::{IDENTIFIED_SETTING_KIND, SettingResults};
 use crate::shard::slot_ownership::SlotOwnership;
 use bytes::Bytes;
 use fen_access::ShardGrants;
@@ -82,6 +84,7 @@ pub struct ShardLedger {
     slot_ownership: Option<SlotOwnership>,
     id_forwarding_records: ForwardingRecords,
     lending_quotas: LendingQuotas,
+    setting_results: SettingResults,
     /// The newest behaviour version that this binary supports; see [`fen_net::ReleaseVersions`].
     behaviour_version_max: u16,
     clock_slew: ClockSlew,
@@ -135,6 +138,7 @@ impl ShardLedger {
             slot_ownership,
             id_forwarding_records: ForwardingRecords::default(),
             lending_quotas: LendingQuotas::default(),
+            setting_results: SettingResults::default(),
             behaviour_version_max,
             clock_slew,
             current_caller,
@@ -290,6 +294,7 @@ impl ShardLedger {
         }
         hasher.update(self.id_forwarding_records.to_bytes());
         hasher.update(self.lending_quotas.to_json_bytes());
+        hasher.update(self.setting_results.to_json_bytes());
         if self.behaviour() > INITIAL_BEHAVIOUR {
             hasher.update(self.behaviour().to_le_bytes());
             // Time advances even when nothing changes, so a digest that includes it cannot be compared with
@@ -321,6 +326,9 @@ impl ShardLedger {
         }
         if number == customer_records::RECORDS_COMMAND_KIND {
             return self.apply_customer_command(proposed_time_ns, body);
+        }
+        if number == IDENTIFIED_SETTING_KIND {
+            return self.apply_identified_setting(proposed_time_ns, body);
         }
         if number == products::CONDITIONAL_PRODUCT_KIND {
             return self.apply_conditional_product(proposed_time_ns, body);

@@ -6,6 +6,7 @@ use crate::shard::customer_records::{self, RecordPages};
 use crate::shard::error::CheckpointTableError;
 use crate::shard::id_records::{self, ForwardingRecords};
 use crate::shard::lending_quotas;
+use crate::shard::setting_requests::SETTING_RESULTS_TABLE_ID;
 use crate::shard::shard_dir::CorruptionError;
 use crate::shard::slot_ownership::{self, OwnershipPages};
 use fen_ledger::LedgerError;
@@ -65,6 +66,8 @@ pub(super) fn encode_cluster_table_pages(
     }
     let quotas = slot_ownership::split_into_pages(&books.lending_quotas().to_json_bytes());
     pages.extend(paged(lending_quotas::QUOTAS_TABLE_ID, quotas));
+    let setting_results = slot_ownership::split_into_pages(&books.setting_results().to_json_bytes());
+    pages.extend(paged(SETTING_RESULTS_TABLE_ID, setting_results));
     Ok(pages)
 }
 
@@ -82,12 +85,14 @@ pub(crate) fn restore_ledger(
     let mut pace = ClockSlew::default();
     let mut forwarding_records = ForwardingRecords::default();
     let (mut record_pages, mut quotas) = (RecordPages::default(), OwnershipPages::default());
+    let mut setting_results = OwnershipPages::default();
     let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
         table::CROSS_SHARD_TABLE_ID => cross_shard_table.restore(bytes),
         customer_records::CUSTOMER_RECORDS_TABLE_ID => record_pages.push_page(bytes),
         slot_ownership::SLOT_OWNERSHIP_TABLE_ID => ownership_pages.push_page(bytes),
         id_records::FORWARDING_RECORDS_TABLE_ID => forwarding_records.restore(bytes),
         lending_quotas::QUOTAS_TABLE_ID => quotas.push_page(bytes),
+        SETTING_RESULTS_TABLE_ID => setting_results.push_page(bytes),
         GRANTS_TABLE => grants.push_page(bytes),
         INITIATORS_TABLE => initiators.push_page(bytes),
         CHECKPOINT_TIME_TABLE_ID => {
@@ -123,6 +128,9 @@ pub(crate) fn restore_ledger(
         .with_forwarding_records(forwarding_records)
         .with_lending_quotas(
             quotas.decode("the lending quotas").map_err(io::Error::other)?.unwrap_or_default(),
+        )
+        .with_setting_results(
+            setting_results.decode("the results of settings").map_err(io::Error::other)?.unwrap_or_default(),
         )
         .with_clock_slew(pace)
         .with_grants(grants.unwrap_or_default()))

@@ -22,7 +22,7 @@
 //! released when its setting is admitted or its request ends. Outside that period nothing waits, so a distant node or a lost token
 //! delays no other setting. Time decides only who waits; the invariants do not depend on it.
 //!
-//! **Limits.** Nothing here orders the copies that a client sends to different nodes; see `node/router/peers/late_commands.rs`.
+//! **Limits.** Nothing here orders the copies that a client sends to different nodes; see `setting_requests.rs`.
 //! A token does not name its subjects, so contention for one subject makes all settings of the group wait. A sender whose round
 //! trip exceeds [`TOKEN_WAIT_MAX`] can still be overtaken until it times out.
 

@@ -22,6 +22,7 @@ use crate::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE};
 use crate::shard::caller::CALLER_BYTES_MAX;
 use crate::shard::cross_shard_transfer::steps::kind::RESERVE_ON_SOURCE;
 use crate::shard::kind::body_layout;
+use crate::shard::setting_requests::{IDENTIFIED_SETTING_KIND, IdentifiedSetting};
 use bytes::Bytes;
 use fen_api::records::RECORD_BYTES;
 use fen_book::EVENTS_MAX;
@@ -48,7 +49,9 @@ impl<'a> SlotCheckedBody<'a> {
         let (rest, slot_count) = encoded.split_last_chunk::<4>()?;
         let (body, kind) = rest.split_last_chunk::<2>()?;
         let (slot_count, kind) = (u32::from_le_bytes(*slot_count), u16::from_le_bytes(*kind));
-        (kind == RESERVE_ON_SOURCE || body_layout(kind).is_some()).then_some(Self { slot_count, kind, body })
+        let is_from_client =
+            matches!(kind, RESERVE_ON_SOURCE | IDENTIFIED_SETTING_KIND) || body_layout(kind).is_some();
+        is_from_client.then_some(Self { slot_count, kind, body })
     }
 }
 
@@ -61,14 +64,20 @@ pub fn wrap_command(command: PackedCommand, slot_count: Option<u32>) -> PackedCo
     PackedCommand { kind: SLOT_CHECKED_KIND, body: Bytes::from(body) }
 }
 
-/// Returns a command's kind and body without its slot check. A malformed check is not removed.
+/// Returns a command's kind and body without its slot check and its request id. A malformed one is not removed.
 pub fn unwrap_command(command: &PackedCommand) -> (u16, &[u8]) {
-    if command.kind == SLOT_CHECKED_KIND
-        && let Some(checked) = SlotCheckedBody::decode(&command.body)
+    let (mut kind, mut body) = (command.kind, &command.body[..]);
+    if kind == SLOT_CHECKED_KIND
+        && let Some(checked) = SlotCheckedBody::decode(body)
     {
-        return (checked.kind, checked.body);
+        (kind, body) = (checked.kind, checked.body);
     }
-    (command.kind, &command.body[..])
+    if kind == IDENTIFIED_SETTING_KIND
+        && let Some(setting) = IdentifiedSetting::decode(body)
+    {
+        return (setting.kind, setting.body);
+    }
+    (kind, body)
 }
 
 /// Like [`wrap_command`], for a batch of cross-shard transfers on its way to the source's leader.

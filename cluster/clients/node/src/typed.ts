@@ -77,6 +77,9 @@ export class TypedCalls {
     const encoded = route.request === undefined ? {} : (encode(invocation.request, route.request, "") as Fields);
     const { description, ...event } = encoded;
     const request = requestOf(route, invocation, route.isEvent ? { events: [event] } : encoded);
+    if (route.isIdempotent === false) {
+      request.requestId = "new";
+    }
     const call = new Call(invocation.options.signal);
     await this.transport.makeContact(call);
     if (route.isEvent && description !== undefined) {

@@ -9,6 +9,7 @@ mod deposits;
 mod discounts;
 mod operations;
 mod products;
+mod setting_requests;
 
 use super::split_command::{SplitCommand, kind as split_order};
 use super::*;

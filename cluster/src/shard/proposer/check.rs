@@ -12,6 +12,7 @@ use crate::shard::error::CommandRecordsError;
 use crate::shard::id_entries;
 use crate::shard::kind::{self, BodyLayout};
 use crate::shard::lending_quotas::{self, QuotaCommand};
+use crate::shard::setting_requests::IDENTIFIED_SETTING_KIND;
 use crate::shard::slot_check::{SLOT_CHECKED_KIND, unwrap_command};
 use fen_access::allowed_sums::DailyLimitCommand;
 use fen_access::shard_grants::GrantsUpdate;
@@ -23,8 +24,8 @@ use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Rejects any command that the state machine could not decode.
 pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
-    if command.kind == SLOT_CHECKED_KIND {
-        return check_slot_checked_command_decodes(command);
+    if matches!(command.kind, SLOT_CHECKED_KIND | IDENTIFIED_SETTING_KIND) {
+        return check_wrapped_command_decodes(command);
     }
     if steps::kind::is_cross_shard_step_kind(command.kind) {
         return check_cross_shard_step_decodes(command).map_err(ServeError::invalid_input);
@@ -107,11 +108,14 @@ fn check_body_size(command: &PackedCommand) -> Result<(), ServeError> {
     Ok(())
 }
 
-/// Like [`check_command_decodes`], for a command with a slot check.
-fn check_slot_checked_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
+/// Like [`check_command_decodes`], for a command with a slot check or a request id.
+fn check_wrapped_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
     let (number, body) = unwrap_command(command);
     if number == SLOT_CHECKED_KIND {
         return Err(ServeError::invalid_input("malformed slot check"));
+    }
+    if number == IDENTIFIED_SETTING_KIND {
+        return Err(ServeError::invalid_input("malformed request id"));
     }
     check_command_decodes(&PackedCommand { kind: number, body: command.body.slice_ref(body) })?;
     check_body_size(command)

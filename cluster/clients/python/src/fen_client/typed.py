@@ -11,7 +11,7 @@ from urllib.parse import quote, urlencode
 from .codec import decode, encode
 from .errors import UNKNOWN_OUTCOME_SUFFIX, FenError, Refused, RequestError, Unreachable
 from .steps import Steps
-from .transport import Call, Request, Transport, parse_json
+from .transport import NEW_REQUEST_ID, Call, Request, Transport, parse_json
 
 T = TypeVar("T")
 
@@ -77,6 +77,8 @@ def read(transport: Transport, invocation: Invocation, model: type[T], call: Cal
     route, fields = invocation.route, _fields(invocation)
     description = fields.pop("description", None) if route.is_event else None
     request = _request(invocation, {"events": [fields]} if route.is_event else fields)
+    if not route.is_idempotent:
+        request = request._replace(request_id=NEW_REQUEST_ID)
     yield from transport.make_contact(call)
     if description is not None:
         # First, so that a payment that waits for approval keeps its description.

@@ -16,8 +16,8 @@
 //!
 //! **Cost.** Forwarding such a command takes one more round trip to the leader. A token needs no quorum and no log entry.
 //!
-//! **Limits.** A node obtains a new token for each attempt, for as long as it believes that its client is waiting. Only an id from
-//! the client could identify a copy that is delayed before then. `docs/concepts/consistency.md` lists those cases.
+//! **Limits.** A node obtains a new token for each attempt, for as long as it believes that its client is waiting. Only a request id
+//! identifies a copy that is delayed before then (`shard/setting_requests.rs`). `docs/concepts/consistency.md` lists those cases.
 
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;

@@ -155,7 +155,7 @@ final class Invocation {
         }
         call.wasRetried = false;
         try {
-            return readResponse(read, transport.send(request(), call));
+            return readResponse(read, transport.send(isIdempotent ? request() : request().withId("new"), call));
         } catch (FenException.Refused | FenException.RequestRefused error) {
             boolean isPending = error instanceof FenException.RequestRefused refused && refused.proposalId != null;
             if (call.wasRetried && !isIdempotent && !isPending) {
