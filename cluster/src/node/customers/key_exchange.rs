@@ -27,6 +27,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use serde::de::DeserializeOwned;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use tokio::sync::Semaphore;
 
 /// The maximum number of keys in one message.
 pub(super) const KEYS_PER_MESSAGE_MAX: usize = 1_000;
@@ -240,15 +241,8 @@ impl NodeContext {
         wanted: BTreeSet<KeyRef>,
     ) -> Result<Vec<StoredKey>, ServeError> {
         let permits = self.customer_record_state.source_archive_read_permits.clone();
-        let permit = permits.acquire_owned().await.map_err(ServeError::internal)?;
         let dir = self.customer_record_state.encryption_keys_dir.clone();
-        run_blocking(move || {
-            let keys = key_archive::read_from_source(&dir, &wanted);
-            // A read whose caller has timed out still blocks its thread, so it keeps its permit until here.
-            drop(permit);
-            Ok(keys)
-        })
-        .await
+        read_with_permit(permits, move || key_archive::read_from_source(&dir, &wanted)).await
     }
 
     async fn fetch_keys_from_node(
@@ -327,6 +321,21 @@ impl ShardRouter {
     }
 }
 
+/// Runs a blocking read once a permit is free.
+async fn read_with_permit<T: Send + 'static>(
+    permits: Arc<Semaphore>,
+    read: impl FnOnce() -> T + Send + 'static,
+) -> Result<T, ServeError> {
+    let permit = permits.acquire_owned().await.map_err(ServeError::internal)?;
+    run_blocking(move || {
+        let result = read();
+        // A read whose caller has timed out still blocks its thread, so it keeps its permit until here.
+        drop(permit);
+        Ok(result)
+    })
+    .await
+}
+
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
@@ -371,5 +380,18 @@ mod tests {
         assert_eq!(missing_by_shard(&ring), [2, 1]);
         ring.insert(vec![moving]).unwrap();
         assert_eq!(missing_by_shard(&ring), [1, 0], "the parent may have erased the customer who stays");
+    }
+
+    #[tokio::test]
+    async fn abandoned_archive_read_keeps_its_permit_until_it_returns() {
+        let permits = Arc::new(Semaphore::new(1));
+        let (finish, finished) = std::sync::mpsc::channel::<()>();
+        let hung = read_with_permit(permits.clone(), move || finished.recv());
+        assert!(hung.now_or_never().is_none());
+        assert_eq!(permits.available_permits(), 0);
+        let mut next = Box::pin(read_with_permit(permits, || 7));
+        assert!(next.as_mut().now_or_never().is_none());
+        finish.send(()).unwrap();
+        assert_eq!(next.await, Ok(7));
     }
 }
