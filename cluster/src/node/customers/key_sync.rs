@@ -217,6 +217,7 @@ pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
     let mut last_error = String::new();
     loop {
         let mut result = run_key_sync_round(context, &mut replicas).await;
+        context.record_key_archive_errors(replicas.iter().map(|(id, sync)| (*id, &sync.archive_schedule)));
         if handed_over_at.elapsed() >= KEY_HANDOVER_CHECK_INTERVAL {
             result = result.and(hand_over_keys(context).await);
             handed_over_at = Instant::now();
