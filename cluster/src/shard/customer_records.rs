@@ -272,6 +272,10 @@ impl CustomerRecords {
             return false;
         }
         for RecordWrite { id, record, .. } in command.writes {
+            // An import can have a payment text after the tombstone that covers it.
+            if record.version <= self.last_erasure_version(id.customer_id) {
+                continue;
+            }
             if record.is_erased() && id.payment_id_low_bits.is_none() {
                 self.erase_payment_texts(id.customer_id, record.version);
             }

@@ -136,6 +136,16 @@ fn erasure_leaves_a_tombstone_only_for_a_text_that_is_later() {
 }
 
 #[test]
+fn erasure_covers_an_earlier_text_anywhere_in_its_command() {
+    let (erasure, text) = (erase_payer(7), write(text_id(8), (0, 6), b"rent"));
+    for writes in [vec![text.clone(), erasure.clone()], vec![erasure, text]] {
+        let mut records = CustomerRecords::default();
+        assert!(records.apply(sample_records_command(1, writes), NOW_NS));
+        assert_eq!(records.get(text_id(8)), None);
+    }
+}
+
+#[test]
 fn new_payment_text_changes_one_page_of_its_bucket() {
     let (mut records, mut checkpoint) = (CustomerRecords::default(), TestCheckpoint::default());
     // Each text has a lower id than all earlier ones.
