@@ -6,8 +6,8 @@
 //! **Invariants.** A key is durable before [`KeyRing::insert`] returns. A destroyed key is overwritten in place.
 //! A corrupt row is cleared, and the key is fetched from another replica. A read creates no file.
 //!
-//! **Limits.** The keys stay in the file. Memory holds an index of 16 bytes per key, so that keys and records are
-//! compared without reading it.
+//! **Limits.** The keys stay in the file. Memory holds a hash and an offset for each, so that keys and records are
+//! compared without reading the file.
 
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, EncryptedCustomerRecord};
 use bytes::Buf as _;
@@ -222,6 +222,9 @@ impl KeyRing {
                 self.changed_slots.insert(row.slot);
                 corrupt.push(row.offset);
             }
+        }
+        if !corrupt.is_empty() {
+            tracing::warn!(rows = corrupt.len(), "clearing corrupt customer keys; will fetch them again");
         }
         self.clear_rows(corrupt)?;
         Ok(keys)
