@@ -1,10 +1,13 @@
 //! Applies the balancer's disk space rule (`directory/placement/disk_capacity.rs`) to an operator's change.
 //!
-//! A change is rejected if it assigns a new replica to a node that reports too little space. A node removal names no
-//! targets, so it first tries other nodes. The replicated state has no measurements, so its choice is logged with it.
+//! A split is rejected unless its nodes have the headroom of that rule. Other changes may be an operator's only way out of
+//! an emergency, and nothing overrides this check, so they are rejected only if the copies themselves do not fit. A node
+//! removal names no targets, so it first tries other nodes. The replicated state has no measurements, so its choice is
+//! logged with it.
 //!
 //! **Invariants.** Missing information rejects nothing: a node that reports no measurement has enough space, and a shard
 //! that no node has measured is empty. A node that still holds a replica needs no space for it, so a move can be undone.
+//! A lost node can always be replaced or removed.
 //!
 //! **Limits.** The check precedes the commit, so two concurrent changes can count on the same space.
 
@@ -27,6 +30,15 @@ const RECHECK_DELAY: Duration = Duration::from_millis(200);
 /// The nodes that have responded, each with its measurement if it has one.
 type UsageByNode = BTreeMap<u64, Option<DiskUsage>>;
 
+/// The free space that a node must have for its new replicas.
+#[derive(Clone, Copy)]
+enum Requirement {
+    /// The balancer's rule.
+    Headroom,
+    /// Only the size of the copies.
+    Copies,
+}
+
 /// A node that cannot take its new replicas.
 #[derive(PartialEq, Eq, Debug)]
 struct DiskShortage {
@@ -42,7 +54,7 @@ impl DiskShortage {
         let numbers: Vec<String> = self.shards.iter().map(u32::to_string).collect();
         let copies = if numbers.len() == 1 { "a copy of shard" } else { "copies of shards" };
         let alternative = if matches!(change, DirectoryChange::Remove { .. }) {
-            "add a node, or first move the replicas with fen cluster move-replica"
+            "or add a node"
         } else {
             "or choose another node"
         };
@@ -90,7 +102,12 @@ impl DiskPlan<'_> {
     }
 
     /// Checks that a node can take its share of the new `replicas`, once the copies in progress are complete.
-    fn check_node(&self, node: u64, replicas: &[(u32, u64)]) -> Result<(), DiskShortage> {
+    fn check_node(
+        &self,
+        node: u64,
+        replicas: &[(u32, u64)],
+        requirement: Requirement,
+    ) -> Result<(), DiskShortage> {
         let Some(Some(usage)) = self.usage_by_node.get(&node) else { return Ok(()) };
         let assigned: Vec<(u32, u64)> = self
             .before
@@ -104,8 +121,11 @@ impl DiskPlan<'_> {
         let (mut shards, mut required_bytes) = (Vec::new(), 0_u64);
         for (group, _) in replicas.iter().filter(|(_, target)| *target == node) {
             let shard_bytes = self.shard_bytes(*group);
-            required_bytes =
-                required_bytes.max(pending_bytes.saturating_add(capacity.required_bytes(shard_bytes)));
+            let replica_bytes = match requirement {
+                Requirement::Headroom => capacity.required_bytes(shard_bytes),
+                Requirement::Copies => shard_bytes,
+            };
+            required_bytes = required_bytes.max(pending_bytes.saturating_add(replica_bytes));
             capacity.add_replica(shard_bytes, 0);
             pending_bytes = pending_bytes.saturating_add(shard_bytes);
             shards.push(source_shard(&self.after, *group));
@@ -116,45 +136,65 @@ impl DiskPlan<'_> {
         Err(DiskShortage { node, shards, free_bytes: usage.free_bytes, required_bytes })
     }
 
-    /// Checks that a node can take a replica of `group` in addition to the `accepted` ones.
-    fn check_replica(&self, group: u32, node: u64, accepted: &[(u32, u64)]) -> Result<(), DiskShortage> {
+    fn check_all(&self, replicas: &[(u32, u64)], requirement: Requirement) -> Result<(), DiskShortage> {
+        replicas.iter().try_for_each(|(_, node)| self.check_node(*node, replicas, requirement))
+    }
+
+    /// Returns whether a node can take a replica of `group` in addition to the `accepted` ones.
+    fn can_take(&self, group: u32, node: u64, accepted: &[(u32, u64)], requirement: Requirement) -> bool {
         let mut replicas = accepted.to_vec();
         replicas.push((group, node));
-        self.check_node(node, &replicas)
+        self.check_node(node, &replicas, requirement).is_ok()
     }
 
     /// Returns the change to commit in place of `change`, which led from `before` to `after`.
     fn fit(mut self, change: &DirectoryChange) -> Result<DirectoryChange, DiskShortage> {
-        let replicas = new_replicas(self.before, &self.after);
-        let Err(shortage) = replicas.iter().try_for_each(|(_, node)| self.check_node(*node, &replicas))
-        else {
-            return Ok(change.clone());
-        };
-        let DirectoryChange::Remove { node } = change else { return Err(shortage) };
-        if !self.before.has_balancer() {
+        let (mut replicas, mut fitted) = (new_replicas(self.before, &self.after), change.clone());
+        let mut is_node_lost = matches!(change, DirectoryChange::Replace { .. });
+        if let DirectoryChange::Remove { node } = *change {
+            is_node_lost = !self.usage_by_node.contains_key(&node);
+            if self.before.has_balancer() && self.check_all(&replicas, Requirement::Headroom).is_err() {
+                replicas = self.choose_replacements(node, &replicas);
+                let replacements = replicas.iter().copied().collect();
+                fitted = DirectoryChange::RemoveWithReplacements { node, replacements };
+            }
+        }
+        let Err(shortage) = self.check_all(&replicas, Requirement::Headroom) else { return Ok(fitted) };
+        if matches!(change, DirectoryChange::AddShard { .. }) {
             return Err(shortage);
         }
-        let replacements = self.choose_replacements(*node, &replicas).ok_or(shortage)?;
-        Ok(DirectoryChange::RemoveWithReplacements { node: *node, replacements })
+        if !is_node_lost {
+            self.check_all(&replicas, Requirement::Copies)?;
+        }
+        tracing::warn!(
+            target_node = shortage.node,
+            free_bytes = shortage.free_bytes,
+            recommended_bytes = shortage.required_bytes,
+            "a membership change assigns replicas to a node with little free disk space"
+        );
+        Ok(fitted)
     }
 
-    /// Keeps those of a removal's new `replicas` that fit, and reassigns the others. Returns the node of each by shard,
-    /// or `None` if one fits nowhere.
-    fn choose_replacements(&mut self, departing: u64, replicas: &[(u32, u64)]) -> Option<BTreeMap<u32, u64>> {
+    /// Reassigns those of a removal's new `replicas` that another node has more space for, and returns all of them.
+    fn choose_replacements(&mut self, departing: u64, replicas: &[(u32, u64)]) -> Vec<(u32, u64)> {
         let (mut accepted, mut rejected) = (Vec::new(), Vec::new());
         for &(group, node) in replicas {
-            if self.check_replica(group, node, &accepted).is_ok() {
+            if self.can_take(group, node, &accepted, Requirement::Headroom) {
                 accepted.push((group, node));
             } else {
                 rejected.push((group, node));
             }
         }
         for (group, from) in rejected {
-            let to = self.choose_other_node(group, from, departing, &accepted)?;
-            self.after.apply_change(DirectoryChange::Move { group, from, to }).ok()?;
-            accepted.push((group, to));
+            let mut other = self.choose_other_node(group, from, departing, &accepted, Requirement::Headroom);
+            if other.is_none() && !self.can_take(group, from, &accepted, Requirement::Copies) {
+                other = self.choose_other_node(group, from, departing, &accepted, Requirement::Copies);
+            }
+            let moved = other
+                .filter(|&to| self.after.apply_change(DirectoryChange::Move { group, from, to }).is_ok());
+            accepted.push((group, moved.unwrap_or(from)));
         }
-        Some(accepted.into_iter().collect())
+        accepted
     }
 
     /// Chooses a responding node with space for the replica that `unfit` cannot take. As for the balancer, disk space is no
@@ -165,6 +205,7 @@ impl DiskPlan<'_> {
         unfit: u64,
         departing: u64,
         accepted: &[(u32, u64)],
+        requirement: Requirement,
     ) -> Option<u64> {
         let shard = self.after.shard_entry(GroupId(group))?;
         let staying: Vec<u64> = shard.desired_voters.iter().copied().filter(|node| *node != unfit).collect();
@@ -172,7 +213,7 @@ impl DiskPlan<'_> {
         let is_candidate = |node: &u64| {
             !self.after.departing_nodes.contains(node)
                 && sharing(*node) <= sharing(unfit).max(sharing(departing))
-                && self.check_replica(group, *node, accepted).is_ok()
+                && self.can_take(group, *node, accepted, requirement)
         };
         let candidates: Vec<u64> = self.usage_by_node.keys().copied().filter(is_candidate).collect();
         self.after.choose_replacement(shard, unfit, &candidates)
@@ -262,7 +303,8 @@ mod tests {
         directory
     }
 
-    /// Node 1 reports 10 GiB for each shard, so an empty node needs 21 GiB for one shard and 35 GiB for both.
+    /// Node 1 reports 10 GiB for each shard, so an empty node needs 21 GiB for one shard and 35 GiB for both to keep its
+    /// headroom. Nodes that are not listed do not respond.
     fn fit(
         before: &Directory,
         change: &DirectoryChange,
@@ -283,11 +325,8 @@ mod tests {
     fn named_target_without_space_is_rejected() {
         let directory = sample_directory();
         let move_replica = DirectoryChange::Move { group: 1, from: 1, to: 4 };
-        let replace = DirectoryChange::Replace { lost: 3, node: 6, entry: node_entry(6) };
         let split = DirectoryChange::AddShard { group: 3, nodes: vec![4], from: 2 };
-        for (change, node, gib, shards) in
-            [(&move_replica, 4, 21, vec![1]), (&replace, 6, 35, vec![1, 2]), (&split, 4, 21, vec![2])]
-        {
+        for (change, node, gib, shards) in [(&move_replica, 4, 10, vec![1]), (&split, 4, 21, vec![2])] {
             let shortage =
                 DiskShortage { node, shards, free_bytes: (gib - 1) * GIB, required_bytes: gib * GIB };
             assert_eq!(fit(&directory, change, &[(node, gib - 1)]), Err(shortage));
@@ -297,7 +336,7 @@ mod tests {
         let message =
             fit(&directory, &move_replica, &[(4, 1)]).unwrap_err().to_error(&move_replica).to_string();
         assert!(
-            message.starts_with("node 4 has 1024 MiB of free disk space, but needs 21504 MiB"),
+            message.starts_with("node 4 has 1024 MiB of free disk space, but needs 10240 MiB"),
             "{message}"
         );
     }
@@ -308,21 +347,36 @@ mod tests {
         let first = DirectoryChange::Move { group: 1, from: 1, to: 4 };
         directory.apply_change(first.clone()).unwrap();
         let second = DirectoryChange::Move { group: 2, from: 1, to: 4 };
-        assert_eq!(fit(&directory, &second, &[(4, 30)]).unwrap_err().required_bytes, 35 * GIB);
+        assert_eq!(fit(&directory, &second, &[(4, 19)]).unwrap_err().required_bytes, 20 * GIB);
         for change in [first, DirectoryChange::Move { group: 1, from: 4, to: 1 }] {
             assert_eq!(fit(&directory, &change, &[(4, 0)]), Ok(change.clone()));
         }
     }
 
+    /// Returns the nodes that take the replicas of shards 1 and 2 from node 3.
+    fn removal_targets(before: &Directory, free_gib_by_node: &[(u64, u64)]) -> Vec<u64> {
+        let (fitted, mut after) = (fit(before, &REMOVAL, free_gib_by_node).unwrap(), before.clone());
+        after.apply_change(DirectoryChange::decode(&fitted.encode()).unwrap()).unwrap();
+        assert!(after.departing_nodes.contains(&3));
+        after.shards.iter().map(|shard| *shard.desired_voters.last().unwrap()).collect()
+    }
+
     #[test]
     fn removal_prefers_nodes_with_space() {
-        let mut directory = sample_directory();
+        let directory = sample_directory();
         assert_eq!(fit(&directory, &REMOVAL, &[(4, 21), (5, 21)]), Ok(REMOVAL));
-        assert_eq!(fit(&directory, &REMOVAL, &[(4, 20), (5, 34)]).unwrap_err().node, 4);
-        let fitted = fit(&directory, &REMOVAL, &[(4, 20), (5, 35)]).unwrap();
-        directory.apply_change(DirectoryChange::decode(&fitted.encode()).unwrap()).unwrap();
-        assert!(directory.shards.iter().all(|shard| shard.desired_voters.last() == Some(&5)));
-        assert!(directory.departing_nodes.contains(&3));
+        assert_eq!(removal_targets(&directory, &[(3, 0), (4, 20), (5, 35)]), [5, 5]);
+        assert_eq!(removal_targets(&directory, &[(3, 0), (4, 10), (5, 34)]), [4, 5]);
+        assert_eq!(removal_targets(&directory, &[(3, 0), (4, 9), (5, 34)]), [5, 5]);
+        assert_eq!(fit(&directory, &REMOVAL, &[(3, 0), (4, 9), (5, 19)]).unwrap_err().node, 4);
+    }
+
+    #[test]
+    fn lost_node_is_removed_or_replaced_although_all_disks_are_full() {
+        let directory = sample_directory();
+        assert_eq!(removal_targets(&directory, &[(4, 0), (5, 0)]), [4, 5]);
+        let replace = DirectoryChange::Replace { lost: 3, node: 6, entry: node_entry(6) };
+        assert_eq!(fit(&directory, &replace, &[(6, 0)]), Ok(replace.clone()));
     }
 
     #[test]
@@ -333,9 +387,9 @@ mod tests {
             let change = BalancerChange::Zone { node, zone: Some(zone.to_owned()) };
             zoned.apply_change(DirectoryChange::Balancer(change)).unwrap();
         }
-        assert_eq!(fit(&zoned, &REMOVAL, &disks).unwrap_err().node, 4);
+        assert_eq!(removal_targets(&zoned, &disks), [4, 4]);
         let mut outdated = sample_directory();
         outdated.behaviour_version -= 1;
-        assert_eq!(fit(&outdated, &REMOVAL, &disks).unwrap_err().node, 4);
+        assert_eq!(fit(&outdated, &REMOVAL, &disks), Ok(REMOVAL));
     }
 }
