@@ -287,6 +287,11 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         fen_api::problems::log_archives(&health)
             .map(|archive| (group_label(archive.group), format_ms_as_seconds(archive.behind_ms))),
     );
+    gauges.write_gauge(
+        "fen_key_archive_failing",
+        "1 if this node keeps failing to copy the shard's customer keys to the log archive",
+        context.key_archive_errors().into_keys().map(|group| (group_label(group.0), 1)),
+    );
     if let Some(days) = health.certificate_days {
         gauges.write_single_gauge("fen_certificate_days", "Days until the node's certificate expires", days);
     }
