@@ -64,7 +64,7 @@ impl PostedForm {
     /// be known.
     pub(crate) fn response_if_already_processed(&self, return_path: &str) -> Result<Option<Response>, Error> {
         let messages = MessageCatalog::current();
-        match self.session.processed_forms.form_state(&self.session.principal, self.id()?, &self.input()) {
+        match self.state()? {
             FormState::NotYetProcessed => Ok(None),
             FormState::AlreadyProcessed => Ok(Some(redirect_with_flash(
                 &self.session,
@@ -74,6 +74,14 @@ impl PostedForm {
             FormState::Edited => Err(Error::edited_form()),
             FormState::Unknown => Err(Error::stale_form()),
         }
+    }
+
+    /// Returns whether this process has marked the form as processed.
+    ///
+    /// # Errors
+    /// Returns an error if the form has no id.
+    pub(crate) fn state(&self) -> Result<FormState, Error> {
+        Ok(self.session.processed_forms.form_state(&self.session.principal, self.id()?, &self.input()))
     }
 
     /// Marks the form as processed: see [`PostedForm::response_if_already_processed`].

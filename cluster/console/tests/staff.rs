@@ -3,11 +3,12 @@
 
 use crate::bank::{FIRST_LOAN, small_bank};
 use crate::browser::{Browser, Page};
-use fen_connection::Connection;
+use fen_connection::{Connection, ConnectionError, ErrorCode, RejectedRequest};
 use fen_console::{EmbeddedHost, LoginStore, routes};
-use fen_customers::CustomerStore;
+use fen_customers::{CustomerFile, CustomerReply, CustomerRequest, CustomerStore};
 use fen_ledger::{AccountId, Ledger, Timestamp};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 /// Creates a ledger with a cash account, two customers (1001 holds 1,000.00) and a loan product.
@@ -506,9 +507,46 @@ async fn resubmitted_opening_form_does_not_undo_an_erasure() {
     submit_and_follow(&mut teller, &customer, erase, &[]).await;
 
     let repeated = submit_and_follow(&mut teller, &form, action, &fields("CNY")).await;
-    assert_shows(&repeated, &["already processed", "did not save the customer"]);
+    assert_shows(&repeated, &["already processed"]);
+    let renamed = [("name", "Li Na Wang"), ("currency", "CNY")];
+    let renamed = submit_and_follow(&mut teller, &form, action, &renamed).await;
+    assert_shows(&renamed, &["already processed", "did not save the customer"]);
     assert_shows(&teller.submit(&form, action, &fields("EUR")).await, &["the new input was not applied"]);
     assert_shows(&teller.open("/console/search?q=na+li").await, &["No results."]);
+}
+
+/// A customer file whose first change fails.
+struct FailingOnce {
+    store: CustomerStore,
+    has_failed: AtomicBool,
+}
+
+impl CustomerFile for FailingOnce {
+    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+        if matches!(request, CustomerRequest::Change(_)) && !self.has_failed.swap(true, Ordering::Relaxed) {
+            return Err(ConnectionError::Rejected(RejectedRequest {
+                code: ErrorCode::InvalidRequest,
+                cause: None,
+                message: "injected fault".to_owned(),
+                is_outcome_unknown: false,
+            }));
+        }
+        self.store.execute(request)
+    }
+}
+
+#[tokio::test]
+async fn resubmitted_opening_form_saves_the_details_that_the_first_submission_did_not() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = CustomerStore::new(directory.path().join("customers"), 0);
+    let customers = Arc::new(FailingOnce { store, has_failed: AtomicBool::new(false) });
+    let host = EmbeddedHost::without_login(bank()).with_customer_file(customers);
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
+    let (form, action) = (teller.open("/console/customers").await, "/console/accounts");
+    let fields = [("name", "Li Na"), ("currency", "CNY")];
+    assert_ne!(teller.submit(&form, action, &fields).await.status, 303);
+    assert_shows(&submit_and_follow(&mut teller, &form, action, &fields).await, &["already processed"]);
+    assert_shows(&teller.open("/console/search?q=na+li").await, &["Li Na"]);
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@
 use crate::error::Error;
 use crate::posted::PostedForm;
 use crate::session::Session;
+use crate::submitted_forms::FormState;
 use fen_api::request_id::RequestId;
 use fen_connection::{ConnectionError, ErrorCause};
 use fen_customers::{CustomerFile, CustomerReply, CustomerRequest};
@@ -87,9 +88,22 @@ pub(super) async fn submit_after_command(
     is_duplicate: bool,
 ) -> Result<bool, Error> {
     let id = posted_id(posted, &request);
+    let is_embedded = posted.session.backend_host.issue_request_id().is_none();
+    // Without an id, the customer file cannot detect that a copy would undo an erasure or an edit. The copy is still needed if
+    // the first submission failed after its command, or was cancelled by a double click.
+    if is_duplicate && id.is_none() {
+        let state = if is_embedded { posted.state()? } else { FormState::Unknown };
+        if state != FormState::NotYetProcessed {
+            return Ok(state == FormState::AlreadyProcessed);
+        }
+    }
     let submission = Submission { id, is_expired: has_expired(posted, id), is_duplicate };
     let change = move |file: &dyn CustomerFile| store_unless_erased(file, submission, customer, request);
-    Ok(posted.session.query_customer_file(change).await?.unwrap_or(true))
+    let is_stored = posted.session.query_customer_file(change).await?.unwrap_or(true);
+    if is_embedded {
+        posted.mark_processed();
+    }
+    Ok(is_stored)
 }
 
 fn store_unless_erased(
@@ -98,10 +112,6 @@ fn store_unless_erased(
     customer: u64,
     request: CustomerRequest,
 ) -> Result<bool, ConnectionError> {
-    // Without an id, the customer file cannot detect that the copy would undo an erasure or an edit.
-    if is_duplicate && id.is_none() {
-        return Ok(false);
-    }
     match execute_with_id(file, id, request.clone()) {
         Err(error) if id.is_some() && is_conflict(&error) => {
             // A shard also rejects an id that it has evicted, which is the cause if the customer still has a record.
