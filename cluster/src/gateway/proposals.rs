@@ -23,6 +23,7 @@ use fen_access::proposal::{Proposal, ProposalState};
 use fen_access::request::{AccessReply, ProposalEffect, ProposalView};
 use fen_access::role::Permission;
 use fen_access::{AccessChange, Operation, Principal};
+use fen_api::request_id::RequestId;
 use fen_api::{ErrorCause, records};
 use fen_book::{Behaviour, CreateAccountStatus, CreateTransferStatus};
 use std::collections::BTreeMap;
@@ -63,6 +64,24 @@ fn is_denial(error: &ServeError) -> bool {
             | ServeError::NeedsApproval(_)
             | ServeError::AwaitingApproval { .. }
     )
+}
+
+/// Returns the request id under which an approval executes a proposal. All approvals within the lifetime of the first
+/// one's id share it, so that a setting is applied once. A later one has a new id, because shards would reject the first.
+fn execution_request_id(proposal: &Proposal, now_ms: u64) -> RequestId {
+    let id_at = |time_ms: u64| RequestId {
+        issued_at_ns: time_ms.saturating_mul(1_000_000),
+        // The lower half is left for the positions in a batch.
+        nonce: proposal.id << 32,
+    };
+    let new_id = id_at(now_ms);
+    let first_id = match proposal.state {
+        ProposalState::Approved { at, .. }
+        | ProposalState::Executed { at, .. }
+        | ProposalState::RejectedByLedger { at, .. } => id_at(at),
+        ProposalState::Pending | ProposalState::Withdrawn { .. } => new_id,
+    };
+    if first_id.is_expired_at(new_id.issued_at_ns) { new_id } else { first_id }
 }
 
 /// Summarises how often each status occurred, and whether any of them indicates success.
@@ -283,7 +302,7 @@ impl Gateway {
     }
 
     /// Approves a proposal as the checker and executes it immediately. A retry executes it again, which is
-    /// idempotent because commands carry ids.
+    /// idempotent because commands carry ids, or get one from [`execution_request_id`].
     pub(super) async fn approve_proposal(
         &self,
         id: u64,
@@ -358,14 +377,11 @@ impl Gateway {
         maker.inherit_assumed_slot_counts();
         // The directory keeps the first approval, which may be a concurrent one.
         let own_approval = ProposalState::Approved { by: approver.clone(), at };
-        let is_repeat = proposal.state != ProposalState::Pending
-            || directory
-                .access_control
-                .proposals()
-                .get(id)
-                .is_none_or(|current| current.state != own_approval);
+        let current = directory.access_control.proposals().get(id).unwrap_or(&proposal);
+        let is_repeat = proposal.state != ProposalState::Pending || current.state != own_approval;
         let is_expired = at >= proposal.expires_at_ms;
-        let outcome = match Box::pin(self.execute_as_maker(maker, decoded, is_repeat, call)).await {
+        let execution = Box::pin(self.execute_as_maker(maker, decoded, is_repeat, call));
+        let outcome = match execution_request_id(current, at).run_in_scope(execution).await {
             // The denial may be permanent, and an approved proposal cannot be withdrawn.
             Err(error) if is_repeat && is_expired && is_denial(&error) => {
                 ProposalOutcome::unknown(&error.to_string())
@@ -526,5 +542,22 @@ impl Gateway {
             }
         };
         Ok(summarize_statuses(results.into_iter().map(|result| name(result.status).unwrap_or_default())))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn approvals_share_a_request_id_until_it_expires() {
+        const HOUR_MS: u64 = 3_600_000;
+        let by: Principal = "chief".parse().unwrap();
+        let mut proposal = Proposal::new(Operation::SetLimits, String::new(), String::new(), by.clone(), 0);
+        proposal.state = ProposalState::Approved { by, at: HOUR_MS };
+        let first = execution_request_id(&proposal, HOUR_MS);
+        assert_eq!(execution_request_id(&proposal, 2 * HOUR_MS), first);
+        assert_ne!(execution_request_id(&proposal, 2 * HOUR_MS + 1), first);
+        assert_ne!(execution_request_id(&Proposal { id: 1, ..proposal }, HOUR_MS), first);
     }
 }

@@ -83,6 +83,7 @@ async fn access_control_behaves_as_on_a_single_shard() {
     retries_keep_the_daily_limit(&user("daily")).await;
     relaxing_a_rule_needs_approval(&user("lender"), &chief).await;
     reversing_held_funds_needs_approval(&user("clerk"), &chief).await;
+    concurrent_approvals_release_a_hold_once(&user("lender"), &chief).await;
     feed_ends_when_the_role_is_revoked(&user("reader"), &sun, &user("wu")).await;
 }
 
@@ -152,6 +153,18 @@ async fn reversing_held_funds_needs_approval(clerk: &Client, chief: &Client) {
         [posted_debits(chief, bea).await, posted_debits(chief, carl).await],
         [before[0] + 1, before[1] + 500]
     );
+}
+
+async fn concurrent_approvals_release_a_hold_once(lender: &Client, chief: &Client) {
+    let [_, bea, ..] = customers();
+    let hold = format!(r#"{{"op":"hold","account_id":"{bea}","reference":2,"amount":5}}"#);
+    assert_eq!(execute_status(lender, &hold).await, "created");
+    let release = format!(r#"{{"op":"release","account_id":"{bea}","reference":2}}"#);
+    let error = fen_api::with_error_code(Box::pin(lender.execute(&release))).await.unwrap_err();
+    let id = error.code.pending_proposal_id().unwrap();
+    // A second execution would be rejected, because the hold no longer exists.
+    let approvals = join_all((0..3).map(|_| approve(chief, id))).await;
+    assert!(approvals.iter().all(Result::is_ok), "{approvals:?}");
 }
 
 async fn feed_ends_when_the_role_is_revoked(reader: &Client, maker: &Client, checker: &Client) {
