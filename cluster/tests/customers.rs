@@ -3,12 +3,13 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-use crate::test_cluster::{CLIENT_OPTIONS, TestCluster, wait_until};
+use crate::test_cluster::{CLIENT_OPTIONS, TestCluster, execute_status, wait_until};
 
 use bytes::Bytes;
 use data_encoding::BASE64;
 use fen_api::request_id::RequestId;
 use fen_api::{Client, ClusterConnection, wire};
+use fen_book::AccountId;
 use fen_cluster::backup::{self, RestorePoint};
 use fen_cluster::peer_request::PeerRequest;
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
@@ -217,6 +218,25 @@ async fn post_with_id(
     (response.split(' ').nth(1).unwrap().parse().unwrap(), response)
 }
 
+/// Sends a limit and a hold with these ids to one node, and returns the bodies of the responses.
+async fn post_settings(
+    cluster: &TestCluster,
+    index: usize,
+    account: AccountId,
+    ids: [RequestId; 2],
+) -> Vec<String> {
+    let limit = format!(r#"{{"events":[{{"account_id":"{account}","limit":"500"}}]}}"#);
+    let hold = format!(r#"{{"account_id":"{account}","reference":"1","amount":"5"}}"#);
+    let requests = [("/v1/limits", limit.as_str()), ("/v1/restrictions/hold", hold.as_str())];
+    let mut bodies = Vec::new();
+    for (request, id) in requests.into_iter().zip(ids) {
+        let (status, response) = post_with_id(cluster, index, request, &id.to_string()).await;
+        assert_eq!(status, 200, "{response}");
+        bodies.push(response.split_once("\r\n\r\n").unwrap().1.to_owned());
+    }
+    bodies
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
     const RENAME: (&str, &str) = ("/v1/customers/1", r#"{"name":"Anna"}"#);
@@ -257,6 +277,14 @@ async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
     assert_eq!(send(0, RENAME, RequestId { issued_at_ns: u64::MAX, ..erase }).await, 400);
     assert_eq!(post_with_id(&cluster, 0, RENAME, "7").await.0, 400);
 
+    // Settings are replayed after the split.
+    let (account, setting_ids) =
+        (AccountId::new((50 << 64) | 1), [obtain_id(RENAME).await, obtain_id(RENAME).await]);
+    cluster.open_accounts(&[account]).await;
+    let first_results = post_settings(&cluster, 0, account, setting_ids).await;
+    let release = format!(r#"{{"op":"release","account_id":"{account}","reference":1}}"#);
+    assert_eq!(execute_status(&cluster.client, &release).await, "created");
+
     // Over gRPC, with a split that divides the customers of the call.
     let id = obtain_id(RENAME).await;
     let import = move |file: &dyn CustomerFile| {
@@ -276,6 +304,8 @@ async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
     let customers: Vec<u64> = (2..=40).collect();
     let names = with_customer_file(&cluster, 2, move |file| file.lookup_names(&customers).unwrap()).await;
     assert_eq!(names.values().filter(|name| *name == "Li").count(), 39, "{names:?}");
+    assert_eq!(post_settings(&cluster, 1, account, setting_ids).await, first_results);
+    assert_eq!(execute_status(&cluster.client, &release).await, "hold_not_found");
 }
 
 #[tokio::test(flavor = "multi_thread")]
