@@ -160,6 +160,9 @@ fn header_parameters() -> Value {
         "RequestId": {"name": "Fen-Request-Id", "in": "header", "schema": {"type": "string"},
             "description": "`new`: the request is not executed, and the response is 428 with an id in this header. \
                 Every attempt with that id, for one hour, applies the change at most once"},
+        "FeedErrors": {"name": "Fen-Feed-Errors", "in": "header", "schema": {"type": "string", "enum": ["true"]},
+            "description": "`true`: a feed that fails ends with an error object as its last line, and a feed with \
+                `follow` fails with `shard_unavailable` once it has waited 10 s for a shard"},
         "Reason": {"name": "Fen-Reason", "in": "header", "schema": String::schema(),
             "description": "The justification that the approver reads if the request needs approval: at most \
                 500 bytes of UTF-8, which may be percent-encoded after the prefix `UTF-8''` (RFC 8187)"},
@@ -208,7 +211,8 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
         ("FailFast", true),
         ("Read", !is_post || path == "/v1/commands"),
         ("Reason", is_write),
-        ("RequestId", is_write && (path.starts_with("/v1/customers/{id}") || path.ends_with("/description"))),
+        ("RequestId", is_write && uses_request_id(path, usage)),
+        ("FeedErrors", path == "/v1/feed"),
         ("Priority", is_post && ["/v1/transfers", "/v1/commands"].contains(&path)),
     ]
     .into_iter();
@@ -222,6 +226,16 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
         operation["x-fen-idempotent"] = value!(usage != GeneratedClientUsage::NonIdempotentWrite);
     }
     operation
+}
+
+/// Returns whether a request id makes a write apply at most once.
+fn uses_request_id(path: &str, usage: GeneratedClientUsage) -> bool {
+    let changes_directory = path.starts_with("/v1/grants") || path.starts_with("/v1/proposals");
+    let is_setting = usage == GeneratedClientUsage::NonIdempotentWrite && !changes_directory;
+    is_setting
+        || path == "/v1/commands"
+        || path.starts_with("/v1/customers/{id}")
+        || path.ends_with("/description")
 }
 
 /// Describes the path parameter in braces, if there is one.
