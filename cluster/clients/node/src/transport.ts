@@ -50,7 +50,7 @@ const TLS_ERROR_CODE = /CERT|SSL|TLS|SELF_SIGNED|ALTNAME|UNABLE_TO|EPROTO/;
 export const RETRYABLE_STATUSES = [429, 500, 502, 503, 504];
 /** A POST to these paths needs an id from a node to be applied only once. */
 const CUSTOMER_CHANGE_PATH = /^\/v1\/(customers\/(?!search$).+|transfers\/[^/]+\/description)$/;
-const NEW_REQUEST_ID = "new";
+export const NEW_REQUEST_ID = "new";
 /** The response to `NEW_REQUEST_ID`, which has an id. A node of release 0.3.0 executes the request instead. */
 const REQUEST_ID_STATUS = 428;
 

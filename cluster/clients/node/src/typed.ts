@@ -1,7 +1,7 @@
 /** Runs the generated methods: builds the request, reports rejections and pending approvals, and follows pages. */
 import { decode, encode } from "./codec.js";
 import { FenError, Refused, RequestError, UNKNOWN_OUTCOME_SUFFIX, Unreachable } from "./errors.js";
-import { Call, parseJson } from "./transport.js";
+import { Call, NEW_REQUEST_ID, parseJson } from "./transport.js";
 import type { Request, Transport } from "./transport.js";
 
 export interface CallOptions {
@@ -78,7 +78,7 @@ export class TypedCalls {
     const { description, ...event } = encoded;
     const request = requestOf(route, invocation, route.isEvent ? { events: [event] } : encoded);
     if (route.isIdempotent === false) {
-      request.requestId = "new";
+      request.requestId = NEW_REQUEST_ID;
     }
     const call = new Call(invocation.options.signal);
     await this.transport.makeContact(call);

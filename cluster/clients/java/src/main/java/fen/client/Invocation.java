@@ -155,7 +155,8 @@ final class Invocation {
         }
         call.wasRetried = false;
         try {
-            return readResponse(read, transport.send(isIdempotent ? request() : request().withId("new"), call));
+            Request request = isIdempotent ? request() : request().withId(Transport.NEW_REQUEST_ID);
+            return readResponse(read, transport.send(request, call));
         } catch (FenException.Refused | FenException.RequestRefused error) {
             boolean isPending = error instanceof FenException.RequestRefused refused && refused.proposalId != null;
             if (call.wasRetried && !isIdempotent && !isPending) {

@@ -75,7 +75,7 @@ final class Transport {
     private static final Set<Integer> RETRYABLE_STATUSES = Set.of(429, 500, 502, 503, 504);
     /** A POST to these paths needs an id from a node to be applied only once. */
     private static final Pattern CUSTOMER_CHANGE_PATH = Pattern.compile("/v1/customers/(?!search$).+|/v1/transfers/[^/]+/description");
-    private static final String NEW_REQUEST_ID = "new";
+    static final String NEW_REQUEST_ID = "new";
     /** The response to {@link #NEW_REQUEST_ID}, which has an id. A node of release 0.3.0 executes the request instead. */
     private static final int REQUEST_ID_STATUS = 428;
 
