@@ -107,6 +107,7 @@ impl LogWriter {
             disk_space: disk_space.clone(),
             write_timer: write_timer.clone(),
             disk_reserve_state: DiskReserveState::default(),
+            is_marker_due: false,
         };
         executor.spawn_worker("fen-log-writer", worker.run()).map_err(|source| WalError::Disk {
             file: directory.display().to_string(),
@@ -251,6 +252,10 @@ fn retained_bytes(log_tails_by_group: &Mutex<HashMap<GroupId, Arc<SharedLogTail>
     groups.values().map(|tail| tail.lock_state().retained_bytes()).sum()
 }
 
+fn record_write_latency(started: Instant) {
+    metrics::histogram!("fen_log_write_seconds").record(started.elapsed().as_secs_f64());
+}
+
 fn log_position(index: LogIndex, term: u64) -> LogPosition {
     LogPosition { term, index: index.get() }
 }
@@ -313,6 +318,8 @@ struct LogWorker {
     disk_space: DiskSpace,
     write_timer: WriteTimer,
     disk_reserve_state: DiskReserveState,
+    /// Whether a batch was committed since the last completion marker.
+    is_marker_due: bool,
 }
 
 /// The state of the spare segment file. Heartbeat responses queue behind earlier entries, so entries waiting
@@ -375,7 +382,7 @@ impl LogWorker {
                     if std::mem::take(&mut has_unflushed) {
                         self.commit()?;
                     }
-                    self.wal.commit_and_mark_complete()?;
+                    self.write_completion_marker()?;
                     self.ensure_spare_segment()?;
                     if self.disk_reserve_state.low_space_guard.is_none() {
                         timeout = IDLE_MAINTENANCE_INTERVAL;
@@ -433,12 +440,23 @@ impl LogWorker {
         self.wal.commit()?;
         // One batch of commands commits repeatedly if it has purges or waits for disk space.
         self.write_timer.start();
-        metrics::histogram!("fen_log_write_seconds").record(started.elapsed().as_secs_f64());
+        record_write_latency(started);
+        self.is_marker_due = true;
         for staged in self.staged_writes.drain(..) {
             if let Some(positions) = staged.entry_positions {
                 positions.log_tail.mark_durable(&positions.entries);
             }
             staged.completion_notifier.complete(Ok(()));
+        }
+        Ok(())
+    }
+
+    /// Marks the last batch as complete, which is a durable write of its own.
+    fn write_completion_marker(&mut self) -> Result<(), WalError> {
+        let started = Instant::now();
+        self.wal.commit_and_mark_complete()?;
+        if std::mem::take(&mut self.is_marker_due) {
+            record_write_latency(started);
         }
         Ok(())
     }
