@@ -41,6 +41,7 @@ fn test_worker(disk: Arc<MemoryDisk>) -> (LogWorker, Arc<SharedLogTail>) {
         disk_space: DiskSpace::default(),
         write_timer: WriteTimer::default(),
         disk_reserve_state: DiskReserveState::default(),
+        is_marker_due: false,
     };
     (worker, tail)
 }
