@@ -288,7 +288,7 @@ impl ShardLedger {
         for transfer in self.cross_shard_transfers().by_id() {
             hasher.update(transfer.as_bytes());
         }
-        hasher.update(self.customer_records.encode());
+        hasher.update(self.customer_records.encode_for_digest());
         if let Some(slot_ownership) = &self.slot_ownership {
             hasher.update(slot_ownership.to_json_bytes());
         }

@@ -89,6 +89,7 @@ pub(crate) fn restore_ledger(
     let mut restore_page = |page: PageId, bytes: &[u8]| match page.table {
         table::CROSS_SHARD_TABLE_ID => cross_shard_table.restore(bytes),
         customer_records::CUSTOMER_RECORDS_TABLE_ID => record_pages.push_page(bytes),
+        customer_records::PAYMENT_TEXTS_TABLE_ID => record_pages.push_text_page(page.page, bytes),
         slot_ownership::SLOT_OWNERSHIP_TABLE_ID => ownership_pages.push_page(bytes),
         id_records::FORWARDING_RECORDS_TABLE_ID => forwarding_records.restore(bytes),
         lending_quotas::QUOTAS_TABLE_ID => quotas.push_page(bytes),
@@ -121,9 +122,11 @@ pub(crate) fn restore_ledger(
     if let Some(file) = spill_file {
         shard.set_spill_storage(Box::new(file));
     }
+    let mut records = record_pages.decode().map_err(io::Error::other)?;
+    records.attach_checkpoint(store.pin_current_generation());
     let behaviour = shard.book().behaviour().get();
     Ok(ShardLedger::new(number, shard, cross_shard_table, slot_ownership)
-        .with_customer_records(record_pages.decode().map_err(io::Error::other)?)
+        .with_customer_records(records)
         .with_behaviour(behaviour, behaviour_max)?
         .with_forwarding_records(forwarding_records)
         .with_lending_quotas(

@@ -7,11 +7,16 @@
 //! replace them. Erasing a customer removes their payment texts, and no text with an earlier version is stored afterwards.
 //! A client's request is applied at most once; see `customer_records/requests.rs`.
 //!
-//! **Limits.** Records are held in memory. A clone shares the slots with
+//! **Limits.** Details and tombstones are *resident*: they are held in memory. Payment texts are *paged*: memory holds only their
+//! headers, and the checkpoint their ciphertext; see `customer_records/payment_texts.rs`. A clone shares the slots with
 //! the original, so it costs nothing and shows which slots have changed since.
 
 mod codec;
+mod compact_map;
+mod payment_texts;
 mod requests;
+#[cfg(test)]
+mod retirement_tests;
 #[cfg(test)]
 mod tests;
 
@@ -19,16 +24,22 @@ pub(crate) use codec::RecordPages;
 pub(crate) use requests::{ItemStatus, RecentRequests, Rejection, RejectionReason, RequestReceipt};
 
 use bytes::Bytes;
+use compact_map::CompactMap;
 use fen_book::AccountId;
 use fen_book::home::{Home, SLOTS, Slot, home};
+use fen_store::checkpoint::{Generation, PageId};
+use payment_texts::PaymentTexts;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 use std::sync::{Arc, LazyLock};
 
 /// The command kind of a [`CustomerRecordsCommand`].
 pub(crate) const RECORDS_COMMAND_KIND: u16 = 360;
-/// The checkpoint table of the records. Present from behaviour version 6, once the shard has any.
+/// The checkpoint table of the resident records. Present from behaviour version 6, once the shard has any.
 pub(crate) const CUSTOMER_RECORDS_TABLE_ID: u16 = 285;
+/// The checkpoint table of the paged payment texts. It is restored after that of the resident records.
+pub(crate) const PAYMENT_TEXTS_TABLE_ID: u16 = 286;
 /// The response to a command that expected other versions, or whose request already has a result. An applied command has an empty response.
 pub(crate) const VERSION_CONFLICT_RESPONSE: &[u8] = &[1];
 
@@ -95,6 +106,32 @@ impl EncryptedCustomerRecord {
     pub(crate) fn is_erased(&self) -> bool {
         self.ciphertext.is_empty()
     }
+
+    fn header(&self) -> RecordHeader {
+        RecordHeader {
+            version: self.version,
+            key_first_used_version: self.key_first_used_version,
+            last_erasure_version: self.last_erasure_version,
+            key_id: self.key_id,
+            ciphertext_bytes: self.ciphertext.len(),
+        }
+    }
+}
+
+/// An [`EncryptedCustomerRecord`] without its ciphertext. It is always in memory.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct RecordHeader {
+    pub(crate) version: u64,
+    pub(crate) key_first_used_version: u64,
+    pub(crate) last_erasure_version: u64,
+    pub(crate) key_id: u64,
+    pub(crate) ciphertext_bytes: usize,
+}
+
+impl RecordHeader {
+    pub(crate) fn is_erased(&self) -> bool {
+        self.ciphertext_bytes == 0
+    }
 }
 
 /// Replaces a record if it still has the expected version, which is 0 for a record that does not exist.
@@ -130,15 +167,34 @@ impl CustomerRecordsCommand {
 /// A persistent map in chunks of 16. Some clone is always in use, so every write copies, but only one chunk.
 type SlotCustomerRecords = immutable_chunkmap::map::Map<CustomerRecordId, EncryptedCustomerRecord, 16>;
 /// Pairs of a payment and its payer.
-type PaymentPayerPairs = BTreeSet<(u64, u64)>;
+type PaymentPayerPairs = CompactMap<()>;
 
 #[derive(Clone, Default)]
 struct CustomerRecordsState {
+    /// The resident records. No id is both here and in `paged_texts`.
     records_by_slot: BTreeMap<Slot, Arc<SlotCustomerRecords>>,
+    paged_texts: PaymentTexts,
     /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
     payers_by_payment: BTreeMap<Slot, Arc<PaymentPayerPairs>>,
     recent_requests: RecentRequests,
     has_migrated_local_files: bool,
+}
+
+impl CustomerRecordsState {
+    fn add_payer(&mut self, id: CustomerRecordId) {
+        if let Some(payment) = id.payment_id_low_bits {
+            Arc::make_mut(self.payers_by_payment.entry(slot_of_customer(payment)).or_default())
+                .insert((payment, id.customer_id), ());
+        }
+    }
+
+    fn remove_resident_record(&mut self, id: CustomerRecordId) {
+        if let Some(records) = self.records_by_slot.get_mut(&id.slot())
+            && records.get(&id).is_some()
+        {
+            *records = Arc::new(records.remove(&id).0);
+        }
+    }
 }
 
 /// The records of a shard; see the module documentation. Cheap to clone.
@@ -148,7 +204,10 @@ pub(crate) struct CustomerRecords(Arc<CustomerRecordsState>);
 impl CustomerRecords {
     /// Returns whether no command has been applied yet.
     pub(crate) fn has_no_applied_commands(&self) -> bool {
-        !self.is_migrated() && self.0.records_by_slot.is_empty() && self.0.recent_requests.is_unused()
+        !self.is_migrated()
+            && self.0.records_by_slot.is_empty()
+            && self.0.paged_texts.slots().next().is_none()
+            && self.0.recent_requests.is_unused()
     }
 
     /// Returns whether these records replace the nodes' local files.
@@ -160,14 +219,34 @@ impl CustomerRecords {
         &self.0.recent_requests
     }
 
-    /// Returns a record or its tombstone.
-    pub(crate) fn get(&self, id: CustomerRecordId) -> Option<&EncryptedCustomerRecord> {
+    fn resident_record(&self, id: CustomerRecordId) -> Option<&EncryptedCustomerRecord> {
         self.0.records_by_slot.get(&id.slot())?.get(&id)
     }
 
-    /// Returns a record that has not been erased.
-    pub(crate) fn live_record(&self, id: CustomerRecordId) -> Option<&EncryptedCustomerRecord> {
+    /// Returns the header of a record or of its tombstone.
+    pub(crate) fn get(&self, id: CustomerRecordId) -> Option<RecordHeader> {
+        self.resident_record(id)
+            .map(EncryptedCustomerRecord::header)
+            .or_else(|| self.0.paged_texts.header(id))
+    }
+
+    /// Returns the header of a record that has not been erased.
+    pub(crate) fn live_record(&self, id: CustomerRecordId) -> Option<RecordHeader> {
         self.get(id).filter(|record| !record.is_erased())
+    }
+
+    /// Returns those of the records that exist and have not been erased. Blocks while it reads payment texts from disk.
+    pub(crate) fn read_live_records(
+        &self,
+        ids: &[CustomerRecordId],
+    ) -> io::Result<BTreeMap<CustomerRecordId, EncryptedCustomerRecord>> {
+        let mut records = self.0.paged_texts.read(ids)?;
+        for id in ids {
+            if let Some(record) = self.resident_record(*id).filter(|record| !record.is_erased()) {
+                records.insert(*id, record.clone());
+            }
+        }
+        Ok(records)
     }
 
     /// Returns a record's version, or 0 if the shard has neither the record nor its tombstone.
@@ -181,13 +260,26 @@ impl CustomerRecords {
             .map_or(0, |record| record.last_erasure_version)
     }
 
-    /// Returns the slots that have records.
+    /// Returns the slots that have records, in order.
     pub(crate) fn occupied_slots(&self) -> impl Iterator<Item = Slot> {
+        let slots: BTreeSet<Slot> = self.resident_slots().chain(self.0.paged_texts.slots()).collect();
+        slots.into_iter()
+    }
+
+    fn resident_slots(&self) -> impl Iterator<Item = Slot> {
         self.0.records_by_slot.keys().copied()
     }
 
-    /// Returns the records and tombstones of a slot.
+    /// Returns the headers of a slot's records and tombstones, in no particular order.
     pub(crate) fn records_in_slot(
+        &self,
+        slot: Slot,
+    ) -> impl Iterator<Item = (CustomerRecordId, RecordHeader)> {
+        let resident = self.resident_records_in_slot(slot).map(|(id, record)| (id, record.header()));
+        resident.chain(self.0.paged_texts.headers_in_slot(slot))
+    }
+
+    fn resident_records_in_slot(
         &self,
         slot: Slot,
     ) -> impl Iterator<Item = (CustomerRecordId, &EncryptedCustomerRecord)> {
@@ -199,28 +291,29 @@ impl CustomerRecords {
             .map(|(id, record)| (*id, record))
     }
 
-    /// Returns a customer's details and payment texts, including tombstones.
+    /// Returns the headers of a customer's details and payment texts, including tombstones.
     pub(crate) fn records_of_customer(
         &self,
         customer_id: u64,
-    ) -> impl Iterator<Item = (CustomerRecordId, &EncryptedCustomerRecord)> {
+    ) -> impl Iterator<Item = (CustomerRecordId, RecordHeader)> {
         let range = CustomerRecordId::for_customer_details(customer_id)..=CustomerRecordId {
             customer_id,
             payment_id_low_bits: Some(u64::MAX),
         };
         let records = self.0.records_by_slot.get(&slot_of_customer(customer_id)).into_iter();
-        records.flat_map(move |records| records.range(range.clone())).map(|(id, record)| (*id, record))
+        let resident = records.flat_map(move |records| records.range(range.clone()));
+        resident
+            .map(|(id, record)| (*id, record.header()))
+            .chain(self.0.paged_texts.headers_of_payer(customer_id))
     }
 
     /// Returns the latest live text of a payment.
     pub(crate) fn payment_text_record_id(&self, payment: u64) -> Option<CustomerRecordId> {
-        let payers = self
-            .0
-            .payers_by_payment
-            .get(&slot_of_customer(payment))?
-            .range((payment, 0)..=(payment, u64::MAX));
-        let texts = payers
-            .map(|(_, payer)| CustomerRecordId { customer_id: *payer, payment_id_low_bits: Some(payment) });
+        let payers = self.0.payers_by_payment.get(&slot_of_customer(payment))?.entries_with_prefix(payment);
+        let texts = payers.map(|((_, payer), ())| CustomerRecordId {
+            customer_id: payer,
+            payment_id_low_bits: Some(payment),
+        });
         texts.filter(|id| self.live_record(*id).is_some()).max_by_key(|id| self.record_version(*id))
     }
 
@@ -229,6 +322,12 @@ impl CustomerRecords {
         if Arc::ptr_eq(&self.0, &other.0) {
             return BTreeSet::new();
         }
+        let mut slots = self.changed_resident_slots(other);
+        slots.extend(self.0.paged_texts.changed_slots(&other.0.paged_texts));
+        slots
+    }
+
+    fn changed_resident_slots(&self, other: &Self) -> BTreeSet<Slot> {
         let is_shared = |slot: &Slot| {
             self.0
                 .records_by_slot
@@ -236,13 +335,14 @@ impl CustomerRecords {
                 .zip(other.0.records_by_slot.get(slot))
                 .is_some_and(|(a, b)| Arc::ptr_eq(a, b))
         };
-        self.occupied_slots().chain(other.occupied_slots()).filter(|slot| !is_shared(slot)).collect()
+        self.resident_slots().chain(other.resident_slots()).filter(|slot| !is_shared(slot)).collect()
     }
 
-    /// Returns the records of a slot that another clone lacks, has in addition or has in another version.
+    /// Returns the resident records of a slot that another clone lacks, has in addition or has in another version. They include
+    /// all details.
     pub(crate) fn changed_record_ids(&self, other: &Self, slot: Slot) -> Vec<CustomerRecordId> {
-        let (mut changed, mut others) = (Vec::new(), other.records_in_slot(slot).peekable());
-        for (id, record) in self.records_in_slot(slot) {
+        let (mut changed, mut others) = (Vec::new(), other.resident_records_in_slot(slot).peekable());
+        for (id, record) in self.resident_records_in_slot(slot) {
             while let Some((removed, _)) = others.next_if(|(other_id, _)| *other_id < id) {
                 changed.push(removed);
             }
@@ -308,20 +408,22 @@ impl CustomerRecords {
         if let Some(payment) = id.payment_id_low_bits
             && let Some(payers) = state.payers_by_payment.get_mut(&slot_of_customer(payment))
         {
-            Arc::make_mut(payers).remove(&(payment, id.customer_id));
+            Arc::make_mut(payers).remove((payment, id.customer_id));
         }
-        if let Some(records) = state.records_by_slot.get_mut(&id.slot()) {
-            *records = Arc::new(records.remove(&id).0);
-        }
+        state.remove_resident_record(id);
+        state.paged_texts.remove(id);
     }
 
     fn insert(&mut self, id: CustomerRecordId, record: EncryptedCustomerRecord) {
         let state = Arc::make_mut(&mut self.0);
-        if let Some(payment) = id.payment_id_low_bits {
-            Arc::make_mut(state.payers_by_payment.entry(slot_of_customer(payment)).or_default())
-                .insert((payment, id.customer_id));
+        state.add_payer(id);
+        if PaymentTexts::accepts(id, &record) {
+            state.remove_resident_record(id);
+            state.paged_texts.insert(id, &record);
+        } else {
+            state.paged_texts.remove(id);
+            Arc::make_mut(state.records_by_slot.entry(id.slot()).or_default()).insert_cow(id, record);
         }
-        Arc::make_mut(state.records_by_slot.entry(id.slot()).or_default()).insert_cow(id, record);
     }
 
     /// Drops the records of the slots that another shard has taken over.
@@ -331,8 +433,41 @@ impl CustomerRecords {
         }
         let state = Arc::make_mut(&mut self.0);
         state.records_by_slot.retain(|slot, _| is_served(*slot));
+        state.paged_texts.retain_slots(&is_served);
         for payers in state.payers_by_payment.values_mut() {
-            Arc::make_mut(payers).retain(|(_, payer)| is_served(slot_of_customer(*payer)));
+            Arc::make_mut(payers).retain(|(_, payer)| is_served(slot_of_customer(payer)));
         }
+    }
+
+    /// Returns the state for a checkpoint. That checkpoint must complete before the next one starts, because no later one
+    /// includes its [changed text pages](Self::changed_text_pages).
+    pub(crate) fn freeze(&mut self) -> Self {
+        let frozen = self.clone();
+        if self.0.paged_texts.has_changed_pages() {
+            Arc::make_mut(&mut self.0).paged_texts.clear_changed_pages();
+        }
+        frozen
+    }
+
+    /// Returns the text pages that the checkpoint of a frozen state must write. Blocks while it reads the pages that have lost a text.
+    pub(crate) fn changed_text_pages(&self) -> io::Result<Vec<(PageId, Vec<u8>)>> {
+        self.0.paged_texts.encode_changed_pages()
+    }
+
+    /// Returns whether the checkpoint of a frozen state keeps a text page of the previous one.
+    pub(crate) fn keeps_text_page(&self, page: u32) -> bool {
+        !self.0.paged_texts.is_page_changed(page)
+    }
+
+    /// Retires the payment texts that a durable checkpoint holds. It must be that of the last [freeze](Self::freeze), or the one from
+    /// which these records were restored.
+    pub(crate) fn attach_checkpoint(&mut self, checkpoint: Arc<Generation>) {
+        Arc::make_mut(&mut self.0).paged_texts.attach_checkpoint(checkpoint);
+    }
+
+    /// Returns as much as [`Self::page_changes_since`] needs of a previous state. It holds no text page and no checkpoint.
+    pub(crate) fn without_paged_texts(&self) -> Self {
+        let records_by_slot = self.0.records_by_slot.clone();
+        Self(Arc::new(CustomerRecordsState { records_by_slot, ..CustomerRecordsState::default() }))
     }
 }

@@ -545,7 +545,7 @@ impl StateMachine for ShardMachine {
         if let Some(backup_request) = &mut self.backup_checkpoint_request {
             backup_request.on_checkpoint_started(meta.position);
         }
-        let customers = self.shard_ledger.customer_records_view().records;
+        let customers = self.shard_ledger.customer_records_mut().freeze();
         let beside = (extra_pages, self.shard_ledger.id_records_mut().take_page_changes(), customers);
         self.checkpoint_writer.begin_checkpoint((&frozen, pages), header, beside, meta)?;
         Ok(CheckpointProgress::NextStepReady)
@@ -562,6 +562,7 @@ impl StateMachine for ShardMachine {
             CheckpointWriteProgress::WriterBusy => CheckpointProgress::AwaitingBackgroundWork,
             CheckpointWriteProgress::Durable(durable) => {
                 self.journal_sealer.set_checkpoint_chunk(durable.journal_chunk_number);
+                self.shard_ledger.customer_records_mut().attach_checkpoint(durable.generation.clone());
                 (self.snapshot_metadata, self.current_checkpoint) =
                     (durable.snapshot_metadata, durable.generation);
                 self.checkpoint_clearing_balances[0] = self.checkpoint_clearing_balances[1].clone();

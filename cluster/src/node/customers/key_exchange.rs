@@ -277,9 +277,11 @@ impl NodeContext {
             let missing = wanted.into_iter().filter(|key| !known.contains(&key.record)).collect();
             keys.extend(self.fetch_keys(group, missing).await?);
         }
+        let (records, ids) = (records.clone(), ids.to_vec());
+        let stored = run_blocking(move || records.read_live_records(&ids)).await?;
         Ok(keys
             .iter()
-            .filter_map(|key| Some((key.record, key.combine_with_record(records.live_record(key.record)?))))
+            .filter_map(|key| Some((key.record, key.combine_with_record(stored.get(&key.record)?))))
             .collect())
     }
 

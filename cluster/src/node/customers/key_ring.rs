@@ -9,7 +9,9 @@
 //! **Limits.** The keys stay in the file. Memory holds a hash and an offset for each, so that keys and records are
 //! compared without reading the file.
 
-use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, EncryptedCustomerRecord};
+use crate::shard::customer_records::{
+    CustomerRecordId, CustomerRecords, EncryptedCustomerRecord, RecordHeader,
+};
 use bytes::Buf as _;
 use fen_book::home::Slot;
 use fen_customers::{EntryEncryptionKey, EntryKind, SealedEntry};
@@ -36,7 +38,7 @@ pub(super) struct KeyRef {
 }
 
 impl KeyRef {
-    pub(super) fn for_record(id: CustomerRecordId, record: &EncryptedCustomerRecord) -> Self {
+    pub(super) fn for_record(id: CustomerRecordId, record: RecordHeader) -> Self {
         Self { record: id, key_id: record.key_id }
     }
 

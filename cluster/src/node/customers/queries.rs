@@ -156,7 +156,7 @@ impl NodeContext {
             }
             for (id, record) in view.records.records_in_slot(*slot) {
                 ids.push(id);
-                bytes += record.ciphertext.len();
+                bytes += record.ciphertext_bytes;
             }
             next += 1;
             if bytes >= RECORD_BYTES_PER_MESSAGE {

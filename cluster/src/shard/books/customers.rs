@@ -29,6 +29,10 @@ impl ShardLedger {
         Self { customer_records, ..self }
     }
 
+    pub(crate) fn customer_records_mut(&mut self) -> &mut CustomerRecords {
+        &mut self.customer_records
+    }
+
     pub(crate) fn customer_records_view(&self) -> CustomerRecordsView {
         let served_slots = self.slot_ownership.as_ref().map(|ownership| {
             Box::new(if ownership.shard == self.shard_number { ownership.served_slots } else { Slots::NONE })

@@ -8,9 +8,10 @@
 //! receipt     request, rejection, count 8, items 2 each, count 8; for each unchanged record: id, version 8
 //! command     has receipt 1, receipt, completes migration 1; for each write: id, expected version 8, record
 //! result      request, rejection, length 2, bitmap of applied items
-//! checkpoint  is migrated 1, floor request, count 8, results; for each record: id, record
+//! checkpoint  is migrated 1, floor request, count 8, results; for each resident record: id, record
+//! text page   for each paged text: id, record
 //! ```
-//! A checkpoint has a group of pages for the header, and one for each bucket of slots. Only the buckets that have
+//! The table of resident records has a group of pages for the header, and one for each bucket of slots. Only the buckets that have
 //! changed are encoded, and only the pages that have changed are written. A bucket is ordered by version, so a new record
 //! changes only its last page. The number of buckets doubles with the number of records, which rewrites all of them once.
 
@@ -66,7 +67,7 @@ impl CustomerRecordId {
 }
 
 impl EncryptedCustomerRecord {
-    fn encode(&self, out: &mut Vec<u8>) {
+    pub(super) fn encode(&self, out: &mut Vec<u8>) {
         for number in [self.version, self.key_first_used_version, self.last_erasure_version, self.key_id] {
             out.put_u64_le(number);
         }
@@ -74,7 +75,7 @@ impl EncryptedCustomerRecord {
         out.put_slice(&self.ciphertext);
     }
 
-    fn decode(bytes: &mut &[u8]) -> Option<Self> {
+    pub(super) fn decode(bytes: &mut &[u8]) -> Option<Self> {
         let mut number = || bytes.try_get_u64_le().ok();
         let (version, key_first_used_version, last_erasure_version, key_id) =
             (number()?, number()?, number()?, number()?);
@@ -125,10 +126,30 @@ impl CustomerRecordsCommand {
 }
 
 impl CustomerRecords {
-    /// Encodes the whole state. The result is identical on all replicas, and empty for unused records.
+    /// Encodes the resident records and a hash of each slot's paged texts. The result is identical on all replicas, and empty for
+    /// unused records.
+    pub(crate) fn encode_for_digest(&self) -> Vec<u8> {
+        let mut out = self.encode_resident_records();
+        self.0.paged_texts.encode_hash_sums(&mut out);
+        out
+    }
+
+    /// Encodes the whole state for [`Self::decode`].
+    #[cfg(test)]
     pub(crate) fn encode(&self) -> Vec<u8> {
+        let (mut out, texts) = (self.encode_resident_records(), &self.0.paged_texts);
+        let ids: Vec<CustomerRecordId> =
+            texts.slots().flat_map(|slot| texts.headers_in_slot(slot)).map(|(id, _)| id).collect();
+        for (id, record) in texts.read(&ids).expect("the texts are readable") {
+            id.encode(&mut out);
+            record.encode(&mut out);
+        }
+        out
+    }
+
+    fn encode_resident_records(&self) -> Vec<u8> {
         let mut out = self.encode_header();
-        for slot in self.occupied_slots() {
+        for slot in self.resident_slots() {
             self.encode_records_in_slots(&[slot], &mut out);
         }
         out
@@ -145,7 +166,8 @@ impl CustomerRecords {
     }
 
     fn encode_records_in_slots(&self, slots: &[Slot], out: &mut Vec<u8>) {
-        let mut records: Vec<_> = slots.iter().flat_map(|slot| self.records_in_slot(*slot)).collect();
+        let mut records: Vec<_> =
+            slots.iter().flat_map(|slot| self.resident_records_in_slot(*slot)).collect();
         records.sort_unstable_by_key(|(id, record)| (record.version, *id));
         for (id, record) in records {
             id.encode(out);
@@ -179,8 +201,8 @@ impl CustomerRecords {
         buckets.min(SLOTS.into()).next_power_of_two()
     }
 
-    /// Returns the changes to the checkpoint that holds `previous`, which is empty if that state is unknown. `is_stored` returns
-    /// whether that checkpoint has a page with these bytes.
+    /// Returns the changes to the resident records of the checkpoint that holds `previous`, which is empty if that state is unknown.
+    /// `is_stored` returns whether that checkpoint has a page with these bytes.
     pub(crate) fn page_changes_since(
         &self,
         previous: &Self,
@@ -188,10 +210,11 @@ impl CustomerRecords {
     ) -> RecordPageChanges {
         let buckets = self.bucket_count();
         let group_of = |slot: Slot| 1 + u32::from(slot.number()) % buckets;
-        let changed: BTreeSet<u32> = self.changed_slots(previous).into_iter().map(group_of).collect();
+        let changed: BTreeSet<u32> =
+            self.changed_resident_slots(previous).into_iter().map(group_of).collect();
         let has_same_buckets = buckets == previous.bucket_count();
         let mut groups: BTreeMap<u32, Vec<Slot>> = BTreeMap::from([(0, Vec::new())]);
-        for slot in self.occupied_slots() {
+        for slot in self.resident_slots() {
             groups.entry(group_of(slot)).or_default().push(slot);
         }
         let mut changes = RecordPageChanges::default();
@@ -234,6 +257,18 @@ impl RecordPages {
         if payload.len() < page.len() {
             self.records = Some(std::mem::take(self).decode()?);
         }
+        Ok(())
+    }
+
+    /// Adds a page of payment texts. These follow all other pages, in order.
+    pub(crate) fn push_text_page(&mut self, page: u32, bytes: &[u8]) -> Result<(), CheckpointTableError> {
+        let mut records = std::mem::take(self).decode()?;
+        let state = Arc::make_mut(&mut records.0);
+        let ids = state.paged_texts.restore_page(page, bytes);
+        for id in ids.ok_or(CheckpointTableError::MalformedCustomerRecords)? {
+            state.add_payer(id);
+        }
+        self.records = Some(records);
         Ok(())
     }
 

@@ -130,8 +130,8 @@ fn erasure_leaves_a_tombstone_only_for_a_text_that_is_later() {
     assert!(records.apply(sample_records_command(1, texts), NOW_NS));
     assert!(records.apply(sample_records_command(2, vec![erase_payer(7)]), NOW_NS));
     assert_eq!(records.get(text_id(8)), None);
-    assert_eq!(records.get(text_id(9)), Some(&EncryptedCustomerRecord::tombstone(8)));
-    assert_eq!(records.0.payers_by_payment.values().map(|payers| payers.len()).sum::<usize>(), 1);
+    assert_eq!(records.get(text_id(9)), Some(EncryptedCustomerRecord::tombstone(8).header()));
+    assert_eq!(records.0.payers_by_payment.values().map(|payers| payers.entries().count()).sum::<usize>(), 1);
     assert!(!records.apply(sample_records_command(3, vec![earlier]), NOW_NS));
 }
 
@@ -146,19 +146,21 @@ fn erasure_covers_an_earlier_text_anywhere_in_its_command() {
 }
 
 #[test]
-fn new_payment_text_changes_one_page_of_its_bucket() {
+fn new_record_changes_one_page_of_its_bucket() {
     let (mut records, mut checkpoint) = (CustomerRecords::default(), TestCheckpoint::default());
-    // Each text has a lower id than all earlier ones.
-    let text = |version: u64| write(text_id(1_000 - version), (0, version), &[7; 1_000]);
-    assert!(records.apply(sample_records_command(1, (1..=200).map(text).collect()), NOW_NS));
+    // Each customer has a lower id than all earlier ones.
+    let create = |version: u64| {
+        write(CustomerRecordId::for_customer_details(1_000 - version), (0, version), &[7; 1_000])
+    };
+    assert!(records.apply(sample_records_command(1, (1..=200).map(create).collect()), NOW_NS));
     assert_eq!(checkpoint.write(&records), 1 + 4);
-    assert!(records.apply(sample_records_command(2, vec![text(201)]), NOW_NS));
+    assert!(records.apply(sample_records_command(2, vec![create(201)]), NOW_NS));
     assert_eq!(checkpoint.write(&records), 1 + 1);
     checkpoint.previous = CustomerRecords::default();
     assert_eq!(checkpoint.write(&records), 0, "a restart rewrites nothing");
-    assert!(records.apply(sample_records_command(3, vec![erase_payer(202)]), NOW_NS));
-    assert_eq!(checkpoint.write(&records), 1 + 1);
-    assert_eq!(checkpoint.pages.len(), 1 + 1, "the pages of erased texts are removed");
+    records.retain_slots(|slot| slot == slot_of_customer(999));
+    assert_eq!(checkpoint.write(&records), 1);
+    assert_eq!(checkpoint.pages.len(), 1 + 1, "the pages of dropped records are removed");
 }
 
 #[test]

@@ -39,7 +39,7 @@ struct CheckpointJob {
     journal_chunk_number: u32,
     extra_pages: Vec<(PageId, Vec<u8>)>,
     forwarding_record_pages: PageChanges,
-    /// The customer records. The writer encodes them, because they can be large.
+    /// The frozen customer records. The writer encodes them, because they can be large.
     customer_records: CustomerRecords,
     work_receiver: Receiver<CheckpointWork>,
     result_sender: Sender<io::Result<Arc<Generation>>>,
@@ -91,12 +91,19 @@ impl CheckpointWriter {
         sealed: Receiver<u32>,
         disk_space: DiskSpace,
     ) -> io::Result<Self> {
-        // The records in the last checkpoint that this writer wrote. Its first checkpoint encodes all records.
+        // The resident records in the last checkpoint that this writer wrote. Its first checkpoint encodes all of them.
         let mut previous = CustomerRecords::default();
         let work = move |mut job: CheckpointJob| {
             let mut customers =
                 job.customer_records.page_changes_since(&previous, has_page_in(store.current()));
-            previous = job.customer_records;
+            previous = job.customer_records.without_paged_texts();
+            match job.customer_records.changed_text_pages() {
+                Ok(pages) => job.extra_pages.extend(pages),
+                Err(error) => {
+                    drop(job.result_sender.send(Err(error)));
+                    return;
+                }
+            }
             job.extra_pages.append(&mut job.forwarding_record_pages.pages_to_write);
             job.extra_pages.append(&mut customers.pages_to_write);
             let is_unchanged = |id: PageId| match id.table {
@@ -104,6 +111,7 @@ impl CheckpointWriter {
                     job.forwarding_record_pages.unchanged_page_groups.contains(&id.page)
                 }
                 customer_records::CUSTOMER_RECORDS_TABLE_ID => customers.keeps_page(id.page),
+                customer_records::PAYMENT_TEXTS_TABLE_ID => job.customer_records.keeps_text_page(id.page),
                 _rewritten => false,
             };
             let request = checkpoint::Checkpoint {

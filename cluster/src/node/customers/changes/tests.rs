@@ -204,8 +204,8 @@ impl Simulation {
     }
 
     fn entry(&self, id: CustomerRecordId) -> Option<SealedEntry> {
-        let record = self.shards[self.shard_of(id.slot())].live_record(id)?;
-        Some(self.keys[&record.key_id].combine_with_record(record))
+        let record = self.shards[self.shard_of(id.slot())].read_live_records(&[id]).unwrap().remove(&id)?;
+        Some(self.keys[&record.key_id].combine_with_record(&record))
     }
 
     fn part(&self, call: usize, customers: &[u64]) -> ChangePart {

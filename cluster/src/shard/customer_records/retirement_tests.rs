@@ -1,0 +1,278 @@
+//! Tests records whose payment texts are retired to a page store.
+
+#![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
+
+use super::{
+    CUSTOMER_RECORDS_TABLE_ID, CustomerRecordId, CustomerRecords, CustomerRecordsCommand,
+    EncryptedCustomerRecord, PAYMENT_TEXTS_TABLE_ID, RecordPages, RecordWrite, slot_of_customer,
+};
+use fen_store::checkpoint::{PageId, PageStore};
+use fen_store::disk::MemoryDisk;
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::select;
+use std::path::Path;
+use std::sync::Arc;
+
+const DIRECTORY: &str = "checkpoint";
+const PAYERS: u64 = 3;
+const PAYMENTS: u64 = 12;
+/// Three ciphertexts of this size fill a page.
+const LARGE_TEXT_BYTES: usize = 20_000;
+
+fn text_id(payer: u64, payment: u64) -> CustomerRecordId {
+    CustomerRecordId { customer_id: payer, payment_id_low_bits: Some(payment) }
+}
+
+fn text(version: u64, bytes: usize) -> EncryptedCustomerRecord {
+    EncryptedCustomerRecord {
+        version,
+        key_first_used_version: version / 2,
+        last_erasure_version: 0,
+        key_id: version * 7,
+        ciphertext: vec![version.to_le_bytes()[0]; bytes].into(),
+    }
+}
+
+fn command(
+    records: &CustomerRecords,
+    id: CustomerRecordId,
+    record: EncryptedCustomerRecord,
+) -> CustomerRecordsCommand {
+    let writes = vec![RecordWrite { id, expected_version: records.record_version(id), record }];
+    CustomerRecordsCommand { receipt: None, completes_migration: true, writes }
+}
+
+/// Records with checkpoints, which are written as the state machine writes them.
+struct Replica {
+    disk: MemoryDisk,
+    store: PageStore,
+    records: CustomerRecords,
+    /// The state of the checkpoint in progress.
+    frozen: Option<CustomerRecords>,
+    previous: CustomerRecords,
+}
+
+impl Replica {
+    fn open(disk: MemoryDisk) -> Self {
+        let store = PageStore::open(Arc::new(disk.clone()), Path::new(DIRECTORY)).unwrap();
+        let mut pages = RecordPages::default();
+        let loaded = store.load(&mut |id, bytes| {
+            if id.table == CUSTOMER_RECORDS_TABLE_ID {
+                pages.push_page(bytes).unwrap();
+            } else {
+                pages.push_text_page(id.page, bytes).unwrap();
+            }
+            Ok(())
+        });
+        loaded.unwrap();
+        let mut records = pages.decode().unwrap();
+        records.attach_checkpoint(store.pin_current_generation());
+        Self { disk, store, records, frozen: None, previous: CustomerRecords::default() }
+    }
+
+    fn write(&mut self, id: CustomerRecordId, record: EncryptedCustomerRecord) {
+        let command = command(&self.records, id, record);
+        assert!(self.records.apply(command, 0));
+    }
+
+    /// Completes the checkpoint in progress, or a new one. Returns the number of text pages written.
+    fn checkpoint(&mut self) -> usize {
+        let frozen = self.frozen.take().unwrap_or_else(|| self.records.freeze());
+        let changes = frozen.page_changes_since(&self.previous, |_, _| false);
+        let text_pages = frozen.changed_text_pages().unwrap();
+        let is_kept = |id: PageId| {
+            if id.table == CUSTOMER_RECORDS_TABLE_ID {
+                changes.keeps_page(id.page)
+            } else {
+                frozen.keeps_text_page(id.page)
+            }
+        };
+        let current = self.store.pin_current_generation();
+        let mut draft = self.store.begin_draft().unwrap();
+        for (id, _) in current.pages().filter(|(id, _)| !is_kept(*id)) {
+            draft.remove(id);
+        }
+        for (id, bytes) in changes.pages_to_write.iter().chain(&text_pages) {
+            draft.put_page(*id, bytes).unwrap();
+        }
+        draft.finish(b"header").unwrap();
+        drop(draft);
+        self.previous = frozen.without_paged_texts();
+        self.records.attach_checkpoint(self.store.pin_current_generation());
+        text_pages.len()
+    }
+
+    fn stored_text_pages(&self) -> usize {
+        self.store
+            .pin_current_generation()
+            .pages()
+            .filter(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID)
+            .count()
+    }
+
+    /// Returns a replica with ten full pages of texts of payer 1, and one text in the open page.
+    fn with_retired_texts() -> Self {
+        let mut replica = Self::open(MemoryDisk::new());
+        for payment in 1..=31 {
+            replica.write(text_id(1, payment), text(payment, LARGE_TEXT_BYTES));
+        }
+        assert_eq!(replica.checkpoint(), 11);
+        replica
+    }
+}
+
+#[test]
+fn full_pages_leave_memory_and_only_changed_pages_are_written() {
+    let replica = Replica::with_retired_texts();
+    assert_eq!(replica.records.0.paged_texts.page_count_in_memory(), 1);
+    let mut replica = Replica::open(replica.disk);
+    assert_eq!(replica.records.0.paged_texts.page_count_in_memory(), 1);
+    assert_eq!(replica.checkpoint(), 0, "a restart rewrites nothing");
+
+    replica.write(text_id(1, 32), text(32, 10));
+    assert_eq!((replica.checkpoint(), replica.stored_text_pages()), (1, 11), "the open page is continued");
+    replica.write(text_id(1, 1), text(33, 10));
+    assert_eq!(replica.checkpoint(), 2, "the replaced text leaves its page");
+    let read = replica.records.read_live_records(&[text_id(1, 1), text_id(1, 2)]).unwrap();
+    assert!(read.into_values().eq([text(33, 10), text(2, LARGE_TEXT_BYTES)]));
+
+    replica.write(CustomerRecordId::for_customer_details(1), EncryptedCustomerRecord::tombstone(34));
+    assert_eq!(
+        (replica.checkpoint(), replica.stored_text_pages()),
+        (0, 0),
+        "erased texts leave the checkpoint"
+    );
+}
+
+#[test]
+fn commands_and_digests_read_no_page() {
+    let mut replica = Replica::with_retired_texts();
+    let (disk_calls, digest) = (replica.disk.call_count(), replica.records.encode_for_digest());
+    assert!(digest.len() < 100, "the digest does not list the texts");
+    replica.write(text_id(1, 1), text(32, 10));
+    assert_ne!(replica.records.encode_for_digest(), digest);
+    replica.write(CustomerRecordId::for_customer_details(1), EncryptedCustomerRecord::tombstone(33));
+    replica.records.retain_slots(|_| false);
+    assert_eq!(replica.disk.call_count(), disk_calls);
+}
+
+#[test]
+fn corrupt_page_is_an_error_and_not_a_missing_text() {
+    let mut replica = Replica::with_retired_texts();
+    let generation = replica.store.pin_current_generation();
+    let (_, location) = generation.pages().find(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID).unwrap();
+    assert!(replica.disk.flip_bit(&Path::new(DIRECTORY).join("pages"), location.offset(), 0));
+    assert!(replica.records.read_live_records(&[text_id(1, 1)]).is_err());
+    assert_eq!(replica.records.read_live_records(&[text_id(1, 4)]).unwrap().len(), 1);
+    replica.write(text_id(1, 1), text(32, 10));
+    assert!(replica.records.freeze().changed_text_pages().is_err(), "the page's other texts are not dropped");
+}
+
+#[derive(Clone, Copy, Debug)]
+enum Step {
+    SetText {
+        payer: u64,
+        payment: u64,
+        bytes: usize,
+    },
+    /// An erasure that was planned `delay` steps earlier.
+    Erase {
+        payer: u64,
+        delay: u64,
+    },
+    Split {
+        departing_payer: u64,
+    },
+    Freeze,
+    Checkpoint,
+    Restart,
+    TakeView,
+}
+
+fn any_step() -> impl Strategy<Value = Step> {
+    // The last size is too large for a page.
+    let sizes = select(vec![1, 100, LARGE_TEXT_BYTES, LARGE_TEXT_BYTES, 30_000, 30_000, 40_000]);
+    prop_oneof![
+        24 => (1..=PAYERS, 0..PAYMENTS, sizes)
+            .prop_map(|(payer, payment, bytes)| Step::SetText { payer, payment, bytes }),
+        2 => (1..=PAYERS, 0..8_u64).prop_map(|(payer, delay)| Step::Erase { payer, delay }),
+        1 => (1..=PAYERS).prop_map(|departing_payer| Step::Split { departing_payer }),
+        3 => Just(Step::Freeze),
+        4 => Just(Step::Checkpoint),
+        2 => Just(Step::Restart),
+        1 => Just(Step::TakeView),
+    ]
+}
+
+/// Applies a step that is in the log, and returns whether it was accepted.
+fn apply(records: &mut CustomerRecords, version: u64, step: Step) -> bool {
+    let (id, record) = match step {
+        Step::SetText { payer, payment, bytes } => {
+            let id = text_id(payer, payment);
+            let last_erasure_version = records.get(id).map_or(0, |header| header.last_erasure_version);
+            (id, EncryptedCustomerRecord { last_erasure_version, ..text(version, bytes) })
+        }
+        Step::Erase { payer, delay } => (
+            CustomerRecordId::for_customer_details(payer),
+            EncryptedCustomerRecord::tombstone(version - delay),
+        ),
+        Step::Split { departing_payer } => {
+            records.retain_slots(|slot| slot != slot_of_customer(departing_payer));
+            return true;
+        }
+        Step::Freeze | Step::Checkpoint | Step::Restart | Step::TakeView => return true,
+    };
+    let command = command(records, id, record);
+    records.apply(command, 0)
+}
+
+fn assert_same_state(actual: &CustomerRecords, expected: &CustomerRecords) {
+    assert!(actual.encode().eq(&expected.encode()), "the records differ");
+    assert!(actual.encode_for_digest().eq(&expected.encode_for_digest()), "the digests differ");
+    for payment in 0..PAYMENTS {
+        assert_eq!(actual.payment_text_record_id(payment), expected.payment_text_record_id(payment));
+    }
+}
+
+/// Runs the steps on a replica that retires its texts and on records that never do.
+fn run_on_both(steps: Vec<Step>) {
+    let (mut replica, mut reference) = (Replica::open(MemoryDisk::new()), CustomerRecords::default());
+    let mut view = (replica.records.clone(), reference.clone());
+    // The lengths of the log at the last freeze and at the last durable checkpoint.
+    let (mut log, mut frozen_length, mut durable_length) = (Vec::new(), 0, 0);
+    for (version, step) in (10_u64..).zip(steps) {
+        log.push((version, step));
+        assert_eq!(apply(&mut replica.records, version, step), apply(&mut reference, version, step));
+        if matches!(step, Step::Freeze | Step::Checkpoint) && replica.frozen.is_none() {
+            replica.frozen = Some(replica.records.freeze());
+            frozen_length = log.len();
+        }
+        match step {
+            Step::Checkpoint => {
+                replica.checkpoint();
+                durable_length = frozen_length;
+                assert_same_state(&view.0, &view.1);
+            }
+            Step::Restart => {
+                replica = Replica::open(replica.disk.clone());
+                for &(version, step) in &log[durable_length..] {
+                    apply(&mut replica.records, version, step);
+                }
+                view = (replica.records.clone(), reference.clone());
+            }
+            Step::TakeView => view = (replica.records.clone(), reference.clone()),
+            Step::SetText { .. } | Step::Erase { .. } | Step::Split { .. } | Step::Freeze => {}
+        }
+        assert_same_state(&replica.records, &reference);
+    }
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(32))]
+
+    #[test]
+    fn retiring_payment_texts_changes_no_result(steps in vec(any_step(), 1..100)) {
+        run_on_both(steps);
+    }
+}
