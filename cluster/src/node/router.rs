@@ -341,9 +341,8 @@ impl ShardRouter {
                 | ServeError::Forbidden(_)
                 | ServeError::NeedsApproval(_)
                 | ServeError::AwaitingApproval { .. } => return Err(error),
-                // A leader cannot read its archive. Retries would delay the requests that were merged with this one.
                 ServeError::Unavailable(_) | ServeError::ShardUnavailable { .. }
-                    if is_command && error.cause() == Some(&ErrorCause::StorageFailure) =>
+                    if is_final_storage_failure(request, &error) =>
                 {
                     return Err(error.attribute_to_shard(group));
                 }
@@ -561,6 +560,17 @@ fn is_overtaken_setting(request: &PeerRequest, error: &ServeError) -> bool {
     matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::CustomerRecords(_))
         && matches!(error, ServeError::Unavailable(_))
         && error.cause() == Some(&ErrorCause::ConcurrentChange)
+}
+
+/// Returns whether a leader cannot read its storage and the request is not retried. Retries of a command would delay the
+/// requests that were merged with it, and a lookup on all shards would stop waiting and omit this shard's customer records.
+fn is_final_storage_failure(request: &PeerRequest, error: &ServeError) -> bool {
+    matches!(
+        request,
+        PeerRequest::SubmitCommand(_)
+            | PeerRequest::SubmitCrossShardBatch(..)
+            | PeerRequest::CustomerRecords(_)
+    ) && error.cause() == Some(&ErrorCause::StorageFailure)
 }
 
 /// Returns the time within which a healthy peer responds to a request.

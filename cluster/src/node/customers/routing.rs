@@ -63,6 +63,14 @@ fn is_busy<T>(result: &Result<T, ServeError>) -> bool {
     matches!(result, Err(ServeError::Busy))
 }
 
+/// Returns whether a query of all shards continues without one that has failed. A shard reads its storage only for the payment
+/// texts that it has, so omitting it after a storage failure would report an existing text as missing.
+fn can_omit_shard(request: &CustomerRequest, error: &ServeError) -> bool {
+    let has_unreadable_text = matches!(request, CustomerRequest::ReadPaymentPurposes(_))
+        && error.cause() == Some(&ErrorCause::StorageFailure);
+    error.is_outcome_unknown() && !has_unreadable_text
+}
+
 /// Returns how many of the first changes go into one message: at least one, if there is any.
 fn changes_fitting_one_message(changes: &[(u64, CustomerDetails)]) -> usize {
     let mut bytes = 0;
@@ -291,7 +299,7 @@ impl NodeContext {
                     replies.insert(group.0, reply);
                     cutoff = cutoff.or_else(|| Some(Instant::now() + STRAGGLER_TIMEOUT));
                 }
-                Some((_, Err(error))) if error.is_outcome_unknown() => last_error = Some(error),
+                Some((_, Err(error))) if can_omit_shard(request, &error) => last_error = Some(error),
                 Some((_, Err(error))) => return Err(error),
                 None => break,
             }
@@ -517,6 +525,16 @@ fn export_buckets(store: &CustomerStore, from: usize) -> std::io::Result<EntryPa
 mod tests {
     use super::*;
     use std::cell::Cell;
+
+    #[test]
+    fn unreadable_payment_text_fails_the_lookup() {
+        let lookup = CustomerRequest::ReadPaymentPurposes(vec![1]);
+        let unreadable = ServeError::storage_failure("corrupt page").attribute_to_shard(GroupId(2));
+        assert!(!can_omit_shard(&lookup, &unreadable));
+        assert!(can_omit_shard(&lookup, &ServeError::NotLeader(None)));
+        let search = CustomerRequest::Find { text: "wang".to_owned(), limit: 1 };
+        assert!(can_omit_shard(&search, &unreadable), "a search names the shards that it omits");
+    }
 
     #[tokio::test]
     async fn local_change_is_dated_before_the_check_for_the_upgrade() {
