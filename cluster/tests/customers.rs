@@ -54,6 +54,19 @@ fn store_payment_description(file: &dyn CustomerFile, payer: u64) {
         .unwrap();
 }
 
+/// Returns payments with their payers and texts. Each payer's texts exceed a checkpoint page, so most are retired. The first split
+/// keeps customer 3 and moves customer 4.
+fn long_payment_texts() -> impl Iterator<Item = (u64, u64, String)> {
+    (1_000..1_068_u64)
+        .map(|payment| (payment, if payment < 1_034 { 3 } else { 4 }, payment.to_string().repeat(500)))
+}
+
+fn assert_long_payment_texts(file: &dyn CustomerFile) {
+    let (payments, texts): (Vec<u64>, Vec<Option<String>>) =
+        long_payment_texts().map(|(payment, _, text)| (payment, Some(text))).unzip();
+    assert!(file.lookup_payment_purposes(&payments).unwrap().eq(&texts), "the payment texts differ");
+}
+
 /// Returns the customers from 1 to 40 that a search finds, after checking that lookups agree.
 fn searchable_customers(file: &dyn CustomerFile) -> Vec<u64> {
     let found: Vec<u64> =
@@ -164,6 +177,13 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
     join_all((0..3).map(edit)).await;
     wait_until("the restarted node destroys the key", async || !has_key(&cluster.configs[2], &key)).await;
 
+    with_customer_file(&cluster, 0, |file| {
+        for (payment, payer, text) in long_payment_texts() {
+            file.execute(CustomerRequest::SetPaymentPurpose { payment, payer, text }).unwrap();
+        }
+    })
+    .await;
+    // The split writes a checkpoint, from which both shards read the texts after the restart.
     cluster.client.add_shard(2, vec![2, 3, 1], 0).await.unwrap();
     wait_until("the split completes", async || {
         cluster.client.status().await.is_ok_and(|status| status.shards_last == 2 && status.split.is_none())
@@ -193,6 +213,7 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
             (1..=40).filter(|customer| *customer != 2).collect::<Vec<_>>()
         );
         assert_eq!(file.lookup_payment_purposes(&[901, 902]).unwrap(), [Some("Rent".to_owned()), None]);
+        assert_long_payment_texts(file);
     })
     .await;
     let plaintext = cluster.configs.iter().any(|config| any_file_contains(&config.data_dir, b"New Street"));
