@@ -455,7 +455,9 @@ impl ReconcilerRound<'_> {
             }
         }
         let lacks_quorum = unresponsive.len() * 2 >= voters.len();
-        unresponsive.into_iter().find(|node| lacks_quorum || !status.voters.contains(node))
+        // A node that would be promoted comes first: a current voter may be the lost node that it replaces.
+        let promoted = unresponsive.iter().find(|node| !status.voters.contains(node));
+        promoted.or_else(|| unresponsive.first().filter(|_| lacks_quorum)).copied()
     }
 
     async fn send_membership_request(
