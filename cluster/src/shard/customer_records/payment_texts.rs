@@ -26,9 +26,9 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 /// More partitions make an export, which proceeds by slot, read fewer pages. Each keeps one page in memory.
-const PARTITIONS: u16 = 16;
+const PARTITIONS: u16 = 64;
 /// The low bits of a page number, which count the pages of its partition.
-const PARTITION_SHIFT: u32 = 28;
+const PARTITION_SHIFT: u32 = 26;
 /// The capacity of a page after its length prefix.
 const PAGE_PAYLOAD_BYTES_MAX: usize = PAGE_BYTES - size_of::<u64>();
 /// The largest ciphertext that is stored in a page. It is far above that of any valid text.
@@ -195,7 +195,7 @@ impl PaymentTexts {
             Some((full, _)) => *full + 1,
             None => *numbers.start(),
         };
-        assert!(numbers.contains(&page), "a partition has at most 2^28 pages");
+        assert!(numbers.contains(&page), "a partition has at most 2^26 pages");
         let payload = Arc::make_mut(self.pages_in_memory.entry(page).or_default());
         payload.reserve_exact(bytes.len());
         payload.extend_from_slice(&bytes);
