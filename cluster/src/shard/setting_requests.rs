@@ -82,7 +82,8 @@ pub(crate) fn id_for_position(id: Option<RequestId>, position: usize) -> Option<
 pub(crate) fn check_id_was_accepted(response: &[u8]) -> Result<(), ServeError> {
     if response == USED_ID_RESPONSE {
         return Err(ServeError::conflict(
-            "the request id has expired or was already used, and its result is not available: read the current state",
+            "the request id has expired or was already used, and its result is not available: read the current state, \
+             and use a new request id for any retry",
         ));
     }
     Ok(())
