@@ -368,7 +368,8 @@ mod tests {
         assert_eq!(removal_targets(&directory, &[(3, 0), (4, 20), (5, 35)]), [5, 5]);
         assert_eq!(removal_targets(&directory, &[(3, 0), (4, 10), (5, 34)]), [4, 5]);
         assert_eq!(removal_targets(&directory, &[(3, 0), (4, 9), (5, 34)]), [5, 5]);
-        assert_eq!(fit(&directory, &REMOVAL, &[(3, 0), (4, 9), (5, 19)]).unwrap_err().node, 4);
+        let shortage = fit(&directory, &REMOVAL, &[(3, 0), (4, 9), (5, 19)]).unwrap_err();
+        assert_eq!((shortage.node, shortage.required_bytes), (5, 20 * GIB), "only node 5 can take a copy");
     }
 
     #[test]
