@@ -114,10 +114,9 @@ impl CrossShardDriver {
                 self.term_state = CrossShardDriverTermState::new(leader_term, self.config);
             }
             let now = Instant::now();
-            let streams = &self.term_state.normal_priority_streams;
-            self.proposer.set_credit_batching_delay_ms(streams.credit_batching_delay_ms(now));
-            let (delay_ms_max, source_count) = streams.credit_stall_limits(now);
-            self.proposer.set_credit_stall_limits(delay_ms_max, source_count);
+            self.proposer.set_credit_batching_delay_ms(
+                self.term_state.normal_priority_streams.credit_batching_delay_ms(now),
+            );
             if !is_active {
                 continue;
             }

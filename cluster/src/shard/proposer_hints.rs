@@ -12,8 +12,6 @@ pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     allows_compression: AtomicBool,
     credit_batching_delay_ms: AtomicU64,
-    credit_stall_delay_ms_max: AtomicU64,
-    credit_source_count: AtomicU64,
     exceeds_lending_quota: AtomicBool,
     fence_error: OnceLock<ServeError>,
 }
@@ -37,11 +35,6 @@ impl ProposerHints {
         self.credit_batching_delay_ms.store(delay_ms, Ordering::Relaxed);
     }
 
-    pub(super) fn set_credit_stall_limits(&self, delay_ms_max: u64, source_count: u64) {
-        self.credit_stall_delay_ms_max.store(delay_ms_max, Ordering::Relaxed);
-        self.credit_source_count.store(source_count, Ordering::Relaxed);
-    }
-
     pub(super) fn set_fence_error(&self, error: &ServeError) {
         self.fence_error.get_or_init(|| error.clone());
     }
@@ -54,13 +47,6 @@ impl ProposerHints {
     /// Returns how long credits from one shard wait for those from others. It is zero unless rounds are paced.
     pub(super) fn credit_batching_delay(&self) -> Duration {
         Duration::from_millis(self.credit_batching_delay_ms.load(Ordering::Relaxed))
-    }
-
-    /// Returns the longest wait of credits while commits stall, which is zero without congestion, and the number of
-    /// sources whose requests end that wait.
-    pub(super) fn credit_stall_limits(&self) -> (Duration, u64) {
-        let delay_max = Duration::from_millis(self.credit_stall_delay_ms_max.load(Ordering::Relaxed));
-        (delay_max, self.credit_source_count.load(Ordering::Relaxed))
     }
 
     /// Returns the time at which the next pending transfer expires, or `u64::MAX` if none will.

@@ -54,8 +54,6 @@ const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
 const PACING_INTERVAL_PER_CREDIT_DELAY: u64 = 8;
 /// The longest such wait. Sources must not mistake it for congestion.
 const PACED_CREDIT_DELAY_MS_MAX: u64 = 4;
-/// The longest wait of credits on a congested shard whose commits stall.
-const STALLED_CREDIT_DELAY_MS_MAX: u64 = 256;
 /// The time for which a shard expects paced rounds from others after it has sent one itself.
 const PACED_TRAFFIC_LIFETIME: Duration = Duration::from_secs(1);
 
@@ -175,17 +173,6 @@ impl CrossShardStreams {
         let congested_ms =
             (delay_ms / 2).min(self.congestion_pause_ms(self.last_round_request_count, now) / 4);
         congested_ms.max(self.paced_credit_delay_ms(now))
-    }
-
-    /// Returns the longest time in milliseconds for which credits may wait while this shard's commits stall, and the
-    /// number of sources to expect. The time is zero without congestion, and short if few requests could share an entry.
-    pub(super) fn credit_stall_limits(&self, now: Instant) -> (u64, u64) {
-        let source_count = self.last_round_request_count;
-        if self.congestion.queueing_delay_ms(now) == 0 {
-            return (0, source_count);
-        }
-        let delay_ms = source_count.saturating_sub(1) * self.congested_pacing_ms / 4;
-        (delay_ms.min(STALLED_CREDIT_DELAY_MS_MAX), source_count)
     }
 
     /// Returns the time in which the credits of one paced round are expected to arrive. A shard cannot see the pacing of

@@ -9,7 +9,7 @@
 //! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
 //!
 //! The credits of a paced round arrive a few milliseconds apart, and much further apart from congested shards. An entry
-//! batch that holds only credits therefore waits for further ones (`batcher/credit_wait.rs`). Any other command ends that wait.
+//! batch that holds only credits therefore waits for further ones. Any other command ends that wait.
 //!
 //! An entry batch with announced ids or settings is proposed only in the term in which they were announced or admitted.
 //! Otherwise all its commands return `NotLeader`, and the router retries them. Such batches are proposed in queue order; others
@@ -18,8 +18,6 @@
 //! On a fenced site, only clock pulses are proposed. A command can wait for seconds after its admission, for example for
 //! other shards. It must not be logged after the site has recorded the time of its last write, because the site that
 //! takes over replays nothing later.
-
-mod credit_wait;
 
 use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
@@ -34,7 +32,6 @@ use crate::shard::kind;
 use crate::shard::new_ids::IdAnnouncementGuard;
 use crate::shard::proposer_hints::ProposerHints;
 use bytes::Bytes;
-use credit_wait::{CreditWait, RecentCommitTimes};
 use fen_api::BATCHING_DELAY_TIMEOUT;
 use fen_net::NodeId;
 use fen_raft::task;
@@ -69,7 +66,6 @@ pub(super) async fn run_batcher(
     // Locked while a small entry batch is in flight. It holds the time that the previous one took to commit.
     let small_slot = Arc::new(Mutex::new(Duration::ZERO));
     let (mut carried_over, mut predictor): (Option<QueuedCommand>, _) = (None, ExpectedCommands::default());
-    let mut commit_times = RecentCommitTimes::default();
     loop {
         let first = match carried_over.take() {
             Some(queued) => queued,
@@ -112,10 +108,9 @@ pub(super) async fn run_batcher(
                 is_large: builder.has_only_large_commands,
             };
             let expected = predictor.predict(start);
-            commit_times.record(*last_commit);
-            carried_over = if builder.has_only_credits && !hints.credit_batching_delay().is_zero() {
-                let wait = CreditWait::new(&hints, &commit_times);
-                builder.fill_with_credits(&mut queue, first_queued_at, wait).await
+            let credit_delay = hints.credit_batching_delay();
+            carried_over = if builder.has_only_credits && !credit_delay.is_zero() {
+                builder.fill_with_credits(&mut queue, first_queued_at + credit_delay).await
             } else {
                 builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await
             };
@@ -270,17 +265,13 @@ impl BatchBuilder {
         }
     }
 
-    /// Drains the queue until the wait ends, or until the batch is full or has a command other than a credit.
+    /// Drains the queue until the deadline, or until the batch is full or has a command other than a credit.
     async fn fill_with_credits(
         &mut self,
         queue: &mut CommandQueues<QueuedCommand>,
-        first_queued_at: Instant,
-        wait: CreditWait,
+        deadline: Instant,
     ) -> Option<QueuedCommand> {
-        let deadline = |batch: &Self| {
-            batch.has_only_credits.then(|| first_queued_at + wait.delay(batch.client_command_count))
-        };
-        self.fill_until(queue, deadline).await
+        self.fill_until(queue, |batch| batch.has_only_credits.then_some(deadline)).await
     }
 
     /// Drains the queue until the expected number of clients has arrived, the batch is large enough, or
@@ -416,10 +407,9 @@ mod tests {
         assert_eq!(fill_batch(8_192, BATCH_JOB_ENTRY_BYTES, 20).await, (2, 5));
     }
 
-    /// Starts a batch with a credit that may wait for 100 ms, while commands of these kinds arrive 40 ms apart. Commits
-    /// have stalled for `stall_ms`, and there are four sources. Returns the batch's number of commands and how long it
-    /// waited, in milliseconds.
-    async fn fill_credit_batch(later_kinds: &[u16], stall_ms: u64) -> (usize, u128) {
+    /// Starts a batch with a credit that may wait for 100 ms, while commands of these kinds arrive 40 ms apart. Returns the
+    /// batch's number of commands and how long it waited, in milliseconds.
+    async fn fill_credit_batch(later_kinds: &[u16]) -> (usize, u128) {
         let ((_client_sender, clients), (sender, steps)) = (mpsc::channel(1), mpsc::channel(4));
         let (first, caller) = queued_command(steps::kind::APPLY_LEG_ON_TARGET, 128);
         let mut callers = vec![caller];
@@ -435,29 +425,15 @@ mod tests {
             CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
         let (mut builder, started) =
             (BatchBuilder::from_first_command(first, EntryBatchPacker::default()), Instant::now());
-        let (hints, mut commit_times) = (ProposerHints::default(), RecentCommitTimes::default());
-        hints.set_credit_batching_delay_ms(100);
-        hints.set_credit_stall_limits(256, 4);
-        for _commit in 0..2 {
-            commit_times.record(Duration::from_millis(stall_ms));
-        }
-        builder.fill_with_credits(&mut queue, started, CreditWait::new(&hints, &commit_times)).await;
+        builder.fill_with_credits(&mut queue, started + Duration::from_millis(100)).await;
         (builder.client_command_count, started.elapsed().as_millis())
     }
 
     #[tokio::test(start_paused = true)]
     async fn credits_wait_for_each_other_but_delay_no_other_command() {
         let credit = steps::kind::APPLY_LEG_ON_TARGET;
-        assert_eq!(fill_credit_batch(&[credit; 3], 0).await, (3, 100));
-        assert_eq!(fill_credit_batch(&[kind::LOANS, credit], 0).await, (2, 40));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn credits_wait_for_all_sources_while_commits_stall() {
-        let credit = steps::kind::APPLY_LEG_ON_TARGET;
-        assert_eq!(fill_credit_batch(&[credit; 2], 90).await, (3, 180));
-        assert_eq!(fill_credit_batch(&[credit; 3], 90).await, (4, 120));
-        assert_eq!(fill_credit_batch(&[kind::LOANS, credit], 90).await, (2, 40));
+        assert_eq!(fill_credit_batch(&[credit; 3]).await, (3, 100));
+        assert_eq!(fill_credit_batch(&[kind::LOANS, credit]).await, (2, 40));
     }
 
     /// Starts a shard with one replica, and waits until that replica has committed an entry as the leader.

@@ -140,19 +140,6 @@ fn waiting_for_credits_does_not_sustain_congestion() {
 }
 
 #[test]
-fn stalled_commits_may_delay_credits_only_under_congestion() {
-    let limits = |config: CrossShardConfig, slow_shards: u32, idle_seconds: u64| {
-        let (streams, now) = run_slow_rounds(config, slow_shards, 50);
-        streams.credit_stall_limits(now + Duration::from_secs(idle_seconds))
-    };
-    let config = CrossShardConfig::default();
-    assert_eq!(limits(config, 23, 0), (256, 23));
-    assert_eq!(limits(config, 11, 0), (0, 23));
-    assert_eq!(limits(config, 23, 4), (0, 23));
-    assert_eq!(limits(CrossShardConfig { bulk_pacing_ms: config.pacing_ms, ..config }, 23, 0), (11, 23));
-}
-
-#[test]
 fn a_minority_of_slow_shards_does_not_lengthen_the_interval() {
     let intervals =
         [1, 11, 12].map(|slow| interval_after_slow_rounds(CrossShardConfig::default(), slow, 5_000));
