@@ -38,7 +38,7 @@ const UNREDACTED_LOG_MODULES: [&str; 8] = [
     "fen_cluster::node::stale_disk",
     "fen_net::links",
     "fen_net::listener",
-    "fen_raft::log_writer",
+    "fen_raft::log_writer::worker",
 ];
 /// Configuration keys whose text values are safe. Numbers and booleans always are.
 const UNREDACTED_CONFIG_KEYS: [&str; 10] = [
@@ -156,7 +156,7 @@ mod tests {
     #[test]
     fn log_fields_that_can_quote_a_command_are_unsafe() {
         assert!(is_safe_field("fen_cluster::node::log_notices", "message"));
-        assert!(is_safe_field("fen_raft::log_writer", "fault"));
+        assert!(is_safe_field("fen_raft::log_writer::worker", "fault"));
         assert!(!is_safe_field("fen_raft::state_machine", "reason"));
         assert!(!is_safe_field("fen_cluster::node::cross_shard_driver", "transfer"));
         assert!(!is_safe_field("fen_ledger::apply", "message"));

@@ -78,7 +78,7 @@ fn dashboards_and_alerts_only_query_exposed_metrics() {
         "src/gateway/metrics_page/aliases.rs",
         "src/gateway/sites.rs",
         "raft/src/state_machine.rs",
-        "raft/src/log_writer.rs",
+        "raft/src/log_writer/worker.rs",
         "net/src/listener.rs",
         "../ops/interbank/src/api/metrics.rs",
         "../ops/relay/src/status.rs",
