@@ -3,10 +3,12 @@
 
 use std::fmt::{self, Display};
 
-/// The value with which a client asks for an id.
+/// The value with which a client requests an id.
 pub const NEW_REQUEST_ID: &str = "new";
 /// The time for which an id is accepted: one hour, which is long enough to fill in a form of the console.
 const REQUEST_ID_LIFETIME_NS: u64 = 3_600_000_000_000;
+/// How far an id may be ahead of a shard's time, to allow for clock offsets between nodes.
+const REQUEST_ID_AHEAD_MAX_NS: u64 = 10_000_000_000;
 
 tokio::task_local! {
     /// The id of the request that this task or thread serves.
@@ -36,6 +38,11 @@ impl RequestId {
     /// Returns whether the id is too old to be accepted at this time.
     pub fn is_expired_at(self, now_ns: u64) -> bool {
         self.issued_at_ns < now_ns.saturating_sub(REQUEST_ID_LIFETIME_NS)
+    }
+
+    /// Returns whether the id is more than 10 s ahead of this time, which indicates a wrong clock.
+    pub fn is_in_future_at(self, now_ns: u64) -> bool {
+        self.issued_at_ns > now_ns.saturating_add(REQUEST_ID_AHEAD_MAX_NS)
     }
 
     /// Returns the id of the enclosing scope. Settings and changes to customer records use it.

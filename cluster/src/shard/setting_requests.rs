@@ -38,8 +38,6 @@ const USED_ID_RESPONSE: &[u8] = &[0xf6];
 const TABLE_RUNS_MAX: usize = 1 << 15;
 /// The size above which only a result's id is stored, so that a few large batches cannot evict the ids of calls in flight.
 const RESULT_RUNS_MAX: usize = 512;
-/// How far an id may be ahead of the shard's time and still raise the floor.
-const ID_AHEAD_MAX_NS: u64 = 10_000_000_000;
 
 /// The decoded body of a setting with a request id.
 pub(crate) struct IdentifiedSetting<'a> {
@@ -156,16 +154,9 @@ impl StoredResult {
     }
 }
 
-fn issued_at_ns(id: u128) -> u64 {
-    u64::try_from(id >> 64).expect("the upper half has 64 bits")
-}
-
-fn is_expired(id: u128, now_ns: u64) -> bool {
-    RequestId { issued_at_ns: issued_at_ns(id), nonce: 0 }.is_expired_at(now_ns)
-}
-
-fn is_in_future(id: u128, now_ns: u64) -> bool {
-    issued_at_ns(id) > now_ns.saturating_add(ID_AHEAD_MAX_NS)
+/// Returns an id with the time of issue of an encoded one.
+fn without_nonce(id: u128) -> RequestId {
+    RequestId { issued_at_ns: u64::try_from(id >> 64).expect("the upper half has 64 bits"), nonce: 0 }
 }
 
 /// The results of a shard's recent settings. See the module documentation.
@@ -190,7 +181,7 @@ impl SettingResults {
 
     /// Returns the floor, unless the time was set back to before it, because it would then reject every new id.
     fn floor_at(&self, now_ns: u64) -> Option<u128> {
-        self.floor.filter(|floor| !is_in_future(*floor, now_ns))
+        self.floor.filter(|floor| !without_nonce(*floor).is_in_future_at(now_ns))
     }
 
     /// Stores the response to a new setting that has been applied.
@@ -203,11 +194,11 @@ impl SettingResults {
 
     fn evict(&mut self, runs_max: usize, now_ns: u64) {
         while let Some((&oldest, &newest)) = self.results.keys().next().zip(self.results.keys().next_back()) {
-            let has_expired = is_expired(oldest, now_ns);
+            let has_expired = without_nonce(oldest).is_expired_at(now_ns);
             if !has_expired && self.run_count <= runs_max {
                 return;
             }
-            let evicted = if !has_expired && is_in_future(newest, now_ns) {
+            let evicted = if !has_expired && without_nonce(newest).is_in_future_at(now_ns) {
                 newest
             } else {
                 self.floor = self.floor_at(now_ns).max(Some(oldest));

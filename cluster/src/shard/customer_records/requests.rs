@@ -8,16 +8,14 @@
 //!
 //! **Limits.** A result is evicted when its id expires, or sooner beyond [`REQUESTS_MAX`] requests. A leader commits
 //! one request at a time, so filling the table takes longer than a call, and an import uses one entry per request. If the cluster's
-//! time is set back to before the floor, the table is cleared, because it would otherwise reject every new id.
+//! time is set back to before the floor, the table is cleared, because it would otherwise reject every new id. An id that is in the future
+//! is rejected, because its eviction would raise the floor.
 
 use super::CustomerRecordId;
 use bytes::{Buf as _, BufMut as _};
 use fen_api::request_id::RequestId;
 use serde::{Deserialize, Serialize};
 
-const SECOND_NS: u64 = 1_000_000_000;
-/// How far an id may be ahead of the shard's time. Later ones are rejected, because their eviction would raise the floor.
-const REQUEST_ID_AHEAD_MAX_NS: u64 = 10 * SECOND_NS;
 /// The capacity of the table. A request for one record takes 20 bytes in a checkpoint, and the largest 146.
 const REQUESTS_MAX: usize = 1 << 18;
 /// Bounds the work of the first command after an idle period. Each command adds at most one result.
@@ -94,10 +92,6 @@ pub(crate) struct RecentRequests {
     floor: RequestId,
 }
 
-fn is_in_future(id: RequestId, now_ns: u64) -> bool {
-    id.issued_at_ns > now_ns.saturating_add(REQUEST_ID_AHEAD_MAX_NS)
-}
-
 impl RecentRequests {
     /// Returns whether no request was ever recorded.
     pub(super) fn is_unused(&self) -> bool {
@@ -110,12 +104,12 @@ impl RecentRequests {
 
     pub(crate) fn item_status(&self, id: RequestId, item: u16, now_ns: u64) -> ItemStatus {
         let result = self.results.get(&id);
-        let is_evicted = id <= self.floor && !is_in_future(self.floor, now_ns);
+        let is_evicted = id <= self.floor && !self.floor.is_in_future_at(now_ns);
         if result.is_some_and(|result| result.is_applied(item)) {
             ItemStatus::Applied
         } else if let Some(rejection) = result.and_then(|result| result.rejection) {
             ItemStatus::Rejected(rejection)
-        } else if is_evicted || id.is_expired_at(now_ns) || is_in_future(id, now_ns) {
+        } else if is_evicted || id.is_expired_at(now_ns) || id.is_in_future_at(now_ns) {
             ItemStatus::Expired
         } else {
             ItemStatus::New
@@ -129,7 +123,7 @@ impl RecentRequests {
 
     /// Records a receipt that the table [accepts](Self::accepts).
     pub(super) fn record(&mut self, receipt: &RequestReceipt, now_ns: u64) {
-        if is_in_future(self.floor, now_ns) {
+        if self.floor.is_in_future_at(now_ns) {
             *self = Self::default();
         }
         let mut result = self.results.get(&receipt.id).cloned().unwrap_or_default();
@@ -237,6 +231,7 @@ fn decode_rejection(number: u8, bytes: &mut &[u8]) -> Option<Rejection> {
 mod tests {
     use super::*;
 
+    const SECOND_NS: u64 = 1_000_000_000;
     const NOW_NS: u64 = 1_800_000_000 * SECOND_NS;
     const YEAR_NS: u64 = 365 * 86_400 * SECOND_NS;
 
