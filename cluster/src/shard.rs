@@ -35,7 +35,6 @@ pub mod machine;
 pub(crate) mod membership;
 mod meta;
 pub(crate) mod new_ids;
-mod page_changes;
 pub mod proposer;
 pub mod proposer_hints;
 pub(crate) mod reads;

@@ -14,7 +14,6 @@ use crate::shard::id_entries::{
     self, BackfillStage, ForwardingRecordChange, ID_ENTRY_BYTES, IdEntry, SingleByteEncoding,
 };
 use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer, home_slot_of_id};
-use crate::shard::page_changes::PageChanges;
 use bytes::BufMut;
 use fen_book::home::Slots;
 use fen_store::checkpoint::{PAGE_BYTES, PageId};
@@ -26,6 +25,13 @@ pub(crate) const FORWARDING_RECORDS_TABLE_ID: u16 = 270;
 /// A page starts with the latest generation (`u64`), its number of records (`u16`) and the stage.
 const FORWARDING_PAGE_HEADER_BYTES: usize = 11;
 const RECORDS_PER_PAGE: usize = (PAGE_BYTES - FORWARDING_PAGE_HEADER_BYTES) / ID_ENTRY_BYTES;
+
+/// The table's pages in a new checkpoint. Those that are neither written nor unchanged are removed.
+#[derive(Default)]
+pub(crate) struct ForwardingPageChanges {
+    pub(crate) pages_to_write: Vec<(PageId, Vec<u8>)>,
+    pub(crate) unchanged_pages: BTreeSet<u32>,
+}
 
 /// Returns the page of the record with this generation.
 fn page_of_generation(generation: u64) -> u32 {
@@ -144,10 +150,10 @@ impl ForwardingRecords {
         bytes
     }
 
-    /// Returns the changes since the previous call, in which each page is a group of its own. An unused table has
-    /// no pages, so that earlier releases can read the checkpoint.
-    pub(crate) fn take_page_changes(&mut self) -> PageChanges {
-        let (mut changes, dirty) = (PageChanges::default(), std::mem::take(&mut self.dirty_pages));
+    /// Returns the changes since the previous call. An unused table has no pages, so that earlier releases can
+    /// read the checkpoint.
+    pub(crate) fn take_page_changes(&mut self) -> ForwardingPageChanges {
+        let (mut changes, dirty) = (ForwardingPageChanges::default(), std::mem::take(&mut self.dirty_pages));
         let id = |page| PageId { table: FORWARDING_RECORDS_TABLE_ID, page };
         if self.latest_generation > 0 || self.backfill_stage != BackfillStage::Pending {
             changes
@@ -157,7 +163,7 @@ impl ForwardingRecords {
         self.ids_by_checkpoint_page.retain(|_, keys| !keys.is_empty());
         for (page, keys) in &self.ids_by_checkpoint_page {
             if !dirty.contains(page) {
-                changes.unchanged_page_groups.insert(*page);
+                changes.unchanged_pages.insert(*page);
                 continue;
             }
             let mut records = Vec::with_capacity(keys.len() * ID_ENTRY_BYTES);
@@ -199,7 +205,7 @@ mod tests {
     ) -> usize {
         let changes = records.take_page_changes();
         let written = changes.pages_to_write.len();
-        disk.retain(|page, _| changes.unchanged_page_groups.contains(page));
+        disk.retain(|page, _| changes.unchanged_pages.contains(page));
         disk.extend(changes.pages_to_write.into_iter().map(|(id, bytes)| (id.page, bytes)));
         let mut restored = ForwardingRecords::default();
         for page in disk.values() {

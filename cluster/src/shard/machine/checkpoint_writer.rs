@@ -8,8 +8,7 @@
 
 use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::error::ledger_io_error;
-use crate::shard::id_records;
-use crate::shard::page_changes::PageChanges;
+use crate::shard::id_records::{self, ForwardingPageChanges};
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
@@ -38,7 +37,7 @@ struct CheckpointJob {
     header: Vec<u8>,
     journal_chunk_number: u32,
     extra_pages: Vec<(PageId, Vec<u8>)>,
-    forwarding_record_pages: PageChanges,
+    forwarding_record_pages: ForwardingPageChanges,
     /// The frozen customer records. The writer encodes them, because they can be large.
     customer_records: CustomerRecords,
     work_receiver: Receiver<CheckpointWork>,
@@ -108,7 +107,7 @@ impl CheckpointWriter {
             job.extra_pages.append(&mut customers.pages_to_write);
             let is_unchanged = |id: PageId| match id.table {
                 id_records::FORWARDING_RECORDS_TABLE_ID => {
-                    job.forwarding_record_pages.unchanged_page_groups.contains(&id.page)
+                    job.forwarding_record_pages.unchanged_pages.contains(&id.page)
                 }
                 customer_records::CUSTOMER_RECORDS_TABLE_ID => customers.keeps_page(id.page),
                 customer_records::PAYMENT_TEXTS_TABLE_ID => job.customer_records.keeps_text_page(id.page),
@@ -148,7 +147,7 @@ impl CheckpointWriter {
         header: Vec<u8>,
         (extra_pages, forwarding_record_pages, customer_records): (
             Vec<(PageId, Vec<u8>)>,
-            PageChanges,
+            ForwardingPageChanges,
             CustomerRecords,
         ),
         snapshot_metadata: SnapshotMetadata,
