@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use tonic::metadata::MetadataValue;
 use tonic::{Request, Streaming};
 
-/// The request metadata key and HTTP header with which a reader asks for errors that it would otherwise not receive. With `true`,
+/// The request metadata key and HTTP header with which a reader requests errors that it would otherwise not receive. With `true`,
 /// a feed that follows ends with `shard_unavailable` after it has waited 10 s for a shard, and a REST feed sends its error as
 /// the last line. The reader resumes from its last position.
 pub const FEED_ERRORS_METADATA_KEY: &str = "fen-feed-errors";

@@ -140,7 +140,7 @@ pub enum DirectoryChange {
     RemoveWithReplacements {
         /// The node's id.
         node: u64,
-        /// The node that takes the replica, by shard. An entry is ignored if that node can no longer take it.
+        /// The node that takes the replica, by shard. An entry is ignored if that node cannot take it.
         replacements: BTreeMap<u32, u64>,
     },
     /// Changes a node's addresses.

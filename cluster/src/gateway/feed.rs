@@ -12,7 +12,7 @@
 //! follow reports its end only after confirming that a split has not added a shard.
 //!
 //! **A lost shard** does not hold up the others, and its position stays unchanged. A stream that follows waits for it,
-//! unless its reader has asked for [`OutagePolicy::Report`]. Any other stream delivers all changes of the healthy shards, and then
+//! unless its reader has selected [`OutagePolicy::Report`]. Any other stream delivers all changes of the healthy shards, and then
 //! ends with an error that names the lost ones.
 
 use super::{CallContext, Gateway, not_bootstrapped_error};
@@ -55,7 +55,7 @@ const SHARD_LIST_TIMEOUT: Duration = Duration::from_secs(2);
 
 type ShardFeedPage = Result<wire::FeedPage, ServeError>;
 
-/// What a stream that follows does while a shard is unavailable.
+/// The behaviour of a stream that follows while a shard is unavailable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum OutagePolicy {
     /// Wait without an error. Readers of earlier releases rely on this.

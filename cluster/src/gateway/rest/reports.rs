@@ -299,7 +299,7 @@ pub(super) async fn stream_change_feed(
     }
 }
 
-/// Returns the lines of a feed. An error aborts the body, after a line with the error if the reader has asked for reports.
+/// Returns the lines of a feed. An error aborts the body, after a line with the error under [`OutagePolicy::Report`].
 fn feed_body(
     first: Option<Result<wire::FeedPage, ServeError>>,
     pages: mpsc::Receiver<Result<wire::FeedPage, ServeError>>,

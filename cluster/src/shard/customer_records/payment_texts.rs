@@ -306,7 +306,7 @@ impl PaymentTexts {
         Ok(pages)
     }
 
-    /// Reads from the checkpoint of the last freeze from now on, and retires the full pages that have not changed since.
+    /// Directs reads to the checkpoint of the last freeze, and retires the full pages that have not changed since.
     pub(super) fn attach_checkpoint(&mut self, checkpoint: Arc<Generation>) {
         let open_pages: Vec<u32> = (0..u32::from(PARTITIONS))
             .filter_map(|partition| self.pages_in_memory.range(pages_of_partition(partition)).next_back())
