@@ -23,8 +23,21 @@ const FIELD_CHARACTERS_MAX: usize = 400;
 
 /// Log fields that describe the cluster's topology or a duration.
 const UNREDACTED_LOG_FIELDS: [&str; 15] = [
-    "ahead_ms", "group", "index", "leader", "node", "peer", "release", "segment", "shard", "site", "target_node", "term",
-    "times", "to", "waited_seconds",
+    "ahead_ms",
+    "group",
+    "index",
+    "leader",
+    "node",
+    "peer",
+    "release",
+    "segment",
+    "shard",
+    "site",
+    "target_node",
+    "term",
+    "times",
+    "to",
+    "waited_seconds",
 ];
 /// Modules whose log messages are fixed text or name only nodes. The ledger engine and the Raft library
 /// interpolate errors, which can quote a command.

@@ -17,6 +17,7 @@ mod payment_texts;
 mod requests;
 #[cfg(test)]
 mod retirement_tests;
+mod slot_map;
 #[cfg(test)]
 mod tests;
 
@@ -30,6 +31,7 @@ use fen_book::home::{Home, SLOTS, Slot, home};
 use fen_store::checkpoint::{Generation, PageId};
 use payment_texts::PaymentTexts;
 use serde::{Deserialize, Serialize};
+use slot_map::SlotMap;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, LazyLock};
@@ -172,10 +174,10 @@ type PaymentPayerPairs = CompactMap<()>;
 #[derive(Clone, Default)]
 struct CustomerRecordsState {
     /// The resident records. No id is both here and in `paged_texts`.
-    records_by_slot: BTreeMap<Slot, Arc<SlotCustomerRecords>>,
+    records_by_slot: SlotMap<Arc<SlotCustomerRecords>>,
     paged_texts: PaymentTexts,
     /// The payers of all payment texts, partitioned by a hash of the payment to keep each copy on write small.
-    payers_by_payment: BTreeMap<Slot, Arc<PaymentPayerPairs>>,
+    payers_by_payment: SlotMap<Arc<PaymentPayerPairs>>,
     recent_requests: RecentRequests,
     has_migrated_local_files: bool,
 }
@@ -183,13 +185,13 @@ struct CustomerRecordsState {
 impl CustomerRecordsState {
     fn add_payer(&mut self, id: CustomerRecordId) {
         if let Some(payment) = id.payment_id_low_bits {
-            Arc::make_mut(self.payers_by_payment.entry(slot_of_customer(payment)).or_default())
+            Arc::make_mut(self.payers_by_payment.get_or_insert_default(slot_of_customer(payment)))
                 .insert((payment, id.customer_id), ());
         }
     }
 
     fn remove_resident_record(&mut self, id: CustomerRecordId) {
-        if let Some(records) = self.records_by_slot.get_mut(&id.slot())
+        if let Some(records) = self.records_by_slot.get_mut(id.slot())
             && records.get(&id).is_some()
         {
             *records = Arc::new(records.remove(&id).0);
@@ -220,7 +222,7 @@ impl CustomerRecords {
     }
 
     fn resident_record(&self, id: CustomerRecordId) -> Option<&EncryptedCustomerRecord> {
-        self.0.records_by_slot.get(&id.slot())?.get(&id)
+        self.0.records_by_slot.get(id.slot())?.get(&id)
     }
 
     /// Returns the header of a record or of its tombstone.
@@ -267,7 +269,7 @@ impl CustomerRecords {
     }
 
     fn resident_slots(&self) -> impl Iterator<Item = Slot> {
-        self.0.records_by_slot.keys().copied()
+        self.0.records_by_slot.slots()
     }
 
     /// Returns the headers of a slot's records and tombstones, in no particular order.
@@ -285,7 +287,7 @@ impl CustomerRecords {
     ) -> impl Iterator<Item = (CustomerRecordId, &EncryptedCustomerRecord)> {
         self.0
             .records_by_slot
-            .get(&slot)
+            .get(slot)
             .into_iter()
             .flat_map(|records| &**records)
             .map(|(id, record)| (*id, record))
@@ -300,7 +302,7 @@ impl CustomerRecords {
             customer_id,
             payment_id_low_bits: Some(u64::MAX),
         };
-        let records = self.0.records_by_slot.get(&slot_of_customer(customer_id)).into_iter();
+        let records = self.0.records_by_slot.get(slot_of_customer(customer_id)).into_iter();
         let resident = records.flat_map(move |records| records.range(range.clone()));
         resident
             .map(|(id, record)| (*id, record.header()))
@@ -309,7 +311,7 @@ impl CustomerRecords {
 
     /// Returns the latest live text of a payment.
     pub(crate) fn payment_text_record_id(&self, payment: u64) -> Option<CustomerRecordId> {
-        let payers = self.0.payers_by_payment.get(&slot_of_customer(payment))?.entries_with_prefix(payment);
+        let payers = self.0.payers_by_payment.get(slot_of_customer(payment))?.entries_with_prefix(payment);
         let texts = payers.map(|((_, payer), ())| CustomerRecordId {
             customer_id: payer,
             payment_id_low_bits: Some(payment),
@@ -331,8 +333,8 @@ impl CustomerRecords {
         let is_shared = |slot: &Slot| {
             self.0
                 .records_by_slot
-                .get(slot)
-                .zip(other.0.records_by_slot.get(slot))
+                .get(*slot)
+                .zip(other.0.records_by_slot.get(*slot))
                 .is_some_and(|(a, b)| Arc::ptr_eq(a, b))
         };
         self.resident_slots().chain(other.resident_slots()).filter(|slot| !is_shared(slot)).collect()
@@ -406,7 +408,7 @@ impl CustomerRecords {
     fn remove(&mut self, id: CustomerRecordId) {
         let state = Arc::make_mut(&mut self.0);
         if let Some(payment) = id.payment_id_low_bits
-            && let Some(payers) = state.payers_by_payment.get_mut(&slot_of_customer(payment))
+            && let Some(payers) = state.payers_by_payment.get_mut(slot_of_customer(payment))
         {
             Arc::make_mut(payers).remove((payment, id.customer_id));
         }
@@ -422,7 +424,7 @@ impl CustomerRecords {
             state.paged_texts.insert(id, &record);
         } else {
             state.paged_texts.remove(id);
-            Arc::make_mut(state.records_by_slot.entry(id.slot()).or_default()).insert_cow(id, record);
+            Arc::make_mut(state.records_by_slot.get_or_insert_default(id.slot())).insert_cow(id, record);
         }
     }
 
@@ -432,7 +434,7 @@ impl CustomerRecords {
             return;
         }
         let state = Arc::make_mut(&mut self.0);
-        state.records_by_slot.retain(|slot, _| is_served(*slot));
+        state.records_by_slot.retain(|slot, _| is_served(slot));
         state.paged_texts.retain_slots(&is_served);
         for payers in state.payers_by_payment.values_mut() {
             Arc::make_mut(payers).retain(|(_, payer)| is_served(slot_of_customer(payer)));

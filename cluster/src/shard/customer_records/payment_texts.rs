@@ -14,6 +14,7 @@
 //! **Limits.** Pages are not merged, so a split can leave them half full. A read decodes each page that it needs, without a cache.
 
 use super::compact_map::CompactMap;
+use super::slot_map::SlotMap;
 use super::{CustomerRecordId, EncryptedCustomerRecord, PAYMENT_TEXTS_TABLE_ID, RecordHeader};
 use crate::shard::error::CheckpointTableError;
 use crate::shard::slot_ownership::split_into_pages;
@@ -96,7 +97,7 @@ struct SlotTexts {
 #[derive(Clone, Default)]
 pub(super) struct PaymentTexts {
     /// No slot is empty.
-    index_by_slot: BTreeMap<Slot, Arc<SlotTexts>>,
+    index_by_slot: SlotMap<Arc<SlotTexts>>,
     /// The payloads of the pages that are not retired. The last one of each partition is its open page.
     pages_in_memory: BTreeMap<u32, Arc<Vec<u8>>>,
     /// The pages that have gained or lost a text since the last freeze.
@@ -149,20 +150,20 @@ impl PaymentTexts {
     }
 
     pub(super) fn slots(&self) -> impl Iterator<Item = Slot> {
-        self.index_by_slot.keys().copied()
+        self.index_by_slot.slots()
     }
 
     /// Returns the slots whose texts may differ from those of another clone. A slot may be repeated.
     pub(super) fn changed_slots(&self, other: &Self) -> impl Iterator<Item = Slot> {
         self.slots().chain(other.slots()).filter(move |slot| {
-            let both = self.index_by_slot.get(slot).zip(other.index_by_slot.get(slot));
+            let both = self.index_by_slot.get(*slot).zip(other.index_by_slot.get(*slot));
             both.is_none_or(|(a, b)| !Arc::ptr_eq(a, b))
         })
     }
 
     fn entry(&self, id: CustomerRecordId) -> Option<TextEntry> {
         let key = key_of(id)?;
-        self.index_by_slot.get(&id.slot())?.entries.get(key)
+        self.index_by_slot.get(id.slot())?.entries.get(key)
     }
 
     pub(super) fn header(&self, id: CustomerRecordId) -> Option<RecordHeader> {
@@ -173,14 +174,14 @@ impl PaymentTexts {
         &self,
         slot: Slot,
     ) -> impl Iterator<Item = (CustomerRecordId, RecordHeader)> {
-        self.index_by_slot.get(&slot).into_iter().flat_map(|texts| texts.entries.entries()).map(id_and_header)
+        self.index_by_slot.get(slot).into_iter().flat_map(|texts| texts.entries.entries()).map(id_and_header)
     }
 
     pub(super) fn headers_of_payer(
         &self,
         payer: u64,
     ) -> impl Iterator<Item = (CustomerRecordId, RecordHeader)> {
-        let texts = self.index_by_slot.get(&CustomerRecordId::for_customer_details(payer).slot());
+        let texts = self.index_by_slot.get(CustomerRecordId::for_customer_details(payer).slot());
         texts.into_iter().flat_map(move |texts| texts.entries.entries_with_prefix(payer)).map(id_and_header)
     }
 
@@ -205,7 +206,7 @@ impl PaymentTexts {
 
     fn add_to_index(&mut self, id: CustomerRecordId, entry: TextEntry) {
         let key = key_of(id).expect("only payment texts are accepted");
-        let texts = Arc::make_mut(self.index_by_slot.entry(id.slot()).or_default());
+        let texts = Arc::make_mut(self.index_by_slot.get_or_insert_default(id.slot()));
         texts.hash_sum = texts.hash_sum.wrapping_add(entry.content_hash(key));
         if let Some(replaced) = texts.entries.insert(key, entry) {
             texts.hash_sum = texts.hash_sum.wrapping_sub(replaced.content_hash(key));
@@ -215,11 +216,11 @@ impl PaymentTexts {
 
     pub(super) fn remove(&mut self, id: CustomerRecordId) {
         let Some(key) = key_of(id) else { return };
-        let Some(texts) = self.index_by_slot.get_mut(&id.slot()).map(Arc::make_mut) else { return };
+        let Some(texts) = self.index_by_slot.get_mut(id.slot()).map(Arc::make_mut) else { return };
         let Some(removed) = texts.entries.remove(key) else { return };
         texts.hash_sum = texts.hash_sum.wrapping_sub(removed.content_hash(key));
         if texts.entries.is_empty() {
-            self.index_by_slot.remove(&id.slot());
+            self.index_by_slot.remove(id.slot());
         }
         self.changed_pages.insert(removed.page);
     }
@@ -227,7 +228,7 @@ impl PaymentTexts {
     pub(super) fn retain_slots(&mut self, is_served: impl Fn(Slot) -> bool) {
         let changed_pages = &mut self.changed_pages;
         self.index_by_slot.retain(|slot, texts| {
-            let is_kept = is_served(*slot);
+            let is_kept = is_served(slot);
             if !is_kept {
                 changed_pages.extend(texts.entries.entries().map(|(_, entry)| entry.page));
             }
@@ -237,7 +238,7 @@ impl PaymentTexts {
 
     /// Appends the hash sum of each slot.
     pub(super) fn encode_hash_sums(&self, out: &mut Vec<u8>) {
-        for (slot, texts) in &self.index_by_slot {
+        for (slot, texts) in self.index_by_slot.entries() {
             out.extend_from_slice(&slot.number().to_le_bytes());
             out.extend_from_slice(&texts.hash_sum.to_le_bytes());
         }
