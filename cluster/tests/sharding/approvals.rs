@@ -162,7 +162,7 @@ async fn concurrent_approvals_release_a_hold_once(lender: &Client, chief: &Clien
     let release = format!(r#"{{"op":"release","account_id":"{bea}","reference":2}}"#);
     let error = fen_api::with_error_code(Box::pin(lender.execute(&release))).await.unwrap_err();
     let id = error.code.pending_proposal_id().unwrap();
-    // A second execution would be rejected, because the hold no longer exists.
+    // A second execution would be rejected, because the first has released the hold.
     let approvals = join_all((0..3).map(|_| approve(chief, id))).await;
     assert!(approvals.iter().all(Result::is_ok), "{approvals:?}");
 }

@@ -23,7 +23,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A node is no longer chosen as a target once the same move to it has been tried this often. It may be
+/// The number of attempts of one move after which its node is excluded as a target. That node may be
 /// transferring the leadership back each time.
 pub(super) const MOVE_ATTEMPTS_MAX: u32 = 3;
 /// How long an attempt is remembered.
