@@ -9,15 +9,19 @@ use crate::{records, wire};
 use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
 use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::metadata::MetadataValue;
-use tonic::{Request, Streaming};
+use tonic::{Request, Status, Streaming};
 
 /// The request metadata key and HTTP header with which a reader requests errors that it would otherwise not receive. With `true`,
 /// a feed that follows ends with `shard_unavailable` after it has waited 10 s for a shard, and a REST feed sends its error as
 /// the last line. The reader resumes from its last position.
 pub const FEED_ERRORS_METADATA_KEY: &str = "fen-feed-errors";
+/// The gRPC status metadata key that lists all shards that a feed with `follow` was waiting for when it ended with
+/// `shard_unavailable`, for example `2,5`.
+pub const MISSING_SHARDS_METADATA_KEY: &str = "fen-feed-missing-shards";
 
 /// Default and maximum number of changes per page of the change feed.
 const CHANGES_PER_PAGE_MAX: u32 = 1_024;
@@ -88,6 +92,41 @@ pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, 
     }))
 }
 
+/// The shards that a feed with `follow` is waiting for. Logs each outage once at its start and once at its end.
+#[derive(Default)]
+struct UnavailableShards(BTreeSet<u32>);
+
+impl UnavailableShards {
+    /// Adopts the list of missing shards in a stream's error. An error without a list changes nothing.
+    fn record_error(&mut self, status: &Status) {
+        let list = status.metadata().get(MISSING_SHARDS_METADATA_KEY).and_then(|list| list.to_str().ok());
+        if let Some(list) = list {
+            self.replace(list.split(',').filter_map(|shard| shard.parse().ok()).collect());
+        }
+    }
+
+    /// Removes the shards that a page shows to be available. A stream reaches the end only after every shard has responded to it.
+    fn record_page(&mut self, page: &wire::FeedPage) {
+        let has_responded = |shard: u32| {
+            page.is_end
+                || page.changes.iter().any(|change| change.shard == shard)
+                || page.gaps.iter().any(|gap| gap.shard == shard)
+        };
+        let remaining = self.0.iter().copied().filter(|shard| !has_responded(*shard)).collect();
+        self.replace(remaining);
+    }
+
+    fn replace(&mut self, shards: BTreeSet<u32>) {
+        for &shard in shards.difference(&self.0) {
+            tracing::warn!(shard, "shard is unavailable; the change feed continues with the other shards");
+        }
+        for &shard in self.0.difference(&shards) {
+            tracing::info!(shard, "shard is available again; its change feed has resumed");
+        }
+        self.0 = shards;
+    }
+}
+
 /// A change feed reader. If a node fails mid-stream, the reader resumes after the last page on the next node.
 /// A consumer that processes each page before requesting the next therefore sees every change at least once.
 pub struct Feed {
@@ -96,19 +135,43 @@ pub struct Feed {
     stream: Option<Streaming<wire::FeedPage>>,
     /// The shard that has kept the feed from reaching its end, and the time at which a node first reported it.
     outage: Option<(u32, Instant)>,
+    unavailable_shards: UnavailableShards,
     on_unavailable_shard: Option<fn(u32)>,
 }
 
 impl Client {
     /// Creates a change feed reader that starts at the position in `request`. No request is sent yet.
     pub fn feed(&self, request: wire::FeedRequest) -> Feed {
-        Feed { client: self.clone(), request, stream: None, outage: None, on_unavailable_shard: None }
+        Feed {
+            client: self.clone(),
+            request,
+            stream: None,
+            outage: None,
+            unavailable_shards: UnavailableShards::default(),
+            on_unavailable_shard: None,
+        }
     }
 }
 
 impl Feed {
-    /// Sets a function that receives the number of an unavailable shard, about every 10 s while a feed with `follow` waits for
-    /// it. Nodes of release 0.3.0 and earlier report none.
+    /// Returns the shards that a feed with `follow` is waiting for, as of the last call to [`Feed::next_page`]. Their changes
+    /// are delayed, not lost.
+    ///
+    /// A shard is listed after it has been unavailable for 10 to 20 s, and until its feed has resumed. Both transitions are
+    /// also logged with `tracing`. Nodes of release 0.3.0 and earlier report no shards.
+    pub fn unavailable_shards(&self) -> &BTreeSet<u32> {
+        &self.unavailable_shards.0
+    }
+
+    /// Takes over the [unavailable shards](Feed::unavailable_shards) of a reader that this one replaces, so that an outage
+    /// is reported only once.
+    #[must_use]
+    pub fn with_unavailable_shards(self, shards: BTreeSet<u32>) -> Self {
+        Self { unavailable_shards: UnavailableShards(shards), ..self }
+    }
+
+    /// Sets a function that receives the number of each [unavailable shard](Feed::unavailable_shards), every 10 to 20 s while
+    /// the feed waits for it.
     #[must_use]
     pub fn on_unavailable_shard(self, callback: fn(u32)) -> Self {
         Self { on_unavailable_shard: Some(callback), ..self }
@@ -124,10 +187,10 @@ impl Feed {
             let stream = match &mut self.stream {
                 Some(stream) => stream,
                 none => {
-                    let (request, wants_errors) = (&self.request, self.on_unavailable_shard.is_some());
+                    let request = &self.request;
                     let open_stream = |channel| {
                         let mut request = Request::new(request.clone());
-                        if wants_errors {
+                        if request.get_ref().follow {
                             request
                                 .metadata_mut()
                                 .insert(FEED_ERRORS_METADATA_KEY, MetadataValue::from_static("true"));
@@ -141,6 +204,7 @@ impl Feed {
                 Ok(None) => return Ok(None),
                 Ok(Some(page)) => {
                     self.request.from.clone_from(&page.position);
+                    self.unavailable_shards.record_page(&page);
                     self.outage = self
                         .outage
                         .filter(|(shard, _)| page.changes.iter().all(|change| change.shard != *shard));
@@ -155,8 +219,9 @@ impl Feed {
                         self.client.back_off_from_unavailable_shard(&status, since).await?;
                         self.outage = Some((shard, since));
                     } else {
-                        if let Some((callback, shard)) = self.on_unavailable_shard.zip(lost_shard) {
-                            callback(shard);
+                        self.unavailable_shards.record_error(&status);
+                        if let Some(callback) = self.on_unavailable_shard.filter(|_| lost_shard.is_some()) {
+                            self.unavailable_shards.0.iter().copied().for_each(callback);
                         }
                         tokio::time::sleep(REOPEN_DELAY).await;
                     }
@@ -179,6 +244,33 @@ mod tests {
     use fen_book::{
         AccountId, BusinessDate, Code, LedgerCode, RecordNumber, Timestamp, Transfer, TransferId,
     };
+
+    #[test]
+    fn shard_stays_unavailable_until_its_feed_resumes() {
+        let report = |list: &'static str| {
+            let mut status = Status::unavailable("");
+            status.metadata_mut().insert(MISSING_SHARDS_METADATA_KEY, MetadataValue::from_static(list));
+            status
+        };
+        let change_of = |shard| wire::FeedPage {
+            changes: vec![wire::FeedChange { shard, ..wire::FeedChange::default() }],
+            ..wire::FeedPage::default()
+        };
+        let mut shards = UnavailableShards::default();
+        shards.record_error(&report("2,3,4"));
+        // A healthy shard's change, a keep-alive and a lost connection prove nothing about the other shards.
+        shards.record_page(&change_of(1));
+        shards.record_page(&wire::FeedPage::default());
+        shards.record_error(&Status::unavailable("connection reset"));
+        assert_eq!(shards.0, BTreeSet::from([2, 3, 4]));
+        shards.record_page(&change_of(2));
+        assert_eq!(shards.0, BTreeSet::from([3, 4]));
+        // Shards 3 and 4 recover in turn, without any changes.
+        shards.record_error(&report("4"));
+        assert_eq!(shards.0, BTreeSet::from([4]));
+        shards.record_page(&wire::FeedPage { is_end: true, ..wire::FeedPage::default() });
+        assert!(shards.0.is_empty());
+    }
 
     #[test]
     fn feed_pages_round_trip() {

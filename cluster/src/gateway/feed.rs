@@ -71,6 +71,27 @@ impl OutagePolicy {
     }
 }
 
+/// A running feed.
+pub(crate) struct ChangeFeed {
+    pub(crate) pages: mpsc::Receiver<ShardFeedPage>,
+    pub(crate) silent_shards: SilentShards,
+}
+
+/// The shards from which a stream has not received any page.
+pub(crate) struct SilentShards(watch::Receiver<BTreeSet<u32>>);
+
+impl SilentShards {
+    /// Returns the value of [`MISSING_SHARDS_METADATA_KEY`](fen_api::feed::MISSING_SHARDS_METADATA_KEY) for the error that ends a
+    /// stream that follows, if it names a shard. Such a stream has run for at least [`OUTAGE_REPORT_DELAY`], so the shards that
+    /// are still silent are missing too.
+    pub(crate) fn list_missing_shards(&self, error: &ServeError) -> Option<String> {
+        let named = error.code().shard().filter(|shard| *shard != GroupId::DIRECTORY.0)?;
+        let mut shards = self.0.borrow().clone();
+        shards.insert(named);
+        Some(shards.iter().map(u32::to_string).collect::<Vec<_>>().join(","))
+    }
+}
+
 /// A message from a shard's task to the merged stream.
 enum ShardUpdate {
     Page(ShardFeedPage),
@@ -169,7 +190,7 @@ impl Gateway {
         &self,
         request: &wire::FeedRequest,
         outages: OutagePolicy,
-    ) -> Result<mpsc::Receiver<ShardFeedPage>, ServeError> {
+    ) -> Result<ChangeFeed, ServeError> {
         let mut request = request.clone();
         Self::set_audit_subject(|| {
             format!(
@@ -190,13 +211,15 @@ impl Gateway {
             return Err(not_bootstrapped_error());
         }
         let (pages, pages_rx) = mpsc::channel(1);
-        if let Some(unknown) = cursor.0.keys().copied().find(|shard| !shards.contains(shard)) {
+        let merged = MergedFeed::new(cursor, shards, request.follow);
+        let feed = ChangeFeed { pages: pages_rx, silent_shards: merged.watch_silent_shards() };
+        if let Some(unknown) = merged.cursor.0.keys().copied().find(|shard| !merged.shards.contains(shard)) {
             task::spawn(self.clone().reject_unknown_shard(unknown, pages));
-            return Ok(pages_rx);
+            return Ok(feed);
         }
         let (parts_tx, parts) = mpsc::channel(1);
-        for shard in &shards {
-            let from = cursor.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
+        for shard in &merged.shards {
+            let from = merged.cursor.0.get(shard).copied().unwrap_or(FeedPosition::BEGIN).to_string();
             let request = wire::FeedRequest { from, ..request.clone() };
             let stream = self.clone().stream_shard_changes(*shard, request, outages, parts_tx.clone());
             // The shard checks each page against its own grants.
@@ -211,13 +234,12 @@ impl Gateway {
             ledger: request.ledger,
             is_following: request.follow,
         };
-        let merged = MergedFeed::new(cursor, shards, request.follow);
         let stream = merge(merged, parts, changes, pages, checks);
         match Caller::current() {
             Some(caller) => task::spawn(caller.run_in_scope(stream)),
             None => task::spawn(stream),
         };
-        Ok(pages_rx)
+        Ok(feed)
     }
 
     /// Ends a feed whose position names a shard that this node does not know. The error is retryable unless the latest
@@ -392,6 +414,8 @@ struct MergedFeed {
     shards: BTreeSet<u32>,
     /// The shards whose latest page reached the end of their feed.
     caught_up_shards: BTreeSet<u32>,
+    /// See [`SilentShards`].
+    silent_shards: watch::Sender<BTreeSet<u32>>,
     is_following: bool,
     /// The errors of unavailable shards, which end the stream once the other shards have finished.
     deferred_errors: BTreeMap<u32, ServeError>,
@@ -401,11 +425,16 @@ impl MergedFeed {
     fn new(cursor: FeedCursor, shards: BTreeSet<u32>, is_following: bool) -> Self {
         Self {
             cursor,
+            silent_shards: watch::Sender::new(shards.clone()),
             shards,
             caught_up_shards: BTreeSet::new(),
             is_following,
             deferred_errors: BTreeMap::new(),
         }
+    }
+
+    fn watch_silent_shards(&self) -> SilentShards {
+        SilentShards(self.silent_shards.subscribe())
     }
 
     /// Returns the page or error to deliver for a shard's update, if there is one.
@@ -435,6 +464,7 @@ impl MergedFeed {
         }
         self.cursor.advance_shard(shard, &page.position)?;
         page.position = self.cursor.to_string();
+        self.silent_shards.send_if_modified(|shards| shards.remove(&shard));
         if page.is_end {
             self.caught_up_shards.insert(shard);
         } else {
@@ -568,6 +598,23 @@ mod tests {
         let error = merged.take_deferred_error().unwrap();
         assert_eq!(error.code().shard(), Some(1));
         assert!(error.to_string().contains("shard 3 is unavailable too"), "{error}");
+    }
+
+    #[test]
+    fn outage_report_lists_every_missing_shard() {
+        let mut merged = MergedFeed::new(FeedCursor::default(), [1, 2, 3, 4].into(), true);
+        let silent_shards = merged.watch_silent_shards();
+        for shard in [1, 3] {
+            let page = wire::FeedPage { position: "3.0.7".to_owned(), ..wire::FeedPage::default() };
+            assert!(merged.apply_update(shard, ShardUpdate::Page(Ok(page))).unwrap().is_ok());
+        }
+        drop(merged);
+        let list =
+            |group| silent_shards.list_missing_shards(&ServeError::timed_out().attribute_to_shard(group));
+        assert_eq!(list(GroupId(4)).as_deref(), Some("2,4"));
+        assert_eq!(list(GroupId(3)).as_deref(), Some("2,3,4"));
+        assert_eq!(list(GroupId::DIRECTORY), None);
+        assert_eq!(silent_shards.list_missing_shards(&shards_changed_error()), None);
     }
 
     #[test]

@@ -1,11 +1,11 @@
 //! The `Ledger` gRPC service. It only converts messages; the logic is implemented in other modules.
 
-use super::feed::OutagePolicy;
+use super::feed::{ChangeFeed, OutagePolicy};
 use super::{CallContext, ExecuteError, Gateway, malformed_response, to_grpc_status};
 use crate::error::ServeError;
 use crate::shard::kind;
 use bytes::{BufMut, Bytes, BytesMut};
-use fen_api::feed::FEED_ERRORS_METADATA_KEY;
+use fen_api::feed::{FEED_ERRORS_METADATA_KEY, MISSING_SHARDS_METADATA_KEY};
 use fen_api::records::{self, PackedResult};
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{ErrorCause, reports, wire};
@@ -169,10 +169,18 @@ service! {
 
     async fn feed(&self, request: Request<wire::FeedRequest>) -> RpcReply<Self::FeedStream> {
         let outages = OutagePolicy::from_header(request.metadata().get(FEED_ERRORS_METADATA_KEY).map(AsciiMetadataValue::as_encoded_bytes));
-        let statement = Self::start_change_feed(self, &request.into_inner(), outages).map_err(to_grpc_status)?;
-        let pages = stream::unfold(statement, |mut statement| async {
-            let page = statement.recv().await?.map_err(to_grpc_status);
-            Some((page, statement))
+        let follows = request.get_ref().follow;
+        let feed = Self::start_change_feed(self, &request.into_inner(), outages).map_err(to_grpc_status)?;
+        let pages = stream::unfold(feed, move |mut feed: ChangeFeed| async move {
+            let page = feed.pages.recv().await?.map_err(|error| {
+                let missing_shards = feed.silent_shards.list_missing_shards(&error).filter(|_| follows);
+                let mut status = to_grpc_status(error);
+                if let Some(list) = missing_shards.and_then(|list| list.parse::<AsciiMetadataValue>().ok()) {
+                    status.metadata_mut().insert(MISSING_SHARDS_METADATA_KEY, list);
+                }
+                status
+            });
+            Some((page, feed))
         });
         Ok(Response::new(Box::pin(pages)))
     }

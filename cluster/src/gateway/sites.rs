@@ -183,7 +183,7 @@ impl Gateway {
             return Err(ServeError::conflict(reason));
         }
         let request = wire::FeedRequest { from: request.from, ..wire::FeedRequest::default() };
-        let mut pages = self.start_change_feed(&request, OutagePolicy::Wait)?;
+        let mut pages = self.start_change_feed(&request, OutagePolicy::Wait)?.pages;
         let mut reply = wire::FailoverLossPage::default();
         // The key includes the accounts, because an id is unique only on its payer's shard.
         let mut records: BTreeMap<(TransferId, AccountId, AccountId), Transfer> = BTreeMap::new();

@@ -277,7 +277,7 @@ pub(super) async fn stream_change_feed(
             follow: query.parse_boolean_parameter("follow")?,
             limit: 0,
         };
-        Ok((gateway.start_change_feed(&request, outages).map_err(feed_position_error)?, request.follow))
+        Ok((gateway.start_change_feed(&request, outages).map_err(feed_position_error)?.pages, request.follow))
     };
     let (mut pages, follows) = match open_feed() {
         Err(reason) => return error_response(&reason),
