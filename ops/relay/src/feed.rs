@@ -2,14 +2,15 @@
 //! position after it.
 //!
 //! A lost connection, an unresponsive node or a rejection is reported within seconds, in the log and by
-//! `fen relay status`, and then retried. A slow target applies backpressure only to its own reader.
+//! `fen relay status`, and then retried. A slow target applies backpressure only to its own reader. An unavailable
+//! shard is reported in the same places, while the changes of the other shards continue.
 
 use crate::config::EventFilter;
 use crate::error::RelayError;
 use crate::event::{RelayEvent, RelayEventBuilder, record_number_before};
 use crate::status::TargetStatus;
 use crate::thresholds::ThresholdTracker;
-use fen_api::{Client, ClientError, records, wire, with_error_code};
+use fen_api::{Client, ClientError, Feed, records, wire, with_error_code};
 use fen_ledger::Change;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -62,13 +63,21 @@ pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) ->
     let ledger = Some(event_filter.ledger.unwrap_or(ledger));
     let mut feed =
         client.feed(wire::FeedRequest { ledger, code: Some(code), ..wire::FeedRequest::default() });
-    let mut position = String::new();
+    let (mut position, mut awaited_shard) = (String::new(), None);
     loop {
         match Box::pin(with_error_code(feed.next_page())).await {
             Ok(Some(page)) => position = page.position,
-            Ok(None) => return Ok(position),
+            Ok(None) => {
+                if awaited_shard.is_some() {
+                    tracing::info!("all shards are available again; the start position is determined");
+                }
+                return Ok(position);
+            }
             Err(coded) if coded.code.shard().is_some() => {
-                tracing::warn!(error = %coded.error, "waiting for a shard to determine the start position");
+                if awaited_shard != coded.code.shard() {
+                    awaited_shard = coded.code.shard();
+                    tracing::warn!(error = %coded.error, "waiting for a shard to determine the start position");
+                }
                 tokio::time::sleep(RETRY_DELAY).await;
             }
             Err(coded) => return Err(coded.error),
@@ -113,13 +122,19 @@ impl EventReader {
         receiver
     }
 
+    /// Opens the feed at the current position. A shard's outage outlasts the connection on which it was reported.
+    fn open_feed(&self) -> Feed {
+        self.client.feed(self.request.clone()).with_unavailable_shards(self.status.unavailable_shards())
+    }
+
     async fn stream_feed_pages(mut self, pages: mpsc::Sender<EventPage>) {
-        let mut feed = self.client.feed(self.request.clone());
+        let mut feed = self.open_feed();
         loop {
             let page = tokio::select! {
                 page = tokio::time::timeout(FEED_IDLE_TIMEOUT, feed.next_page()) => page,
                 () = pages.closed() => return,
             };
+            self.status.set_unavailable_shards(feed.unavailable_shards());
             let problem = match page {
                 Ok(Ok(Some(page))) => {
                     self.request.from.clone_from(&page.position);
@@ -136,7 +151,7 @@ impl EventReader {
             };
             self.status.set_cluster_error(Some(problem));
             tokio::time::sleep(RETRY_DELAY).await;
-            feed = self.client.feed(self.request.clone());
+            feed = self.open_feed();
         }
     }
 

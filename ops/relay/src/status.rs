@@ -4,6 +4,7 @@
 //! by a dead endpoint, an unreachable cluster or more events than the endpoint can accept.
 
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -37,6 +38,8 @@ struct TargetState {
     failure_count: u64,
     dead_lettered_events: u64,
     position: String,
+    /// The shards whose changes the target's reader is waiting for.
+    unavailable_shards: BTreeSet<u32>,
     /// The current cluster error and the current target error, if any.
     cluster_error: Option<String>,
     target_error: Option<String>,
@@ -53,6 +56,9 @@ pub(crate) struct TargetReport {
     #[serde(rename = "set_aside")]
     pub(crate) dead_lettered_events: u64,
     pub(crate) position: String,
+    /// Missing in the response of a relay of release 0.3.0.
+    #[serde(default)]
+    pub(crate) unavailable_shards: BTreeSet<u32>,
     #[serde(rename = "trouble")]
     pub(crate) error: Option<String>,
 }
@@ -87,6 +93,7 @@ impl StatusRegistry {
             failure_count: 0,
             dead_lettered_events: 0,
             position: String::new(),
+            unavailable_shards: BTreeSet::new(),
             cluster_error: None,
             target_error: None,
         };
@@ -109,7 +116,7 @@ impl StatusRegistry {
              TYPE fen_relay_active gauge\nfen_relay_active {}\n",
             u8::from(report.active)
         );
-        let definitions: [(&str, &str, &str, TargetMetric); 4] = [
+        let definitions: [(&str, &str, &str, TargetMetric); 5] = [
             ("fen_relay_lag_seconds", "gauge", "Time since the target was last caught up.", |target| {
                 target.lag_seconds
             }),
@@ -123,6 +130,9 @@ impl StatusRegistry {
                 "Dead-lettered events that the target did not accept.",
                 |target| target.dead_lettered_events,
             ),
+            ("fen_relay_unavailable_shards", "gauge", "Shards whose change feed is unavailable.", |target| {
+                u64::try_from(target.unavailable_shards.len()).unwrap_or(u64::MAX)
+            }),
         ];
         for (name, kind, help, value) in definitions {
             let mut write_metric = |name: &str, help: &str| {
@@ -200,6 +210,27 @@ impl TargetStatus {
         state.cluster_error = error;
     }
 
+    /// Returns the shards that the target's reader is waiting for.
+    pub(crate) fn unavailable_shards(&self) -> BTreeSet<u32> {
+        lock_ignoring_poison(&self.state).unavailable_shards.clone()
+    }
+
+    /// Sets the shards that the target's reader is waiting for, and logs the start and the end of each outage.
+    pub(crate) fn set_unavailable_shards(&self, shards: &BTreeSet<u32>) {
+        let previous =
+            std::mem::replace(&mut lock_ignoring_poison(&self.state).unavailable_shards, shards.clone());
+        for &shard in shards.difference(&previous) {
+            tracing::warn!(
+                to = self.name,
+                shard,
+                "shard is unavailable; its events are delayed until it is back"
+            );
+        }
+        for &shard in previous.difference(shards) {
+            tracing::info!(to = self.name, shard, "shard is available again; its change feed has resumed");
+        }
+    }
+
     /// Logs only changes, so that each error is logged once.
     fn log_error_if_changed(&self, previous: Option<&str>, current: Option<&str>, recovery_message: &str) {
         match current {
@@ -212,8 +243,9 @@ impl TargetStatus {
     fn report(&self) -> TargetReport {
         let state = lock_ignoring_poison(&self.state);
         let lag_seconds = state.caught_up_at.elapsed().unwrap_or_default().as_secs();
-        let errors: Vec<&str> =
-            state.cluster_error.iter().chain(&state.target_error).map(String::as_str).collect();
+        let outages = state.unavailable_shards.iter().map(|shard| format!("shard {shard} is unavailable"));
+        let errors: Vec<String> =
+            state.cluster_error.iter().chain(&state.target_error).cloned().chain(outages).collect();
         TargetReport {
             target: self.name.clone(),
             up_to_date: state.has_caught_up && lag_seconds < UP_TO_DATE_LAG_SECONDS_MAX,
@@ -222,6 +254,7 @@ impl TargetStatus {
             failures: state.failure_count,
             dead_lettered_events: state.dead_lettered_events,
             position: state.position.clone(),
+            unavailable_shards: state.unavailable_shards.clone(),
             error: (!errors.is_empty()).then(|| errors.join("; ")),
         }
     }
@@ -230,6 +263,22 @@ impl TargetStatus {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unavailable_shards_appear_in_the_status_and_the_metrics() {
+        let registry = StatusRegistry::default();
+        let status = registry.register_target("shop");
+        status.set_unavailable_shards(&BTreeSet::from([2, 5]));
+        // Every page of a healthy shard clears the cluster's error.
+        status.set_cluster_error(None);
+        let report = serde_json::to_value(status.report()).unwrap();
+        assert_eq!(report["unavailable_shards"], serde_json::json!([2, 5]));
+        assert_eq!(report["trouble"], "shard 2 is unavailable; shard 5 is unavailable");
+        assert!(registry.render_metrics().contains("fen_relay_unavailable_shards{target=\"shop\"} 2\n"));
+        status.set_unavailable_shards(&BTreeSet::new());
+        assert_eq!(status.report().error, None);
+        assert!(registry.render_metrics().contains("fen_relay_unavailable_shards{target=\"shop\"} 0\n"));
+    }
 
     #[test]
     fn both_names_of_a_renamed_metric_have_the_same_samples() {
