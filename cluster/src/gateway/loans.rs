@@ -2,7 +2,7 @@
 //! directory, so that shards added later receive them too. Day-end is in `loans/day_end.rs`.
 
 mod day_end;
-pub(super) mod first_date;
+mod first_date;
 
 use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
 use super::split_authorisation::authorises_on_shards;

@@ -20,7 +20,7 @@ mod search;
 mod security;
 
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
-pub(crate) use day_end::{DayEndProgress, is_day_end_payment};
+pub(crate) use day_end::{DayEndProgress, decode_business_date, is_day_end_payment};
 
 use crate::error::ServeError;
 use crate::peer_request::cut::PastDayRequest;
@@ -321,7 +321,7 @@ impl ShardReader<'_> {
 
     async fn read_business_date(&self) -> Result<Bytes, ServeError> {
         let date = self.read_state(|shard| shard.shard().book().loans().business_date()).await?;
-        Ok(date.map_or_else(Bytes::new, |date| Bytes::copy_from_slice(&date.get().to_le_bytes())))
+        Ok(day_end::encode_business_date(date))
     }
 
     async fn read_backup_chunk(&self, request: wire::BackupChunkRequest) -> Result<Bytes, ServeError> {

@@ -7,12 +7,13 @@
 use crate::directory::closed_day::day_end_rejection;
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
-use crate::gateway::{CallContext, Gateway, malformed_response};
+use crate::gateway::{CallContext, Gateway};
 use crate::join::join_all;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::ShardQuery;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
+use crate::shard::reads::decode_business_date;
 use bytes::Bytes;
 use fen_book::BusinessDate;
 use fen_book::loan::command::LoanCommand;
@@ -122,13 +123,4 @@ impl Gateway {
         }
         Ok(dates)
     }
-}
-
-/// Decodes the response to a [`ShardQuery::BusinessDate`].
-pub(in crate::gateway) fn decode_business_date(response: &[u8]) -> Result<Option<BusinessDate>, ServeError> {
-    if response.is_empty() {
-        return Ok(None);
-    }
-    let bytes = <[u8; 4]>::try_from(response).map_err(|_| malformed_response())?;
-    Ok(Some(BusinessDate::new(i32::from_le_bytes(bytes))))
 }

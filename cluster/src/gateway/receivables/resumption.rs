@@ -12,9 +12,9 @@
 
 use super::{decode_payments, retain_day_end_payments, retain_ordered_through};
 use crate::error::ServeError;
-use crate::gateway::loans::first_date::decode_business_date;
 use crate::gateway::{CALL_TIMEOUT_MAX, CallContext, Gateway};
 use crate::peer_request::ShardQuery;
+use crate::shard::reads::decode_business_date;
 use fen_book::{Transfer, TransferId};
 use fen_raft::GroupId;
 use std::time::Duration;

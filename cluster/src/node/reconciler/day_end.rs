@@ -4,6 +4,7 @@ use super::ReconcilerRound;
 use crate::directory::{DirectoryChange, ShardEntry};
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, ShardQuery};
+use crate::shard::reads::decode_business_date;
 use fen_book::BusinessDate;
 use fen_book::loan::command::LoanCommand;
 use fen_raft::GroupId;
@@ -34,8 +35,9 @@ impl ReconcilerRound<'_> {
     pub(super) async fn check_day_end(&mut self, shard: &ShardEntry) {
         let Some(through) = self.cluster_directory.last_closed_day else { return };
         let group = GroupId(shard.group);
-        let date = match self.request_from_leader(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await {
-            Ok(response) => <[u8; 4]>::try_from(&response[..]).ok().map(i32::from_le_bytes),
+        let response = self.request_from_leader(group, &PeerRequest::Read(ShardQuery::BusinessDate)).await;
+        let date = match response.and_then(|response| decode_business_date(&response)) {
+            Ok(date) => date.map(BusinessDate::get),
             Err(error) => {
                 self.pending_steps.push(format!("shard {}: {error}", shard.group));
                 return;

@@ -1,10 +1,27 @@
-//! The query with which a gateway keeps the shards' day-ends in lockstep; see `gateway/receivables/lockstep.rs`.
+//! The responses to queries about a shard's day-end: its business date, and the progress with which a gateway keeps the
+//! shards in lockstep (`gateway/receivables/lockstep.rs`).
 
+use crate::error::{ServeError, malformed_response};
+use bytes::Bytes;
 use fen_book::loan::bank_days::explicit_value_date;
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use fen_book::{Book, BusinessDate, Transfer};
 use prost::Message;
+
+/// Encodes the response to `ShardQuery::BusinessDate`, which is empty if the shard has no date.
+pub(super) fn encode_business_date(date: Option<BusinessDate>) -> Bytes {
+    date.map_or_else(Bytes::new, |date| Bytes::copy_from_slice(&date.get().to_le_bytes()))
+}
+
+/// Decodes the result of [`encode_business_date`].
+pub(crate) fn decode_business_date(response: &[u8]) -> Result<Option<BusinessDate>, ServeError> {
+    if response.is_empty() {
+        return Ok(None);
+    }
+    let bytes = <[u8; 4]>::try_from(response).map_err(|_| malformed_response())?;
+    Ok(Some(BusinessDate::new(i32::from_le_bytes(bytes))))
+}
 
 /// The position of a shard's day-end. All dates are in days since 1970-01-01.
 #[derive(Clone, Copy, PartialEq, Message)]
