@@ -123,6 +123,10 @@ impl ServeError {
             return (message, headers);
         }
         headers.insert(fen_api::OUTCOME_UNKNOWN_METADATA_KEY, HeaderValue::from_static("true"));
+        if self.needs_new_request_id() {
+            // The general advice, to retry with the same ids, would contradict the error's own.
+            return (message, headers);
+        }
         (fen_api::error::unknown_outcome_message(&message), headers)
     }
 
@@ -250,6 +254,17 @@ mod tests {
             assert_eq!(headers["fen-error-code"], "permission_denied");
             assert!(!headers.contains_key("fen-proposal"));
         }
+    }
+
+    #[test]
+    fn unusable_request_id_keeps_its_own_advice() {
+        let error = ServeError::unusable_request_id("use a new id");
+        let (message, headers) = error.message_and_outcome_headers(true);
+        assert_eq!(message, "use a new id");
+        assert!(headers.contains_key(fen_api::OUTCOME_UNKNOWN_METADATA_KEY));
+        assert_eq!(error.cause(), Some(&ErrorCause::Conflict));
+        let (other, _headers) = ServeError::conflict("use a new id").message_and_outcome_headers(true);
+        assert_eq!(other, fen_api::error::unknown_outcome_message("use a new id"));
     }
 
     #[test]

@@ -9,23 +9,37 @@ use fen_api::ErrorCause;
 use serde_json::Value;
 use std::fmt::{self, Display};
 
+/// A cause, and what the node that raised the error knows about a retry.
+#[derive(Clone, PartialEq, Eq, Debug)]
+struct DetailedCause {
+    reported: ErrorCause,
+    /// Whether the request id is rejected, so that a retry with it cannot succeed. It is not sent to other nodes.
+    needs_new_request_id: bool,
+}
+
+impl DetailedCause {
+    fn boxed(reported: ErrorCause) -> Box<Self> {
+        Box::new(Self { reported, needs_new_request_id: false })
+    }
+}
+
 /// See the module documentation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ErrorDetail {
     /// `None` if a node of another release raised the error. It is boxed to keep results small.
-    cause: Option<Box<ErrorCause>>,
+    cause: Option<Box<DetailedCause>>,
     /// The explanation for a person.
     pub message: String,
 }
 
 impl ErrorDetail {
     pub(crate) fn new(cause: ErrorCause, message: impl Display) -> Self {
-        Self { cause: Some(Box::new(cause)), message: message.to_string() }
+        Self { cause: Some(DetailedCause::boxed(cause)), message: message.to_string() }
     }
 
     /// Returns the cause, if it is known.
     pub fn cause(&self) -> Option<&ErrorCause> {
-        self.cause.as_deref()
+        self.cause.as_deref().map(|cause| &cause.reported)
     }
 
     /// Replaces the message and keeps the cause.
@@ -49,7 +63,7 @@ impl ErrorDetail {
             return Self { cause: None, message: text.to_owned() };
         };
         let message = rest.strip_prefix(' ').unwrap_or(rest).to_owned();
-        Self { cause: ErrorCause::from_json(&cause).map(Box::new), message }
+        Self { cause: ErrorCause::from_json(&cause).map(DetailedCause::boxed), message }
     }
 }
 
@@ -103,6 +117,17 @@ impl ServeError {
 
     pub(crate) fn conflict(message: impl Display) -> Self {
         Self::invalid(ErrorCause::Conflict, message)
+    }
+
+    /// Rejects a request id that has expired or belongs to another request. The message must say how to continue.
+    pub(crate) fn unusable_request_id(message: &str) -> Self {
+        let cause = DetailedCause { reported: ErrorCause::Conflict, needs_new_request_id: true };
+        Self::InvalidRequest(ErrorDetail { cause: Some(Box::new(cause)), message: message.to_owned() })
+    }
+
+    /// Returns whether the error is a [`Self::unusable_request_id`].
+    pub(super) fn needs_new_request_id(&self) -> bool {
+        matches!(self, Self::InvalidRequest(ErrorDetail { cause: Some(cause), .. }) if cause.needs_new_request_id)
     }
 
     pub(crate) fn upgrade_required(behaviour_version: u16, message: impl Display) -> Self {

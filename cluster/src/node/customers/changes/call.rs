@@ -51,7 +51,7 @@ impl ChangeCall {
             ChangeOutcome::Applied { missing } => Ok(Some(missing)),
             ChangeOutcome::TooLarge => Ok(None),
             ChangeOutcome::Rejected(rejection) => Err(self.rejection_error(rejection)),
-            ChangeOutcome::Expired => Err(ServeError::conflict(
+            ChangeOutcome::Expired => Err(ServeError::unusable_request_id(
                 "the request has expired, or the nodes' clocks differ: check the customer's current details, \
                  and make the change again if it is missing",
             )),
