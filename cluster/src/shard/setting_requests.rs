@@ -4,26 +4,23 @@
 //! each shard's command. The shard stores the command's result, and returns it for every copy.
 //!
 //! ```text
-//! body: the wrapped command's body, its kind u16, the id u128
+//! body: the wrapped command's body, its kind u16, the id's nonce u64, its time of issue u64
 //! ```
 //! The id follows the records, so that they stay aligned. A slot check encloses the whole.
 //!
-//! **Invariants.** The id of an applied command is in the table, or at or below the floor. No other command with such an id
-//! is applied. Both sides of a split keep the whole table, so a retry that the split divides differently is rejected.
-//!
-//! **Limits.** Results are evicted when their ids expire, or sooner beyond [`TABLE_RUNS_MAX`]. A wrong clock must not block holds,
-//! so ids that are ahead of the shard's time are accepted, but never raise the floor. Their copies can be applied after an eviction.
+//! Both sides of a split keep the whole table, so a retry that the split divides differently is rejected. `request_table.rs`
+//! has the table's invariant and limits.
 
 use super::kind;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::request_table::{CommandResult, RequestStatus, RequestTable, command_digest};
 use bytes::Bytes;
 use fen_api::request_id::RequestId;
 use fen_api::wire;
 use prost::Message as _;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest as _, Sha256};
-use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 /// The kind number of a setting with a request id.
 pub(crate) const IDENTIFIED_SETTING_KIND: u16 = 326;
@@ -41,8 +38,7 @@ const RESULT_RUNS_MAX: usize = 512;
 
 /// The decoded body of a setting with a request id.
 pub(crate) struct IdentifiedSetting<'a> {
-    /// The time of issue in the upper half, and the nonce in the lower.
-    id: u128,
+    id: RequestId,
     pub(crate) kind: u16,
     pub(crate) body: &'a [u8],
 }
@@ -50,24 +46,25 @@ pub(crate) struct IdentifiedSetting<'a> {
 impl<'a> IdentifiedSetting<'a> {
     /// Returns `None` if the trailer is truncated or does not name a kind with settings, which also excludes nesting.
     pub(crate) fn decode(encoded: &'a [u8]) -> Option<Self> {
-        let (rest, id) = encoded.split_last_chunk::<16>()?;
+        let (rest, time) = encoded.split_last_chunk::<8>()?;
+        let (rest, nonce) = rest.split_last_chunk::<8>()?;
         let (body, number) = rest.split_last_chunk::<2>()?;
-        let (id, number) = (u128::from_le_bytes(*id), u16::from_le_bytes(*number));
+        let id = RequestId { issued_at_ns: u64::from_le_bytes(*time), nonce: u64::from_le_bytes(*nonce) };
+        let number = u16::from_le_bytes(*number);
         matches!(number, kind::SET_LIMITS | kind::AGREEMENTS).then_some(Self { id, kind: number, body })
     }
 
     fn digest(&self) -> u64 {
-        let digest = Sha256::new().chain_update(self.kind.to_le_bytes()).chain_update(self.body).finalize();
-        digest.iter().take(8).fold(0, |number, byte| (number << 8) | u64::from(*byte))
+        command_digest(&[&self.kind.to_le_bytes()[..], self.body])
     }
 }
 
 /// Attaches a request id to a command with limits or agreements, if there is an id.
 pub(crate) fn attach_request_id(command: PackedCommand, id: Option<RequestId>) -> PackedCommand {
     let Some(id) = id else { return command };
-    let id = (u128::from(id.issued_at_ns) << 64) | u128::from(id.nonce);
-    let (number, id) = (command.kind.to_le_bytes(), id.to_le_bytes());
-    let body = [&command.body[..], &number[..], &id[..]].concat();
+    let (number, nonce, time) =
+        (command.kind.to_le_bytes(), id.nonce.to_le_bytes(), id.issued_at_ns.to_le_bytes());
+    let body = [&command.body[..], &number[..], &nonce[..], &time[..]].concat();
     PackedCommand { kind: IDENTIFIED_SETTING_KIND, body: Bytes::from(body) }
 }
 
@@ -79,8 +76,8 @@ pub(crate) fn id_for_position(id: Option<RequestId>, position: usize) -> Option<
 /// Returns an error if a shard's response rejects the request id.
 pub(crate) fn check_id_was_accepted(response: &[u8]) -> Result<(), ServeError> {
     if response == USED_ID_RESPONSE {
-        return Err(ServeError::conflict(
-            "the request id has expired or was already used, and its result is not available: read the current state, \
+        return Err(ServeError::unusable_request_id(
+            "the request id has expired or was already used, so the outcome is unknown: read the current state, \
              and use a new request id for any retry",
         ));
     }
@@ -140,80 +137,51 @@ fn expand_response(runs: &[OutcomeRun]) -> Bytes {
     Bytes::from(wire::Results { results }.encode_to_vec())
 }
 
-#[derive(Serialize, Deserialize)]
-struct StoredResult {
-    /// Distinguishes a copy from another command with the same id.
-    digest: u64,
-    runs: Option<Vec<OutcomeRun>>,
-}
+/// The result of [`compress_response`].
+type StoredResponse = Option<Vec<OutcomeRun>>;
 
-impl StoredResult {
-    /// Returns the share of the table's capacity that the result takes.
-    fn run_count(&self) -> usize {
-        self.runs.as_ref().map_or(1, |runs| runs.len().max(1))
+impl CommandResult for StoredResponse {
+    fn weight(&self) -> usize {
+        self.as_ref().map_or(1, |runs| runs.len().max(1))
     }
-}
-
-/// Returns an id with the time of issue of an encoded one.
-fn without_nonce(id: u128) -> RequestId {
-    RequestId { issued_at_ns: u64::try_from(id >> 64).expect("the upper half has 64 bits"), nonce: 0 }
 }
 
 /// The results of a shard's recent settings. See the module documentation.
 #[derive(Default, Serialize, Deserialize)]
+#[serde(transparent)]
 pub(crate) struct SettingResults {
-    results: BTreeMap<u128, StoredResult>,
-    run_count: usize,
-    /// The highest id that was evicted.
-    floor: Option<u128>,
+    table: RequestTable<StoredResponse>,
+    /// The table's JSON, until it changes. Every checkpoint and state digest needs it, and it can have several megabytes.
+    #[serde(skip)]
+    cached_json: OnceLock<Bytes>,
 }
 
 impl SettingResults {
     /// Returns the response to a setting that must not be applied, or `None` if it is new.
     pub(crate) fn response_to_copy(&self, setting: &IdentifiedSetting<'_>, now_ns: u64) -> Option<Bytes> {
-        let rejection = Bytes::from_static(USED_ID_RESPONSE);
-        let Some(stored) = self.results.get(&setting.id) else {
-            return self.floor_at(now_ns).is_some_and(|floor| setting.id <= floor).then_some(rejection);
-        };
-        let runs = stored.runs.as_deref().filter(|_| stored.digest == setting.digest());
-        Some(runs.map_or(rejection, expand_response))
-    }
-
-    /// Returns the floor, unless the time was set back to before it, because it would then reject every new id.
-    fn floor_at(&self, now_ns: u64) -> Option<u128> {
-        self.floor.filter(|floor| !without_nonce(*floor).is_in_future_at(now_ns))
+        match self.table.status(setting.id, setting.digest(), now_ns) {
+            RequestStatus::New => None,
+            RequestStatus::Applied(Some(runs)) => Some(expand_response(runs)),
+            RequestStatus::Applied(None) | RequestStatus::Unusable => {
+                Some(Bytes::from_static(USED_ID_RESPONSE))
+            }
+        }
     }
 
     /// Stores the response to a new setting that has been applied.
     pub(crate) fn record(&mut self, setting: &IdentifiedSetting<'_>, response: &[u8], now_ns: u64) {
-        let stored = StoredResult { digest: setting.digest(), runs: compress_response(response) };
-        self.run_count += stored.run_count();
-        self.results.insert(setting.id, stored);
-        self.evict(TABLE_RUNS_MAX, now_ns);
-    }
-
-    fn evict(&mut self, runs_max: usize, now_ns: u64) {
-        while let Some((&oldest, &newest)) = self.results.keys().next().zip(self.results.keys().next_back()) {
-            let has_expired = without_nonce(oldest).is_expired_at(now_ns);
-            if !has_expired && self.run_count <= runs_max {
-                return;
-            }
-            let evicted = if !has_expired && without_nonce(newest).is_in_future_at(now_ns) {
-                newest
-            } else {
-                self.floor = self.floor_at(now_ns).max(Some(oldest));
-                oldest
-            };
-            self.run_count -= self.results.remove(&evicted).map_or(0, |stored| stored.run_count());
-        }
+        self.table.insert(setting.id, setting.digest(), compress_response(response));
+        self.table.evict(TABLE_RUNS_MAX, now_ns);
+        self.cached_json = OnceLock::new();
     }
 
     /// Serialises the table, identically on all replicas. A table that was never used has no bytes.
-    pub(crate) fn to_json_bytes(&self) -> Vec<u8> {
-        if self.results.is_empty() && self.floor.is_none() {
-            return Vec::new();
+    pub(crate) fn to_json_bytes(&self) -> Bytes {
+        if self.table.is_unused() {
+            return Bytes::new();
         }
-        serde_json::to_vec(self).expect("the results always serialise")
+        let encode = || Bytes::from(serde_json::to_vec(self).expect("the results always serialise"));
+        self.cached_json.get_or_init(encode).clone()
     }
 }
 
@@ -225,7 +193,7 @@ mod tests {
     const DAY_NS: u64 = 86_400_000_000_000;
 
     fn setting_at(issued_at_ns: u64) -> IdentifiedSetting<'static> {
-        IdentifiedSetting { id: u128::from(issued_at_ns) << 64, kind: kind::SET_LIMITS, body: &[] }
+        IdentifiedSetting { id: RequestId { issued_at_ns, nonce: 0 }, kind: kind::SET_LIMITS, body: &[] }
     }
 
     fn encode_outcomes(outcomes: impl IntoIterator<Item = (u64, u32)>) -> Vec<u8> {
@@ -245,10 +213,20 @@ mod tests {
         let mut table = SettingResults::default();
         assert!(table.to_json_bytes().is_empty());
         table.record(&setting_at(NOW_NS), &response, NOW_NS);
-        assert_eq!(table.run_count, 4);
+        assert_eq!(table.table.total_weight(), 4);
         let table: SettingResults = serde_json::from_slice(&table.to_json_bytes()).unwrap();
         assert_eq!(table.response_to_copy(&setting_at(NOW_NS), NOW_NS), Some(Bytes::from(response)));
         assert_eq!(table.response_to_copy(&setting_at(NOW_NS - 1), NOW_NS), None);
+    }
+
+    #[test]
+    fn table_is_encoded_again_only_after_a_change() {
+        let mut table = SettingResults::default();
+        table.record(&setting_at(NOW_NS), &[], NOW_NS);
+        let first = table.to_json_bytes();
+        assert_eq!(table.to_json_bytes().as_ptr(), first.as_ptr());
+        table.record(&setting_at(NOW_NS + 1), &[], NOW_NS);
+        assert_ne!(table.to_json_bytes(), first);
     }
 
     #[test]
@@ -258,12 +236,12 @@ mod tests {
         table.record(&setting_at(NOW_NS), &large, NOW_NS);
         assert!(is_rejected(&table, NOW_NS, NOW_NS));
         table.record(&setting_at(NOW_NS + 2), &[], NOW_NS);
-        table.evict(1, NOW_NS);
+        table.table.evict(1, NOW_NS);
         let rejections = [0, 1, 2].map(|offset| is_rejected(&table, NOW_NS + offset, NOW_NS));
         assert_eq!(rejections, [true, false, false]);
         table.record(&setting_at(NOW_NS + DAY_NS), &[], NOW_NS + DAY_NS);
         assert!(is_rejected(&table, NOW_NS + 2, NOW_NS + DAY_NS));
-        assert_eq!(table.run_count, 1);
+        assert_eq!(table.table.total_weight(), 1);
     }
 
     #[test]
@@ -275,7 +253,7 @@ mod tests {
         }
         assert!(!is_rejected(&table, NOW_NS, NOW_NS));
         table.record(&setting_at(NOW_NS), &[], NOW_NS);
-        table.evict(1, NOW_NS);
+        table.table.evict(1, NOW_NS);
         assert_eq!(table.response_to_copy(&setting_at(NOW_NS), NOW_NS), Some(Bytes::new()));
     }
 }

@@ -9,6 +9,7 @@
 use crate::shard::customer_records::{self, CustomerRecords};
 use crate::shard::error::ledger_io_error;
 use crate::shard::id_records::{self, ForwardingPageChanges};
+use crate::shard::setting_requests::SETTING_RESULTS_TABLE_ID;
 use crossbeam_channel::{Receiver, Sender, TryRecvError, TrySendError, bounded, unbounded};
 use fen_book::snapshot::TablePage;
 use fen_ledger::checkpoint::{self, CheckpointWork};
@@ -17,6 +18,7 @@ use fen_raft::{BackgroundWorker, Executor, SnapshotMetadata};
 use fen_store::checkpoint::{Generation, PageId, PageStore};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -81,6 +83,16 @@ fn has_page_in(checkpoint: Arc<Generation>) -> impl Fn(PageId, &[u8]) -> bool {
     }
 }
 
+/// Removes the pages of a table that are already stored, and returns their numbers.
+fn remove_stored_pages(
+    pages: &mut Vec<(PageId, Vec<u8>)>,
+    table: u16,
+    is_stored: impl Fn(PageId, &[u8]) -> bool,
+) -> BTreeSet<u32> {
+    let stored = pages.extract_if(.., |(id, page)| id.table == table && is_stored(*id, page.as_slice()));
+    stored.map(|(id, _page)| id.page).collect()
+}
+
 impl CheckpointWriter {
     /// Starts the writer. `sealed` is notified when the journal has a new chunk.
     pub(super) fn start(
@@ -93,6 +105,11 @@ impl CheckpointWriter {
         // The resident records in the last checkpoint that this writer wrote. Its first checkpoint encodes all of them.
         let mut previous = CustomerRecords::default();
         let work = move |mut job: CheckpointJob| {
+            let unchanged_settings = remove_stored_pages(
+                &mut job.extra_pages,
+                SETTING_RESULTS_TABLE_ID,
+                has_page_in(store.current()),
+            );
             let mut customers =
                 job.customer_records.page_changes_since(&previous, has_page_in(store.current()));
             previous = job.customer_records.without_paged_texts();
@@ -111,6 +128,7 @@ impl CheckpointWriter {
                 }
                 customer_records::CUSTOMER_RECORDS_TABLE_ID => customers.keeps_page(id.page),
                 customer_records::PAYMENT_TEXTS_TABLE_ID => job.customer_records.keeps_text_page(id.page),
+                SETTING_RESULTS_TABLE_ID => unchanged_settings.contains(&id.page),
                 _rewritten => false,
             };
             let request = checkpoint::Checkpoint {
