@@ -19,6 +19,7 @@ mod daily_limits;
 mod description;
 mod error;
 mod followed_split;
+mod grant_requests;
 mod initialisation;
 mod machine;
 mod membership;
@@ -32,6 +33,7 @@ mod split_abort;
 pub use balancer::BalancerChange;
 pub use change::DirectoryChange;
 pub(crate) use followed_split::{SHARD_COPY_LOG_INDEX, SplitEvent};
+pub use grant_requests::GrantRequest;
 pub use machine::DirectoryMachine;
 pub(crate) use machine::{
     DIRECTORY_STATE_DIR, DirectoryBackup, IDLE_ENTRY_TAG, idle_entry_batch, log_time_of,
@@ -42,6 +44,7 @@ pub use site::{PrimarySiteEntry, SiteChange, SiteFence, SplitCopyOrigin, Standby
 pub use skipped::{ReportedCommandFailure, SkippedCommand};
 pub use split_abort::SplitChange;
 
+use crate::request_table::RequestTable;
 use balancer::BalancerState;
 use fen_access::AccessControl;
 use fen_book::home::{SLOTS, Slot, Slots};
@@ -233,6 +236,9 @@ pub struct Directory {
     #[serde(default, skip_serializing_if = "AccessControl::is_empty")]
     #[serde(rename = "access")]
     pub access_control: AccessControl,
+    /// The request ids of recent grants and revocations. Recorded from behaviour version 6.
+    #[serde(default, skip_serializing_if = "is_default")]
+    grant_requests: RequestTable<()>,
     /// Commands that failed on a quorum of a shard's replicas. Every reader of that shard's log skips them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[serde(rename = "passed_over")]

@@ -6,10 +6,21 @@ use crate::services::new_cluster_client;
 use crate::{MESSAGE_BYTES_MAX, wire};
 use fen_book::{AccountId, TransferId};
 
+/// Returns whether a command grants or revokes a role. It reads only the command's name, which is its single key.
+fn changes_roles(command: &str) -> bool {
+    command.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with("\"order\""))
+}
+
 impl Client {
     /// Sends an access-control command in the JSON format of `fen_access::request` and returns the JSON response.
     pub fn send_access_command<'a>(&'a self, command: &'a str) -> ClientFuture<'a, String> {
         let message = wire::AccessCommandRequest { json: command.to_owned() };
+        if changes_roles(command) {
+            let reply = self.submit_with_request_id(message, None, |channel, request| async move {
+                new_cluster_client(channel).access(request).await
+            });
+            return Box::pin(async move { Ok(reply.await?.json) });
+        }
         let call = move |channel| {
             let message = message.clone();
             async move {
@@ -47,5 +58,18 @@ impl Client {
         names
             .filter(|names| names.len() == ids.len())
             .ok_or(ClientError::Garbled("expected one name for each id"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_grants_and_revocations_obtain_a_request_id() {
+        assert!(changes_roles(r#" { "order": {"revoke": {"principal": "li"}}}"#));
+        for other in [r#""close""#, r#"{"customers":{"search":"order"}}"#, ""] {
+            assert!(!changes_roles(other), "{other}");
+        }
     }
 }

@@ -2,12 +2,15 @@
 //! rejection carries a reason.
 
 use super::error::{ChangeError, UndecodableChange};
+use super::grant_requests::GrantRequest;
 use super::{
     BalancerChange, Directory, NodeEntry, ProductEntry, ShardEntry, SiteChange, SplitChange, is_default,
 };
+use crate::request_table::StoredRequestId;
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
 use fen_access::AccessChange;
+use fen_api::request_id::RequestId;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -210,6 +213,8 @@ pub enum DirectoryChange {
     },
     /// A change to access control or to proposals awaiting maker-checker approval.
     Access(Box<AccessChange>),
+    /// A grant or revocation that is applied at most once. Available from behaviour version 6.
+    GrantWithRequestId(Box<GrantRequest>),
     /// A change to the relationship between this site and another.
     Site(Box<SiteChange>),
     /// Another change together with its caller. Available from
@@ -225,6 +230,21 @@ pub enum DirectoryChange {
 }
 
 impl DirectoryChange {
+    /// Wraps a change to access control. The request id is used only for a grant or revocation without a proposal.
+    pub(crate) fn for_access_change(change: AccessChange, request_id: Option<RequestId>) -> Self {
+        match (change, request_id.map(StoredRequestId)) {
+            (AccessChange::GrantOrRevokeRole { command, by, at, proposal: None }, Some(id)) => {
+                Self::GrantWithRequestId(Box::new(GrantRequest {
+                    id,
+                    command,
+                    requester: by,
+                    received_at_ms: at,
+                }))
+            }
+            (change, _unused_id) => Self::Access(Box::new(change)),
+        }
+    }
+
     /// Encodes the change for the log.
     pub fn encode(&self) -> Bytes {
         Bytes::from(serde_json::to_vec(self).expect("a change is always serializable"))
@@ -331,6 +351,7 @@ impl Directory {
             DirectoryChange::Access(change) => {
                 self.access_control.apply_change(*change).map_err(ChangeError::AccessChangeRejected)
             }
+            DirectoryChange::GrantWithRequestId(request) => self.apply_grant_request(*request),
             DirectoryChange::Site(change) => self.apply_site_change(*change),
             DirectoryChange::WithCaller { caller, change } => {
                 self.authorise_change(&caller, &change)?;
@@ -376,6 +397,7 @@ impl DirectoryChange {
             | Self::ShardGrantsVersionReached { .. }
             | Self::CloseDay { .. }
             | Self::AddShard { .. }
+            | Self::GrantWithRequestId(_)
             | Self::Access(_) => true,
             Self::WithCaller { change, .. } => change.is_replicated_to_standby(),
             Self::Found { .. }

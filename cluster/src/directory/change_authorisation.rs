@@ -39,7 +39,9 @@ impl DirectoryChange {
             Self::PutProduct(_) | Self::ProductsRegistered { .. } => Operation::PutProduct,
             Self::RaiseBehaviour { .. } | Self::ShardBehaviourVersionReached { .. } => Operation::Upgrade,
             Self::CloseDay { .. } => Operation::CloseDay,
-            Self::Access(_) | Self::ShardGrantsVersionReached { .. } => Operation::Grant,
+            Self::Access(_) | Self::GrantWithRequestId(_) | Self::ShardGrantsVersionReached { .. } => {
+                Operation::Grant
+            }
             Self::Site(_) => Operation::SwitchSites,
             Self::WithCaller { change, .. } => change.access_operation(),
         }

@@ -44,6 +44,7 @@ impl DirectoryChange {
             | Self::ShardGrantsVersionReached { .. }
             | Self::CommandFailed { .. }
             | Self::Site(_)
+            | Self::GrantWithRequestId(_)
             | Self::Access(_) => "the directory changes".to_owned(),
         }
     }

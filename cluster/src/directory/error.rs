@@ -102,6 +102,11 @@ pub(crate) enum ChangeError {
     AnonymousPromotion,
     #[error(transparent)]
     PromotionDenied(AccessDenial),
+    #[error(
+        "the request id has expired or was already used, so the outcome is unknown: read the current grants, \
+         and use a new request id for any retry"
+    )]
+    UnusableRequestId,
 }
 
 impl ChangeError {
@@ -154,6 +159,7 @@ impl ChangeError {
             | Self::StaleReplicationState
             | Self::ReplicationRoundIncomplete
             | Self::FenceOnStandby
+            | Self::UnusableRequestId
             | Self::PromotionOfPrimary => ErrorCause::Conflict,
         };
         ErrorDetail::new(cause, self)

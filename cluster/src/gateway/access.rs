@@ -310,10 +310,8 @@ impl Gateway {
             // A relay would deliver the change, but this node could neither confirm nor enforce it.
             self.node_context.shard_router.check_directory_link()?;
         }
-        self.node_context
-            .shard_router
-            .submit_directory_change(&DirectoryChange::Access(Box::new(change)), call.deadline)
-            .await?;
+        let change = DirectoryChange::for_access_change(change, self.setting_request_id());
+        self.node_context.shard_router.submit_directory_change(&change, call.deadline).await?;
         // Refresh, so that the next call to this node is authorised against the change.
         self.node_context.shard_router.read_latest_directory(call.deadline).await.map(|_| ())
     }

@@ -346,6 +346,7 @@ impl Gateway {
             | DirectoryChange::WithCaller { .. }
             | DirectoryChange::CloseDay { .. }
             | DirectoryChange::Site(_)
+            | DirectoryChange::GrantWithRequestId(_)
             | DirectoryChange::Access(_) => Ok(()),
         }
     }

@@ -337,6 +337,7 @@ pub(crate) fn attach_requester_to_change<'a>(
     let authorises_itself = matches!(
         change,
         DirectoryChange::Access(_)
+            | DirectoryChange::GrantWithRequestId(_)
             | DirectoryChange::Found { .. }
             | DirectoryChange::FoundAtVersion { .. }
             | DirectoryChange::Site(_)
