@@ -16,7 +16,7 @@ use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
 use fen_customers::backup::{BackupDirs, back_up, restore};
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField,
-    EntryEncryptionKey, SealedEntry,
+    EntryEncryptionKey, ErasureGuard, SealedEntry,
 };
 use fen_net::ReleaseVersions;
 use fen_raft::GroupId;
@@ -286,15 +286,30 @@ async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
     assert_eq!([send(1, RENAME, rename).await, send(2, RENAME, without_effect).await], [200; 2]);
     assert_eq!(name().await.as_deref(), Some("Bea"));
 
+    // Each of these calls has a new id, so no comparison of times rejects it.
+    let guarded_results = async || {
+        let changes = |file: &dyn CustomerFile| {
+            [ErasureGuard::NewCustomer, ErasureGuard::ExistingRecord].map(|guard| {
+                let result =
+                    file.change_unless_erased(vec![details_with_field(1, DetailField::Name, "Bea")], guard);
+                result.map(drop).map_err(|error| error.cause() == Some(&fen_api::ErrorCause::Conflict))
+            })
+        };
+        with_customer_file(&cluster, 1, changes).await
+    };
+    assert_eq!(guarded_results().await, [Ok(()); 2]);
+
     let erase = obtain_id(ERASE).await;
     assert_eq!([send(0, ERASE, erase).await, send(1, RENAME, rename).await], [200; 2]);
     // This call was started a minute before the erasure, and no attempt of it has arrived.
     let delayed = RequestId { issued_at_ns: erase.issued_at_ns - 60_000_000_000, ..erase };
     assert_eq!(send(2, RENAME, delayed).await, 400);
+    assert_eq!(guarded_results().await, [Err(true); 2]);
     assert_eq!(name().await, None);
     set_name("Cleo").await;
     assert_eq!(send(1, ERASE, erase).await, 200);
     assert_eq!(name().await.as_deref(), Some("Cleo"));
+    assert_eq!(guarded_results().await, [Err(true), Ok(())]);
     assert_eq!(send(0, RENAME, RequestId { issued_at_ns: u64::MAX, ..erase }).await, 400);
     assert_eq!(post_with_id(&cluster, 0, RENAME, "7").await.0, 400);
 

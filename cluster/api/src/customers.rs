@@ -7,8 +7,8 @@ use crate::services::new_cluster_client;
 use crate::wire;
 use fen_connection::ConnectionError;
 use fen_customers::{
-    ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, EntryPage,
-    export_bucket,
+    ClusterCustomerRequest, CustomerDetails, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest,
+    EntryPage, ErasureGuard, export_bucket,
 };
 use serde_json::{Value, json};
 
@@ -38,7 +38,7 @@ impl ClusterConnection {
         self.wait_for_customer_reply(self.client().send_access_command(&command))
     }
 
-    fn send_customer_change(&self, request: &CustomerRequest) -> Result<Value, ConnectionError> {
+    fn send_customer_change(&self, request: &Value) -> Result<Value, ConnectionError> {
         let command = json!({ "customers": request }).to_string();
         self.wait_for_customer_reply(self.client().send_customer_change(command, RequestId::current()))
     }
@@ -55,7 +55,7 @@ impl CustomerFile for ClusterConnection {
         let reply = match &request {
             CustomerRequest::Change(_)
             | CustomerRequest::Erase(_)
-            | CustomerRequest::SetPaymentPurpose { .. } => self.send_customer_change(&request)?,
+            | CustomerRequest::SetPaymentPurpose { .. } => self.send_customer_change(&json!(request))?,
             CustomerRequest::Names(_)
             | CustomerRequest::ReadPaymentPurposes(_)
             | CustomerRequest::Find { .. }
@@ -63,6 +63,15 @@ impl CustomerFile for ClusterConnection {
             | CustomerRequest::ExportBucket(_) => self.send_customer_file_request(&json!(request))?,
         };
         serde_json::from_value(reply).map_err(malformed_json_error)
+    }
+
+    fn change_unless_erased(
+        &self,
+        changes: Vec<(u64, CustomerDetails)>,
+        guard: ErasureGuard,
+    ) -> Result<CustomerReply, ConnectionError> {
+        let request = ClusterCustomerRequest::ChangeUnlessErased { changes, guard };
+        serde_json::from_value(self.send_customer_change(&json!(request))?).map_err(malformed_json_error)
     }
 
     fn search(&self, text: &str, limit: usize) -> Result<CustomerMatches, ConnectionError> {

@@ -5,10 +5,11 @@ use crate::bank::{FIRST_LOAN, small_bank};
 use crate::browser::{Browser, Page};
 use fen_connection::{Connection, ConnectionError, ErrorCode, RejectedRequest};
 use fen_console::{EmbeddedHost, LoginStore, routes};
-use fen_customers::{CustomerFile, CustomerReply, CustomerRequest, CustomerStore};
+use fen_customers::{
+    CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, ErasureGuard,
+};
 use fen_ledger::{AccountId, Ledger, Timestamp};
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 /// Creates a ledger with a cash account, two customers (1001 holds 1,000.00) and a loan product.
@@ -489,6 +490,7 @@ async fn customer_names_are_displayed_until_erased() {
     .await;
     let erased = submit_and_follow(&mut teller, &page, erase, &[]).await;
     assert_shows(&erased, &["Erased the name and contact details of customer 1001."]);
+    assert_eq!(teller.submit(&page, action, &details).await.status, 409, "this form precedes the erasure");
     assert_shows(&teller.open("/console/search?q=WEI").await, &["No results."]);
     assert!(!teller.open("/console/accounts/1002").await.visible_text().contains("王伟"));
 }
@@ -515,15 +517,45 @@ async fn resubmitted_opening_form_does_not_undo_an_erasure() {
     assert_shows(&teller.open("/console/search?q=na+li").await, &["No results."]);
 }
 
-/// A customer file whose first change fails.
+#[tokio::test]
+async fn opening_form_that_saved_no_details_does_not_undo_an_erasure() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = CustomerStore::new(directory.path().join("customers"), 0);
+    let customers = Arc::new(FailingOnce { store, failed_changes: OnceLock::new() });
+    let host = EmbeddedHost::without_login(bank()).with_customer_file(customers.clone());
+    let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
+    let (form, action) = (teller.open("/console/customers").await, "/console/accounts");
+    let fields = [("name", "Li Na"), ("currency", "CNY")];
+    assert_ne!(teller.submit(&form, action, &fields).await.status, 303);
+    let changes = customers.failed_changes.get().unwrap().clone();
+    let customer = changes[0].0;
+    customers.store.execute(CustomerRequest::Change(changes)).unwrap();
+    customers.store.execute(CustomerRequest::Erase(customer)).unwrap();
+
+    assert_shows(
+        &submit_and_follow(&mut teller, &form, action, &fields).await,
+        &["did not save the customer"],
+    );
+    assert_shows(&teller.open("/console/search?q=na+li").await, &["No results."]);
+}
+
+/// A customer file whose first guarded change fails.
 struct FailingOnce {
     store: CustomerStore,
-    has_failed: AtomicBool,
+    failed_changes: OnceLock<Vec<(u64, CustomerDetails)>>,
 }
 
 impl CustomerFile for FailingOnce {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
-        if matches!(request, CustomerRequest::Change(_)) && !self.has_failed.swap(true, Ordering::Relaxed) {
+        self.store.execute(request)
+    }
+
+    fn change_unless_erased(
+        &self,
+        changes: Vec<(u64, CustomerDetails)>,
+        guard: ErasureGuard,
+    ) -> Result<CustomerReply, ConnectionError> {
+        if self.failed_changes.set(changes.clone()).is_ok() {
             return Err(ConnectionError::Rejected(RejectedRequest {
                 code: ErrorCode::InvalidRequest,
                 cause: None,
@@ -531,7 +563,7 @@ impl CustomerFile for FailingOnce {
                 is_outcome_unknown: false,
             }));
         }
-        self.store.execute(request)
+        self.store.change_unless_erased(changes, guard)
     }
 }
 
@@ -539,7 +571,7 @@ impl CustomerFile for FailingOnce {
 async fn resubmitted_opening_form_saves_the_details_that_the_first_submission_did_not() {
     let directory = tempfile::tempdir().unwrap();
     let store = CustomerStore::new(directory.path().join("customers"), 0);
-    let customers = Arc::new(FailingOnce { store, has_failed: AtomicBool::new(false) });
+    let customers = Arc::new(FailingOnce { store, failed_changes: OnceLock::new() });
     let host = EmbeddedHost::without_login(bank()).with_customer_file(customers);
     let mut teller = Browser::new(routes(Arc::new(host), Arc::new(LoginStore::default())));
     let (form, action) = (teller.open("/console/customers").await, "/console/accounts");

@@ -17,7 +17,7 @@ use fen_access::request::AccessReply;
 use fen_access::{AccessDenial, Operation};
 use fen_api::wire;
 use fen_book::{Account, AccountOpening, Behaviour};
-use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest};
+use fen_customers::{ClusterCustomerRequest, CustomerMatches, CustomerReply, CustomerRequest, ErasureGuard};
 use fen_ledger::lookup::customer_of;
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
@@ -72,7 +72,10 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<AccessReply, ServeError> {
         if let Ok(request) = ClusterCustomerRequest::deserialize(&json) {
-            return self.search_or_export(request, call).await.map(AccessReply::CustomerFileReply);
+            return self
+                .execute_cluster_customer_request(request, call)
+                .await
+                .map(AccessReply::CustomerFileReply);
         }
         let request: CustomerRequest = serde_json::from_value(json).map_err(ServeError::invalid_input)?;
         let reply = self.execute_customer_request(request, call).await?;
@@ -84,6 +87,15 @@ impl Gateway {
     pub(super) fn execute_customer_request<'a>(
         &'a self,
         request: CustomerRequest,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<CustomerReply, ServeError>> {
+        self.execute_guarded_customer_request(request, None, call)
+    }
+
+    fn execute_guarded_customer_request<'a>(
+        &'a self,
+        request: CustomerRequest,
+        guard: Option<ErasureGuard>,
         call: &'a CallContext,
     ) -> BoxFuture<'a, Result<CustomerReply, ServeError>> {
         Box::pin(async move {
@@ -106,15 +118,17 @@ impl Gateway {
                 CustomerRequest::Change(_)
                 | CustomerRequest::Erase(_)
                 | CustomerRequest::SetPaymentPurpose { .. } => {
-                    self.change_customers(operation, request, call).await
+                    self.change_customers(operation, request, guard, call).await
                 }
                 CustomerRequest::Names(_)
                 | CustomerRequest::ReadPaymentPurposes(_)
                 | CustomerRequest::Find { .. }
                 | CustomerRequest::Read(_)
                 | CustomerRequest::ExportBucket(_) => {
-                    let unfiltered =
-                        self.node_context.execute_customer_request(request.clone(), call.deadline).await?;
+                    let unfiltered = self
+                        .node_context
+                        .execute_customer_request(request.clone(), None, call.deadline)
+                        .await?;
                     self.reauthorize_current_caller(operation)?;
                     self.filter_visible(&request, unfiltered, call).await
                 }
@@ -141,7 +155,7 @@ impl Gateway {
         Ok(results)
     }
 
-    async fn search_or_export(
+    async fn execute_cluster_customer_request(
         &self,
         request: ClusterCustomerRequest,
         call: &CallContext,
@@ -157,6 +171,11 @@ impl Gateway {
                 self.reauthorize_current_caller(Operation::BackUp)?;
                 Ok(json!(page))
             }
+            ClusterCustomerRequest::ChangeUnlessErased { changes, guard } => {
+                let request = CustomerRequest::Change(changes);
+                let reply = self.execute_guarded_customer_request(request, Some(guard), call).await?;
+                Ok(json!(reply))
+            }
         }
     }
 
@@ -164,6 +183,7 @@ impl Gateway {
         &self,
         operation: Operation,
         request: CustomerRequest,
+        guard: Option<ErasureGuard>,
         call: &CallContext,
     ) -> Result<CustomerReply, ServeError> {
         let customer_ids: Vec<u64> = match &request {
@@ -181,7 +201,7 @@ impl Gateway {
         if let Some(scope) = self.caller_reading_scope(operation) {
             let lookup = CustomerRequest::Names(customer_ids.clone());
             let CustomerReply::Names(names) =
-                self.node_context.execute_customer_request(lookup, call.deadline).await?
+                self.node_context.execute_customer_request(lookup, None, call.deadline).await?
             else {
                 return Err(super::malformed_response());
             };
@@ -197,7 +217,7 @@ impl Gateway {
                 return Err(scope.out_of_scope_error(&format!("customer {hidden}")));
             }
         }
-        self.node_context.execute_customer_request(request, call.deadline).await
+        self.node_context.execute_customer_request(request, guard, call.deadline).await
     }
 
     /// Checks that the caller still holds the role for a change, even if this node has missed a revocation. It needs
@@ -242,7 +262,7 @@ impl Gateway {
         for chunk in customers.chunks(LOOKUP_CUSTOMERS_MAX) {
             let lookup = CustomerRequest::Names(chunk.to_vec());
             let CustomerReply::Names(names) =
-                self.node_context.execute_customer_request(lookup, call.deadline).await?
+                self.node_context.execute_customer_request(lookup, None, call.deadline).await?
             else {
                 return Err(super::malformed_response());
             };

@@ -1,5 +1,8 @@
 //! Submits a form's change to customer records under a request id that its page obtained. A cluster then applies the change
 //! once, whichever nodes receive the form, and rejects an edit whose page was loaded before the customer's erasure.
+//!
+//! That comparison of times allows for clock offsets. A form that could create an erased customer's record again therefore also
+//! has an [`ErasureGuard`], which the customer file checks without a clock.
 
 use crate::error::Error;
 use crate::posted::PostedForm;
@@ -7,7 +10,7 @@ use crate::session::Session;
 use crate::submitted_forms::FormState;
 use fen_api::request_id::RequestId;
 use fen_connection::{ConnectionError, ErrorCause};
-use fen_customers::{CustomerFile, CustomerReply, CustomerRequest};
+use fen_customers::{CustomerFile, CustomerReply, CustomerRequest, ErasureGuard};
 use maud::{Markup, html};
 use sha2::{Digest as _, Sha256};
 
@@ -46,8 +49,12 @@ fn execute_with_id(
     file: &dyn CustomerFile,
     id: Option<RequestId>,
     request: CustomerRequest,
+    guard: Option<ErasureGuard>,
 ) -> Result<CustomerReply, ConnectionError> {
-    RequestId::run_in_blocking_scope(id, || file.execute(request))
+    RequestId::run_in_blocking_scope(id, || match (request, guard) {
+        (CustomerRequest::Change(changes), Some(guard)) => file.change_unless_erased(changes, guard),
+        (request, _) => file.execute(request),
+    })
 }
 
 /// Submits a change. Returns `None` if there is no customer file.
@@ -55,10 +62,19 @@ pub(super) async fn submit(
     posted: &PostedForm,
     request: CustomerRequest,
 ) -> Result<Option<CustomerReply>, Error> {
+    submit_with_guard(posted, request, None).await
+}
+
+/// Like [`submit`], with a guard for a change of details.
+pub(super) async fn submit_with_guard(
+    posted: &PostedForm,
+    request: CustomerRequest,
+    guard: Option<ErasureGuard>,
+) -> Result<Option<CustomerReply>, Error> {
     let id = posted_id(posted, &request);
     let is_expired = has_expired(posted, id);
-    let change = move |file: &dyn CustomerFile| match execute_with_id(file, id, request) {
-        Err(error) if id.is_some() && is_conflict(&error) => Ok(Err(error)),
+    let change = move |file: &dyn CustomerFile| match execute_with_id(file, id, request, guard) {
+        Err(error) if (id.is_some() || guard.is_some()) && is_conflict(&error) => Ok(Err(error)),
         result => result.map(Ok),
     };
     let reply = posted.session.query_customer_file(change).await?;
@@ -112,17 +128,22 @@ fn store_unless_erased(
     customer: u64,
     request: CustomerRequest,
 ) -> Result<bool, ConnectionError> {
-    match execute_with_id(file, id, request.clone()) {
-        Err(error) if id.is_some() && is_conflict(&error) => {
-            // A shard also rejects an id that it has evicted, which is the cause if the customer still has a record.
-            let has_record = || file.lookup_details(customer).is_ok_and(|details| details.is_some());
-            if is_duplicate || !(is_expired || has_record()) {
-                return Ok(false);
-            }
-            execute_with_id(file, None, request).map(|_| true)
-        }
-        result => result.map(|_| true),
+    // Details accompany only the first account of a new customer.
+    let guard = matches!(request, CustomerRequest::Change(_)).then_some(ErasureGuard::NewCustomer);
+    let store =
+        |id: Option<RequestId>, request: CustomerRequest| match execute_with_id(file, id, request, guard) {
+            Err(error) if is_conflict(&error) => Ok(false),
+            result => result.map(|_| true),
+        };
+    if store(id, request.clone())? {
+        return Ok(true);
     }
+    // A shard also rejects an id that it has evicted, which is the cause if the customer still has a record.
+    let has_record = || file.lookup_details(customer).is_ok_and(|details| details.is_some());
+    if id.is_none() || is_duplicate || !(is_expired || has_record()) {
+        return Ok(false);
+    }
+    store(None, request)
 }
 
 fn is_conflict(error: &ConnectionError) -> bool {

@@ -10,9 +10,12 @@ use crate::posted::{PostedForm, redirect_with_flash};
 use crate::session::Session;
 use axum::extract::Path;
 use fen_access::role::Permission;
-use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField};
+use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField, ErasureGuard};
 use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
+
+/// The hidden field that is not empty if the details form was prefilled from the customer's record.
+const HAS_RECORD_FIELD: &str = "has_record";
 
 /// Returns the label of a field.
 pub(super) fn field_label(strings: &People, field: DetailField) -> &'static str {
@@ -63,7 +66,9 @@ async fn save_customer_details(
     customer: u64,
     details: CustomerDetails,
 ) -> Result<&'static str, Error> {
-    let reply = customer_changes::submit(posted, CustomerRequest::Change(vec![(customer, details)])).await?;
+    let guard = (!posted.field_text(HAS_RECORD_FIELD).is_empty()).then_some(ErasureGuard::ExistingRecord);
+    let request = CustomerRequest::Change(vec![(customer, details)]);
+    let reply = customer_changes::submit_with_guard(posted, request, guard).await?;
     let is_lagging = matches!(reply, Some(CustomerReply::Done { missing }) if !missing.is_empty());
     Ok(if is_lagging { posted.session.messages().customer_pages.not_yet_replicated } else { "" })
 }
@@ -102,8 +107,10 @@ fn render_details_form(
     input: FormInput<'_>,
 ) -> Markup {
     let strings = &session.messages().customer_pages;
+    let has_record = if details.get(DetailField::Name).is_empty() { "" } else { "yes" };
     let body = html! {
         (render_request_id_field(session))
+        input type="hidden" name=(HAS_RECORD_FIELD) value=(input.submitted_or_initial_value(HAS_RECORD_FIELD, has_record));
         (render_detail_fields(strings, details, input))
         button { (strings.save) }
     };

@@ -7,7 +7,7 @@ use crate::shard::customer_records::Rejection;
 use bytes::Bytes;
 use data_encoding::BASE64;
 use fen_api::request_id::RequestId;
-use fen_customers::{CustomerRequest, SealedEntry};
+use fen_customers::{CustomerRequest, ErasureGuard, SealedEntry};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 
@@ -24,7 +24,7 @@ pub(super) enum CustomerLeaderRequest {
     /// to serve.
     Query { request: CustomerRequest, slots: u32 },
     /// Applies each item of a change once, however often it is sent. Returns a `ChangeOutcome`.
-    Change(ChangePart),
+    Change { part: ChangePart, guard: Option<ErasureGuard> },
     /// Returns an `EntryPage` with the records of the first slots in this range. Its cursor is the next slot.
     Export { from: usize, to: usize },
     /// Imports entries of a local file, in base64. Returns nothing.
@@ -114,7 +114,7 @@ mod tests {
     fn router_distinguishes_changes_from_queries() {
         let part =
             ChangePart { issued_at_ns: 1, nonce: 1, items: vec![0], request: CustomerRequest::Erase(7) };
-        assert!(is_customer_change(&encode(&CustomerLeaderRequest::Change(part))));
+        assert!(is_customer_change(&encode(&CustomerLeaderRequest::Change { part, guard: None })));
         let query = CustomerLeaderRequest::Query { request: CustomerRequest::Read(7), slots: 1 };
         assert!(!is_customer_change(&encode(&query)));
     }

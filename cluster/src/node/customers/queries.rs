@@ -36,9 +36,9 @@ impl NodeContext {
             CustomerLeaderRequest::Query { request, slots } => {
                 protocol::encode(&self.query_records(group, request, slots).await?)
             }
-            CustomerLeaderRequest::Change(part) => {
+            CustomerLeaderRequest::Change { part, guard } => {
                 self.ensure_migrated(group).await?;
-                protocol::encode(&self.change_records(group, &part).await?)
+                protocol::encode(&self.change_records(group, &part, guard).await?)
             }
             CustomerLeaderRequest::Export { from, to } => {
                 protocol::encode(&self.export_slots(group, from, to).await?)

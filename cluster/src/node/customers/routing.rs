@@ -21,7 +21,7 @@ use fen_api::request_id::RequestId;
 use fen_book::home::Slot;
 use fen_customers::{
     CustomerDetails, CustomerMatches, CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryPage,
-    SearchIndex, TOTAL_BUCKET_COUNT, build_payment_purpose_entry,
+    ErasureGuard, SearchIndex, TOTAL_BUCKET_COUNT, build_payment_purpose_entry,
 };
 use fen_raft::GroupId;
 use futures_util::StreamExt as _;
@@ -122,10 +122,12 @@ impl NodeContext {
         RequestId { issued_at_ns: self.shard_router.clocks().now(), nonce: Uuid::new_v4().as_u64_pair().1 }
     }
 
-    /// Executes a query or a change. A change uses the id of the current request, if it has one.
+    /// Executes a query or a change. A change uses the id of the current request, if it has one. `guard` applies only to a
+    /// change of details that the shards store.
     pub(crate) async fn execute_customer_request(
         &self,
         request: CustomerRequest,
+        guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
         let is_change = matches!(
@@ -150,7 +152,7 @@ impl NodeContext {
         let id = RequestId::current().unwrap_or_else(|| self.issue_request_id());
         let call = ChangeCall::new(id, &request);
         if let CustomerRequest::Change(changes) = request {
-            return self.change_customers(&call, changes, deadline).await;
+            return self.change_customers(&call, changes, guard, deadline).await;
         }
         let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
@@ -184,7 +186,7 @@ impl NodeContext {
             }
             CustomerRequest::Erase(customer) | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
                 let group = require_shard_of_slot(&directory, slot_of_customer(customer))?;
-                let missing = self.send_change_part(group, call, request, deadline).await?;
+                let missing = self.send_change_part(group, call, request, None, deadline).await?;
                 Ok(CustomerReply::Done { missing: missing.ok_or_else(protocol::malformed_message_error)? })
             }
             CustomerRequest::Names(customers) => {
@@ -403,6 +405,7 @@ impl NodeContext {
         &self,
         call: &ChangeCall,
         changes: CustomerDetailChanges,
+        guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
         let mut pending = self.validate_and_merge_changes(changes, deadline).await?;
@@ -418,7 +421,7 @@ impl NodeContext {
             }
             let mut requests = Vec::new();
             for (shard, part) in by_shard {
-                requests.push(self.send_changes_to_shard(GroupId(shard), call, part, deadline));
+                requests.push(self.send_changes_to_shard(GroupId(shard), call, part, guard, deadline));
             }
             for remaining in join_all(requests).await {
                 pending.extend(remaining?);
@@ -436,9 +439,10 @@ impl NodeContext {
         group: GroupId,
         call: &ChangeCall,
         request: CustomerRequest,
+        guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<Option<Vec<String>>, ServeError> {
-        let request = CustomerLeaderRequest::Change(call.part(request));
+        let request = CustomerLeaderRequest::Change { part: call.part(request), guard };
         call.result(self.request_customer_shard(group, &request, deadline).await?)
     }
 
@@ -448,12 +452,13 @@ impl NodeContext {
         group: GroupId,
         call: &ChangeCall,
         mut changes: CustomerDetailChanges,
+        guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<CustomerDetailChanges, ServeError> {
         let mut count = changes_fitting_one_message(&changes);
         while !changes.is_empty() {
             let request = CustomerRequest::Change(changes[..count].to_vec());
-            let result = self.send_change_part(group, call, request, deadline).await;
+            let result = self.send_change_part(group, call, request, guard, deadline).await;
             if is_busy(&result) {
                 break;
             }

@@ -39,7 +39,7 @@ pub use details::{CONTACT_NOTES_MAX, CustomerDetails, DetailError, DetailField};
 pub use import::{CustomerImport, HeaderError, ImportedRow, RowError};
 pub use request::{
     ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, CustomerSearchHit,
-    EntryPage, TooManyCustomersError, export_bucket, payment_purpose_key,
+    EntryPage, ErasureGuard, TooManyCustomersError, export_bucket, payment_purpose_key,
 };
 pub use sealed::{EntryEncryptionKey, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 pub use search::SearchIndex;

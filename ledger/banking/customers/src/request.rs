@@ -99,6 +99,24 @@ pub enum ClusterCustomerRequest {
     },
     /// See [`CustomerFile::export`].
     Export(usize),
+    /// See [`CustomerFile::change_unless_erased`].
+    ChangeUnlessErased {
+        /// The customers and their fields, as in [`CustomerRequest::Change`].
+        changes: Vec<(u64, CustomerDetails)>,
+        /// The erasures that reject the change.
+        guard: ErasureGuard,
+    },
+}
+
+/// Selects the erasures that reject a change. It is checked against the customer's record, and involves no clock.
+#[derive(Clone, Copy, PartialEq, Eq, Serialize, Deserialize, Debug)]
+#[serde(rename_all = "snake_case")]
+#[doc(hidden)]
+pub enum ErasureGuard {
+    /// The caller has created the customer, so every erasure is later than the caller's details.
+    NewCustomer,
+    /// The caller has read the customer's record, so an erasure that is in effect is later than that read.
+    ExistingRecord,
 }
 
 /// The result of a search that may be incomplete.
@@ -150,6 +168,20 @@ pub trait CustomerFile: Send + Sync {
     /// # Errors
     /// Returns an error if the request is rejected or cannot be served.
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError>;
+
+    /// Executes a [`CustomerRequest::Change`], unless `guard` finds an erasure. The default implementation has no
+    /// information about erasures, and always executes it. So does a cluster before behaviour version 6.
+    ///
+    /// # Errors
+    /// Returns a rejection with the cause `conflict` after an erasure. See also [`CustomerFile::execute`].
+    #[doc(hidden)]
+    fn change_unless_erased(
+        &self,
+        changes: Vec<(u64, CustomerDetails)>,
+        _guard: ErasureGuard,
+    ) -> Result<CustomerReply, ConnectionError> {
+        self.execute(CustomerRequest::Change(changes))
+    }
 
     /// Searches for customers like [`CustomerRequest::Find`], but succeeds while some shards are unavailable.
     ///

@@ -7,11 +7,11 @@
 use crate::details::{CustomerDetails, DetailField};
 use crate::entries::EncryptedEntryStore;
 use crate::entry_table;
-use crate::request::{CustomerFile, CustomerReply, CustomerRequest, CustomerSearchHit};
+use crate::request::{CustomerFile, CustomerReply, CustomerRequest, CustomerSearchHit, ErasureGuard};
 use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use crate::search::RESULTS_MAX;
 use data_encoding::BASE64;
-use fen_connection::ConnectionError;
+use fen_connection::{ConnectionError, ErrorCause, ErrorCode, RejectedRequest};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
@@ -193,13 +193,43 @@ impl CustomerFile for CustomerStore {
             .prepare_entries(&request, u64::try_from(now).unwrap_or(u64::MAX >> 8))
             .and_then(|customers| self.store_if_newer(customers))
             .and_then(|_| self.query(&request));
-        result.map_err(|error| {
-            if error.kind() == io::ErrorKind::InvalidInput {
-                ConnectionError::invalid_request(error.to_string())
-            } else {
-                ConnectionError::Unreachable(format!("customer file: {error}"))
-            }
-        })
+        result.map_err(|error| to_connection_error(&error))
+    }
+
+    fn change_unless_erased(
+        &self,
+        changes: Vec<(u64, CustomerDetails)>,
+        guard: ErasureGuard,
+    ) -> Result<CustomerReply, ConnectionError> {
+        let customers: Vec<u64> = changes.iter().map(|(customer, _)| *customer).collect();
+        let entries = self
+            .sealed_entries(EntryKind::Customer, &customers)
+            .map_err(|error| to_connection_error(&error))?;
+        let conflicting = match guard {
+            // A live entry does not show whether it has replaced a tombstone.
+            ErasureGuard::NewCustomer => entries.first(),
+            ErasureGuard::ExistingRecord => entries.iter().find(|entry| entry.is_erased()),
+        };
+        if let Some(entry) = conflicting {
+            return Err(ConnectionError::Rejected(RejectedRequest {
+                code: ErrorCode::InvalidRequest,
+                cause: Some(Box::new(ErrorCause::Conflict)),
+                message: format!(
+                    "customer {} was changed or erased after this request was started",
+                    entry.subject_id
+                ),
+                is_outcome_unknown: false,
+            }));
+        }
+        self.execute(CustomerRequest::Change(changes))
+    }
+}
+
+fn to_connection_error(error: &io::Error) -> ConnectionError {
+    if error.kind() == io::ErrorKind::InvalidInput {
+        ConnectionError::invalid_request(error.to_string())
+    } else {
+        ConnectionError::Unreachable(format!("customer file: {error}"))
     }
 }
 

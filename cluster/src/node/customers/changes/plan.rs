@@ -8,7 +8,7 @@ use crate::shard::customer_records::{
 };
 use bytes::Bytes;
 use fen_customers::{
-    CustomerDetails, CustomerRequest, DetailField, SealedEntry, build_payment_purpose_entry,
+    CustomerDetails, CustomerRequest, DetailField, ErasureGuard, SealedEntry, build_payment_purpose_entry,
 };
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -132,6 +132,14 @@ fn was_erased_since(records: &CustomerRecords, customer: u64, issued_at_ns: u64,
     issued_at_ns < earliest_ns && earliest_ns <= now_ns
 }
 
+/// Returns whether a guard finds an erasure of a customer. The command expects the record's version, so this holds at its commit.
+fn guard_finds_erasure(records: &CustomerRecords, customer: u64, guard: ErasureGuard) -> bool {
+    records.get(CustomerRecordId::for_customer_details(customer)).is_some_and(|record| match guard {
+        ErasureGuard::NewCustomer => record.last_erasure_version != 0,
+        ErasureGuard::ExistingRecord => record.is_erased(),
+    })
+}
+
 /// Returns the records that a request changes, in its order. A query has none.
 pub(super) fn changed_record_ids(request: &CustomerRequest) -> Vec<CustomerRecordId> {
     match request {
@@ -184,6 +192,7 @@ pub(super) fn recorded_outcome(
 pub(super) fn plan_change(
     records: &CustomerRecords,
     part: &ChangePart,
+    guard: Option<ErasureGuard>,
     mut entries: BTreeMap<CustomerRecordId, SealedEntry>,
     now_ns: u64,
 ) -> io::Result<CustomerWritePlan> {
@@ -198,7 +207,9 @@ pub(super) fn plan_change(
         if rejection.is_some() {
             continue;
         }
-        let reason = if was_erased_since(records, id.customer_id, part.issued_at_ns, now_ns) {
+        let is_erased_since = was_erased_since(records, id.customer_id, part.issued_at_ns, now_ns)
+            || guard.is_some_and(|guard| guard_finds_erasure(records, id.customer_id, guard));
+        let reason = if is_erased_since {
             Some(RejectionReason::ErasedSince)
         } else if let Some(fields) = changed_fields(&part.request, index) {
             plan.add_change(records, (id, entries.remove(&id)), &fields, now_ns)?

@@ -229,7 +229,7 @@ impl Simulation {
         }
         let ids = changed_record_ids(&part.request);
         let entries = ids.into_iter().filter_map(|id| Some((id, self.entry(id)?))).collect();
-        let plan = plan_change(&self.shards[shard], &part, entries, now_ns).unwrap();
+        let plan = plan_change(&self.shards[shard], &part, None, entries, now_ns).unwrap();
         self.keys.extend(plan.keys_to_replicate.iter().map(|key| (key.id(), *key)));
         let rejection = if let ChangeOutcome::Rejected(rejection) = plan.outcome() {
             Some((self.model.calls[call].customers()[usize::from(rejection.item)], rejection.reason))
