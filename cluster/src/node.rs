@@ -107,6 +107,8 @@ pub struct NodeContext {
     pub(crate) customer_record_state: NodeCustomerRecordState,
     /// The directory for payment files that are submitted in the console.
     pub(crate) payment_files_dir: PathBuf,
+    /// The size of a shard's log between two checkpoints.
+    pub(crate) replay_bytes_max: u64,
     /// Notified when an operator requests a restart.
     pub(crate) restart_requested: tokio::sync::Notify,
     /// The configuration file that a restart would read.

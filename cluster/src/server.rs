@@ -432,6 +432,7 @@ fn build_node_context(
         console_url: OnceLock::new(),
         customer_record_state: customers::NodeCustomerRecordState::new(&builder.config, &builder.environment),
         payment_files_dir: builder.config.data_dir.join("batches"),
+        replay_bytes_max: builder.config.limits.checkpoint_after_log_mb << 20,
         restart_requested: tokio::sync::Notify::new(),
         config_file: OnceLock::new(),
     });

@@ -3,13 +3,14 @@
 //! A split is rejected unless its nodes have the headroom of that rule. Other changes may be an operator's only way out of
 //! an emergency, and nothing overrides this check, so they are rejected only if the copies themselves do not fit. A node
 //! removal names no targets, so it first tries other nodes. The replicated state has no measurements, so its choice is
-//! logged with it.
+//! logged with it. In every case, a new replica also needs space for its Raft log to grow until a checkpoint.
 //!
 //! **Invariants.** Missing information rejects nothing: a node that reports no measurement has enough space, and a shard
 //! that no node has measured is empty. A node that still holds a replica needs no space for it, so a move can be undone.
 //! A lost node can always be replaced or removed.
 //!
-//! **Limits.** The check precedes the commit, so two concurrent changes can count on the same space.
+//! **Limits.** The check precedes the commit, so two concurrent changes can count on the same space. Nodes do
+//! not report their checkpoint interval, so this node's is used for all. A copy in progress counts without its log.
 
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
@@ -35,7 +36,7 @@ type UsageByNode = BTreeMap<u64, Option<DiskUsage>>;
 enum Requirement {
     /// The balancer's rule.
     Headroom,
-    /// Only the size of the copies.
+    /// Only the size of the copies and their logs.
     Copies,
 }
 
@@ -92,6 +93,8 @@ struct DiskPlan<'a> {
     before: &'a Directory,
     after: Directory,
     usage_by_node: &'a UsageByNode,
+    /// The space that each new replica needs in its node's Raft log, which is not part of a replica's measured size.
+    log_bytes: u64,
 }
 
 impl DiskPlan<'_> {
@@ -121,6 +124,7 @@ impl DiskPlan<'_> {
         let (mut shards, mut required_bytes) = (Vec::new(), 0_u64);
         for (group, _) in replicas.iter().filter(|(_, target)| *target == node) {
             let shard_bytes = self.shard_bytes(*group);
+            pending_bytes = pending_bytes.saturating_add(self.log_bytes);
             let replica_bytes = match requirement {
                 Requirement::Headroom => capacity.required_bytes(shard_bytes),
                 Requirement::Copies => shard_bytes,
@@ -236,7 +240,9 @@ impl NodeContext {
                 return Ok(change.clone());
             }
             let usage_by_node = self.fetch_disk_usages(&before, &after).await;
-            let result = DiskPlan { before: &before, after, usage_by_node: &usage_by_node }.fit(change);
+            let log_bytes = self.replay_bytes_max;
+            let result =
+                DiskPlan { before: &before, after, usage_by_node: &usage_by_node, log_bytes }.fit(change);
             match result {
                 Ok(fitted) => return Ok(fitted),
                 Err(shortage) if Instant::now() + RECHECK_DELAY >= until => {
@@ -304,11 +310,12 @@ mod tests {
     }
 
     /// Node 1 reports 10 GiB for each shard, so an empty node needs 21 GiB for one shard and 35 GiB for both to keep its
-    /// headroom. Nodes that are not listed do not respond.
-    fn fit(
+    /// headroom, besides the logs. Nodes that are not listed do not respond.
+    fn fit_with_logs(
         before: &Directory,
         change: &DirectoryChange,
         free_gib_by_node: &[(u64, u64)],
+        log_bytes: u64,
     ) -> Result<DirectoryChange, DiskShortage> {
         let disk =
             |gib: u64| DiskUsage { total_bytes: 100 * GIB, free_bytes: gib * GIB, ..DiskUsage::default() };
@@ -318,7 +325,29 @@ mod tests {
             .insert(1, Some(DiskUsage { bytes_by_shard: [(1, 10 * GIB), (2, 10 * GIB)].into(), ..disk(0) }));
         let mut after = before.clone();
         after.apply_change(change.clone()).unwrap();
-        DiskPlan { before, after, usage_by_node: &usage_by_node }.fit(change)
+        DiskPlan { before, after, usage_by_node: &usage_by_node, log_bytes }.fit(change)
+    }
+
+    fn fit(
+        before: &Directory,
+        change: &DirectoryChange,
+        free_gib_by_node: &[(u64, u64)],
+    ) -> Result<DirectoryChange, DiskShortage> {
+        fit_with_logs(before, change, free_gib_by_node, 0)
+    }
+
+    #[test]
+    fn each_new_replica_needs_space_for_its_log() {
+        let directory = sample_directory();
+        let move_replica = DirectoryChange::Move { group: 1, from: 1, to: 4 };
+        let split = DirectoryChange::AddShard { group: 3, nodes: vec![4], from: 2 };
+        for (change, gib) in [(move_replica, 11), (split, 22)] {
+            let shortage = fit_with_logs(&directory, &change, &[(4, gib - 1)], GIB).unwrap_err();
+            assert_eq!(shortage.required_bytes, gib * GIB);
+            assert_eq!(fit_with_logs(&directory, &change, &[(4, gib)], GIB), Ok(change.clone()));
+        }
+        let shortage = fit_with_logs(&directory, &REMOVAL, &[(3, 0), (4, 9), (5, 21)], GIB).unwrap_err();
+        assert_eq!((shortage.node, shortage.required_bytes), (5, 22 * GIB));
     }
 
     #[test]
