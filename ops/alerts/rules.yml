@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: "group {{ $labels.group }}: the log archive is {{ $value }} s behind; losing the site would lose that much data"
           runbook: ops/runbooks/FenArchiveBehind.md
+      - alert: FenKeyArchiveFailing
+        expr: max by (group) (fen_key_archive_failing) == 1
+        for: 2m
+        labels: { severity: ticket }
+        annotations:
+          summary: "shard {{ $labels.group }}: customer keys are not archived; losing the site would lose new customer details"
+          runbook: ops/runbooks/FenKeyArchiveFailing.md
       - alert: FenStandbyBehind
         expr: min by (site) (fen_standby_behind_seconds) > 60
         for: 1m

@@ -291,3 +291,26 @@ tests:
       - eval_time: 13m
         alertname: FenLogWritesSlow
         exp_alerts: *slow_disks
+
+  - name: the keys of shard 1 cannot be archived for five minutes, and those of shard 2 for one minute
+    interval: 10s
+    input_series:
+      - series: fen_key_archive_failing{node="1",group="1"}
+        values: 1x30 stale
+      # A former leader whose update hangs.
+      - series: fen_key_archive_failing{node="2",group="1"}
+        values: _x6 1x24 stale
+      - series: fen_key_archive_failing{node="3",group="2"}
+        values: 1x6 stale
+    alert_rule_test:
+      - eval_time: 1m50s
+        alertname: FenKeyArchiveFailing
+      - eval_time: 4m
+        alertname: FenKeyArchiveFailing
+        exp_alerts:
+          - exp_labels: { severity: ticket, group: "1" }
+            exp_annotations:
+              summary: "shard 1: customer keys are not archived; losing the site would lose new customer details"
+              runbook: ops/runbooks/FenKeyArchiveFailing.md
+      - eval_time: 5m20s
+        alertname: FenKeyArchiveFailing

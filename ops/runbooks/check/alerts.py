@@ -250,6 +250,19 @@ def all_clocks_were_wrong(bank: Bank, page: Page) -> Iterator[None]:
     page.do("fen cluster status", says="ahead")
 
 
+@trial("FenKeyArchiveFailing")
+def key_archive_is_read_only(bank: Bank, page: Page) -> Iterator[None]:
+    """The nodes can write logs to the archive, but not customer keys."""
+    until("the keys are archived", lambda: any(bank.archive.glob("fen/*/customer-keys")))
+    keys = next(bank.archive.glob("fen/*/customer-keys"))
+    must(f"mount -t tmpfs -o ro fen {keys}")
+    must(f"fen customer {ANNA} --name Anna {bank.reach}", bank.folder)
+    yield
+    page.do("fen cluster status", says="cannot archive its customer keys")
+    page.do("journalctl", on=bank.leader(), says="customer key maintenance failed")
+    must(f"umount -l {keys}")
+
+
 @trial("FenArchiveBehind")
 def archive_is_unmounted(bank: Bank, page: Page) -> Iterator[None]:
     """The archive's file system is not mounted."""

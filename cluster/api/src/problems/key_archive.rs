@@ -28,7 +28,7 @@ pub(super) fn key_archive_problems(health: &wire::HealthReply) -> impl Iterator<
             "key_archive_failing",
             format!("shard {}: node {node} cannot archive its customer keys: {}", archive.group, archive.fault),
             "a standby or a restored cluster would lack new customer details; check that the node can write to \
-             customer-keys in the [archive] directory: ops/runbooks/FenArchiveBehind.md",
+             customer-keys in the [archive] directory: ops/runbooks/FenKeyArchiveFailing.md",
         )
     })
 }
