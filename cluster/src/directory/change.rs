@@ -250,6 +250,16 @@ impl DirectoryChange {
         Bytes::from(serde_json::to_vec(self).expect("a change is always serializable"))
     }
 
+    /// Encodes a grant with a request id for the log, with the leader's time. Returns `None` for other changes.
+    ///
+    /// The request table would mistake the gateway's time in a delayed copy for a clock that was set back, and apply the
+    /// copy again. Log time is unsuitable, because it stays ahead after a wrong clock and could block revocations.
+    pub(crate) fn encode_with_leader_time(self, now_ns: u64) -> Option<Bytes> {
+        let Self::GrantWithRequestId(mut request) = self else { return None };
+        request.received_at_ms = now_ns / 1_000_000;
+        Some(Self::GrantWithRequestId(request).encode())
+    }
+
     /// Decodes a change from the log, or returns why this release cannot read it.
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, UndecodableChange> {
         Ok(serde_json::from_slice(bytes)?)

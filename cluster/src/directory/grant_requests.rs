@@ -22,7 +22,7 @@ pub struct GrantRequest {
     pub(super) id: StoredRequestId,
     pub(super) command: AccessCommand,
     pub(super) requester: Option<Principal>,
-    /// The time at which a node received this copy, in milliseconds since the Unix epoch.
+    /// The time at which the directory's leader received this copy, in milliseconds since the Unix epoch.
     pub(super) received_at_ms: u64,
 }
 
@@ -65,7 +65,7 @@ mod tests {
         AccessCommand::Revoke { principal: "li".parse().unwrap(), role: None }
     }
 
-    /// Applies a command through the log's encoding, and then reloads the directory, as after a restart.
+    /// Applies a command that reaches the leader at time `at`, and then reloads the directory, as after a restart.
     fn submit(
         directory: &mut Directory,
         command: AccessCommand,
@@ -73,8 +73,9 @@ mod tests {
         at: u64,
     ) -> Result<(), ChangeError> {
         let id = RequestId { issued_at_ns: issued_at_ms * 1_000_000, nonce: 7 };
-        let change = AccessChange::GrantOrRevokeRole { command, by: None, at, proposal: None };
-        let encoded = DirectoryChange::for_access_change(change, Some(id)).encode();
+        let change = AccessChange::GrantOrRevokeRole { command, by: None, at: issued_at_ms, proposal: None };
+        let change = DirectoryChange::for_access_change(change, Some(id));
+        let encoded = change.encode_with_leader_time(at * 1_000_000).unwrap();
         directory.apply_change(DirectoryChange::decode(&encoded).unwrap())?;
         *directory = serde_json::from_slice(&serde_json::to_vec(&*directory).unwrap()).unwrap();
         Ok(())
@@ -104,5 +105,10 @@ mod tests {
         submit(&mut directory, revocation(), NOW_MS + DAY_MS, NOW_MS + DAY_MS).unwrap();
         let evicted = submit(&mut directory, grant(), NOW_MS + 3, NOW_MS + DAY_MS);
         assert!(matches!(evicted, Err(ChangeError::UnusableRequestId)));
+
+        // This raises the floor far above the time at which the gateway sent the copy.
+        submit(&mut directory, revocation(), NOW_MS + 2 * DAY_MS, NOW_MS + 2 * DAY_MS).unwrap();
+        let delayed = submit(&mut directory, grant(), NOW_MS + 3, NOW_MS + 2 * DAY_MS);
+        assert!(matches!(delayed, Err(ChangeError::UnusableRequestId)));
     }
 }

@@ -180,10 +180,12 @@ impl ShardRouter {
         match request {
             // Keep changes that this release cannot decode out of the log, where they would stop every node.
             PeerRequest::ChangeClusterDirectory(change) => {
-                DirectoryChange::decode(&change).map_err(ServeError::invalid_input)?;
-                // A directory change has no timestamp of its own, so the field holds the entry's log time.
+                let decoded = DirectoryChange::decode(&change).map_err(ServeError::invalid_input)?;
                 let build_entry = move || {
-                    Ok(EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body: change })
+                    let body =
+                        decoded.encode_with_leader_time(self.peer_clock_monitor.now()).unwrap_or(change);
+                    // A directory change has no timestamp of its own, so the field holds the entry's log time.
+                    Ok(EntryBatch { timestamp: self.peer_clock_monitor.next_log_time(), body })
                 };
                 self.propose_in_setting_order(&group, GROUP_SUBJECT, build_entry).await
             }
