@@ -230,8 +230,7 @@ fn describe_base_operation(method: &str, path: &str, usage: GeneratedClientUsage
 
 /// Returns whether a request id makes a write apply at most once.
 fn uses_request_id(path: &str, usage: GeneratedClientUsage) -> bool {
-    let changes_directory = path.starts_with("/v1/grants") || path.starts_with("/v1/proposals");
-    let is_setting = usage == GeneratedClientUsage::NonIdempotentWrite && !changes_directory;
+    let is_setting = usage == GeneratedClientUsage::NonIdempotentWrite && !path.starts_with("/v1/proposals");
     is_setting
         || path == "/v1/commands"
         || path.starts_with("/v1/customers/{id}")
