@@ -15,6 +15,7 @@ use fen_connection::{ConnectionError, ErrorCause, ErrorCode, RejectedRequest};
 use std::collections::BTreeMap;
 use std::io;
 use std::path::PathBuf;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 
 const _: () =
@@ -24,6 +25,8 @@ const _: () =
 pub struct CustomerStore {
     customers: EncryptedEntryStore,
     payment_purposes: EncryptedEntryStore,
+    /// Held by a change of an embedded ledger from its first read to its write, so that it cannot overwrite an erasure.
+    change_lock: Mutex<()>,
 }
 
 fn invalid_input(error: impl Into<Box<dyn std::error::Error + Send + Sync>>) -> io::Error {
@@ -40,7 +43,8 @@ impl CustomerStore {
     pub fn new(directory: impl Into<PathBuf>, node: u64) -> Self {
         let directory = directory.into();
         let payment_purposes = EncryptedEntryStore::new(EntryKind::Payment, directory.join("payments"), node);
-        Self { customers: EncryptedEntryStore::new(EntryKind::Customer, directory, node), payment_purposes }
+        let customers = EncryptedEntryStore::new(EntryKind::Customer, directory, node);
+        Self { customers, payment_purposes, change_lock: Mutex::default() }
     }
 
     fn store_for_kind(&self, kind: EntryKind) -> &EncryptedEntryStore {
@@ -180,20 +184,36 @@ impl CustomerStore {
         let numbers: Vec<u64> = self.bucket_versions(bucket)?.into_iter().map(|(number, _)| number).collect();
         self.sealed_entries(Self::entry_kind_of_bucket(bucket), &numbers)
     }
-}
 
-/// The customer file of an embedded ledger.
-impl CustomerFile for CustomerStore {
-    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+    fn lock_changes(&self) -> MutexGuard<'_, ()> {
+        self.change_lock.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Executes a request. For a change, the caller must hold `change_lock`.
+    fn validate_and_execute(&self, request: &CustomerRequest) -> Result<CustomerReply, ConnectionError> {
         if let Some(error) = request.validation_error() {
             return Err(ConnectionError::invalid_request(error.to_string()));
         }
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let result = self
-            .prepare_entries(&request, u64::try_from(now).unwrap_or(u64::MAX >> 8))
+            .prepare_entries(request, u64::try_from(now).unwrap_or(u64::MAX >> 8))
             .and_then(|customers| self.store_if_newer(customers))
-            .and_then(|_| self.query(&request));
+            .and_then(|_| self.query(request));
         result.map_err(|error| to_connection_error(&error))
+    }
+}
+
+/// The customer file of an embedded ledger.
+impl CustomerFile for CustomerStore {
+    fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
+        let is_change = matches!(
+            request,
+            CustomerRequest::Change(_)
+                | CustomerRequest::Erase(_)
+                | CustomerRequest::SetPaymentPurpose { .. }
+        );
+        let _changing = is_change.then(|| self.lock_changes());
+        self.validate_and_execute(&request)
     }
 
     fn change_unless_erased(
@@ -202,6 +222,8 @@ impl CustomerFile for CustomerStore {
         guard: ErasureGuard,
     ) -> Result<CustomerReply, ConnectionError> {
         let customers: Vec<u64> = changes.iter().map(|(customer, _)| *customer).collect();
+        let request = CustomerRequest::Change(changes);
+        let _changing = self.lock_changes();
         let entries = self
             .sealed_entries(EntryKind::Customer, &customers)
             .map_err(|error| to_connection_error(&error))?;
@@ -211,6 +233,10 @@ impl CustomerFile for CustomerStore {
             ErasureGuard::ExistingRecord => entries.iter().find(|entry| entry.is_erased()),
         };
         if let Some(entry) = conflicting {
+            // A copy of a stored change, as after a double click, has no effect.
+            if self.prepare_entries(&request, 0).is_ok_and(|updates| updates.is_empty()) {
+                return Ok(CustomerReply::Done { missing: Vec::new() });
+            }
             return Err(ConnectionError::Rejected(RejectedRequest {
                 code: ErrorCode::InvalidRequest,
                 cause: Some(Box::new(ErrorCause::Conflict)),
@@ -221,7 +247,7 @@ impl CustomerFile for CustomerStore {
                 is_outcome_unknown: false,
             }));
         }
-        self.execute(CustomerRequest::Change(changes))
+        self.validate_and_execute(&request)
     }
 }
 
@@ -372,6 +398,26 @@ mod tests {
         assert_eq!(read_store_files(directory.path()), before);
         set_customer_field(&store, 7, DetailField::Phone, "138", 3);
         assert_ne!(read_store_files(directory.path()), before);
+    }
+
+    #[test]
+    fn guarded_change_can_be_repeated_until_the_erasure() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = CustomerStore::new(directory.path().join("customers"), 0);
+        let changes = |text: &str| vec![(7, CustomerDetails::default().with(DetailField::Name, text))];
+        let register =
+            |text: &str| store.change_unless_erased(changes(text), ErasureGuard::NewCustomer).is_ok();
+        let edit =
+            |text: &str| store.change_unless_erased(changes(text), ErasureGuard::ExistingRecord).is_ok();
+        assert_eq!([register("Anna"), register("Anna"), register("Bea")], [true, true, false]);
+
+        store.execute(CustomerRequest::Erase(7)).unwrap();
+        assert_eq!([register("Anna"), edit("Anna")], [false; 2]);
+        assert_eq!(name(&store, 7), None);
+
+        store.execute(CustomerRequest::Change(changes("Cleo"))).unwrap();
+        assert_eq!([register("Anna"), edit("Dora")], [false, true]);
+        assert_eq!(name(&store, 7).as_deref(), Some("Dora"));
     }
 
     #[test]
