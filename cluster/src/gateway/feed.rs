@@ -42,6 +42,8 @@ const EMPTY_FEED_PAGE_INTERVAL: Duration = Duration::from_secs(1);
 /// Maximum time that a stream stays silent, even if no shard is reachable. Also the time to wait for each
 /// shard's first page, unless the shard is down.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(2);
+/// How long a read may take before its shard stops counting as caught up. An idle shard responds within a second.
+const STALLED_READ_DELAY: Duration = Duration::from_secs(2);
 /// Minimum delay before retrying a busy or unavailable shard.
 const FEED_RETRY_DELAY_MIN: Duration = Duration::from_millis(50);
 /// The interval at which a slow read checks its shard for an outage, if the reader fails fast.
@@ -95,7 +97,7 @@ impl SilentShards {
 /// A message from a shard's task to the merged stream.
 enum ShardUpdate {
     Page(ShardFeedPage),
-    /// The shard is down, so the stream must not wait for its first page.
+    /// The shard is down or has stalled. The stream must not wait for its first page, or count it as caught up.
     Down,
 }
 
@@ -299,7 +301,7 @@ impl Gateway {
     }
 
     /// Reads a shard's next page. During an outage, a stream that does not follow fails early if its caller fails fast.
-    /// Otherwise the read continues, and a shard that is down before its first page is reported to the merged stream.
+    /// Otherwise the read continues, and a shard that is down or has stalled is reported to the merged stream.
     async fn read_next_page(
         &self,
         shard: u32,
@@ -308,8 +310,10 @@ impl Gateway {
         is_first: bool,
         pages: &mpsc::Sender<(u32, ShardUpdate)>,
     ) -> ShardFeedPage {
+        // No page is delivered until every shard has sent its first, so an idle shard must not wait for a change.
+        let query = wire::FeedRequest { follow: request.follow && !is_first, ..request.clone() };
         let mut read =
-            pin!(read_page_with_retry(request.follow, outages, || self.read_shard_feed_page(shard, request)));
+            pin!(read_page_with_retry(request.follow, outages, || self.read_shard_feed_page(shard, &query)));
         if !request.follow && Caller::current_fails_fast() {
             return tokio::select! {
                 biased;
@@ -317,11 +321,18 @@ impl Gateway {
                 error = self.wait_for_shard_outage(GroupId(shard)) => Err(error),
             };
         }
-        if is_first {
+        if is_first || request.follow {
+            let outage = async {
+                if is_first {
+                    self.node_context.shard_router.wait_until_shard_is_down(GroupId(shard)).await;
+                } else {
+                    tokio::time::sleep(STALLED_READ_DELAY).await;
+                }
+            };
             tokio::select! {
                 biased;
                 page = &mut read => return page,
-                () = self.node_context.shard_router.wait_until_shard_is_down(GroupId(shard)) => {}
+                () = outage => {}
             }
             // The reader may have disconnected.
             let _send_result = pages.send((shard, ShardUpdate::Down)).await;
@@ -412,7 +423,7 @@ impl PageChecks {
 struct MergedFeed {
     cursor: FeedCursor,
     shards: BTreeSet<u32>,
-    /// The shards whose latest page reached the end of their feed.
+    /// The shards whose latest page reached the end of their feed, and that have not stalled since.
     caught_up_shards: BTreeSet<u32>,
     /// See [`SilentShards`].
     silent_shards: watch::Sender<BTreeSet<u32>>,
@@ -440,7 +451,10 @@ impl MergedFeed {
     /// Returns the page or error to deliver for a shard's update, if there is one.
     fn apply_update(&mut self, shard: u32, update: ShardUpdate) -> Option<ShardFeedPage> {
         match update {
-            ShardUpdate::Down => None,
+            ShardUpdate::Down => {
+                self.caught_up_shards.remove(&shard);
+                None
+            }
             ShardUpdate::Page(Err(error)) if !self.is_following && error.code().shard().is_some() => {
                 self.deferred_errors.insert(shard, error);
                 None
@@ -512,6 +526,7 @@ async fn merge(
             return;
         }
     }
+    let mut keep_alive_at = Instant::now() + KEEP_ALIVE_INTERVAL;
     loop {
         let merged_page = tokio::select! {
             part = parts.recv() => {
@@ -530,12 +545,13 @@ async fn merge(
                 }
                 Err(shards_changed_error())
             }
-            () = tokio::time::sleep(KEEP_ALIVE_INTERVAL) => Ok(merged.keep_alive_page()),
+            () = tokio::time::sleep_until(keep_alive_at) => Ok(merged.keep_alive_page()),
             () = pages.closed() => return,
         };
         if !checks.deliver(merged_page, &pages).await {
             return;
         }
+        keep_alive_at = Instant::now() + KEEP_ALIVE_INTERVAL;
     }
 }
 
@@ -598,6 +614,21 @@ mod tests {
         let error = merged.take_deferred_error().unwrap();
         assert_eq!(error.code().shard(), Some(1));
         assert!(error.to_string().contains("shard 3 is unavailable too"), "{error}");
+    }
+
+    #[test]
+    fn stream_is_not_caught_up_while_a_shard_has_stalled() {
+        let mut merged = MergedFeed::new(FeedCursor::default(), [1, 2].into(), true);
+        let is_end_after_page_of = |merged: &mut MergedFeed, shard| {
+            let page =
+                wire::FeedPage { position: "3.0.7".to_owned(), is_end: true, ..wire::FeedPage::default() };
+            merged.apply_update(shard, ShardUpdate::Page(Ok(page))).unwrap().unwrap().is_end
+        };
+        assert!(!is_end_after_page_of(&mut merged, 2));
+        assert!(is_end_after_page_of(&mut merged, 1));
+        assert!(merged.apply_update(2, ShardUpdate::Down).is_none());
+        assert!(!is_end_after_page_of(&mut merged, 1));
+        assert!(is_end_after_page_of(&mut merged, 2));
     }
 
     #[test]
