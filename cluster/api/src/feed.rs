@@ -92,7 +92,7 @@ pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, 
     }))
 }
 
-/// The shards that a feed with `follow` is waiting for. Logs each outage once at its start and once at its end.
+/// The shards that a feed with `follow` is waiting for.
 #[derive(Default)]
 struct UnavailableShards(BTreeSet<u32>);
 
@@ -101,7 +101,7 @@ impl UnavailableShards {
     fn record_error(&mut self, status: &Status) {
         let list = status.metadata().get(MISSING_SHARDS_METADATA_KEY).and_then(|list| list.to_str().ok());
         if let Some(list) = list {
-            self.replace(list.split(',').filter_map(|shard| shard.parse().ok()).collect());
+            self.0 = list.split(',').filter_map(|shard| shard.parse().ok()).collect();
         }
     }
 
@@ -112,18 +112,7 @@ impl UnavailableShards {
                 || page.changes.iter().any(|change| change.shard == shard)
                 || page.gaps.iter().any(|gap| gap.shard == shard)
         };
-        let remaining = self.0.iter().copied().filter(|shard| !has_responded(*shard)).collect();
-        self.replace(remaining);
-    }
-
-    fn replace(&mut self, shards: BTreeSet<u32>) {
-        for &shard in shards.difference(&self.0) {
-            tracing::warn!(shard, "shard is unavailable; the change feed continues with the other shards");
-        }
-        for &shard in self.0.difference(&shards) {
-            tracing::info!(shard, "shard is available again; its change feed has resumed");
-        }
-        self.0 = shards;
+        self.0.retain(|shard| !has_responded(*shard));
     }
 }
 
@@ -136,7 +125,7 @@ pub struct Feed {
     /// The shard that has kept the feed from reaching its end, and the time at which a node first reported it.
     outage: Option<(u32, Instant)>,
     unavailable_shards: UnavailableShards,
-    on_unavailable_shard: Option<fn(u32)>,
+    tracks_unavailable_shards: bool,
 }
 
 impl Client {
@@ -148,33 +137,28 @@ impl Client {
             stream: None,
             outage: None,
             unavailable_shards: UnavailableShards::default(),
-            on_unavailable_shard: None,
+            tracks_unavailable_shards: false,
         }
     }
 }
 
 impl Feed {
-    /// Returns the shards that a feed with `follow` is waiting for, as of the last call to [`Feed::next_page`]. Their changes
-    /// are delayed, not lost.
+    /// Makes a feed with `follow` maintain [`Feed::unavailable_shards`]. `known` is the list of the reader that this one
+    /// replaces, or empty.
     ///
-    /// A shard is listed after it has been unavailable for 10 to 20 s, and until its feed has resumed. Both transitions are
-    /// also logged with `tracing`. Nodes of release 0.3.0 and earlier report no shards.
+    /// During an outage, such a feed reconnects every 10 to 20 s, which fails if its credentials have expired.
+    #[must_use]
+    pub fn track_unavailable_shards(self, known: BTreeSet<u32>) -> Self {
+        Self { unavailable_shards: UnavailableShards(known), tracks_unavailable_shards: true, ..self }
+    }
+
+    /// Returns the shards that the feed is waiting for, as of the last call to [`Feed::next_page`]. Their changes are
+    /// delayed, not lost. Requires [`Feed::track_unavailable_shards`].
+    ///
+    /// A shard is listed after it has been unavailable for 10 to 20 s, and until its feed has resumed. Nodes of release
+    /// 0.3.0 and earlier report no shards.
     pub fn unavailable_shards(&self) -> &BTreeSet<u32> {
         &self.unavailable_shards.0
-    }
-
-    /// Takes over the [unavailable shards](Feed::unavailable_shards) of a reader that this one replaces, so that an outage
-    /// is reported only once.
-    #[must_use]
-    pub fn with_unavailable_shards(self, shards: BTreeSet<u32>) -> Self {
-        Self { unavailable_shards: UnavailableShards(shards), ..self }
-    }
-
-    /// Sets a function that receives the number of each [unavailable shard](Feed::unavailable_shards), every 10 to 20 s while
-    /// the feed waits for it.
-    #[must_use]
-    pub fn on_unavailable_shard(self, callback: fn(u32)) -> Self {
-        Self { on_unavailable_shard: Some(callback), ..self }
     }
 
     /// Returns the next page of changes, or `None` at the end of the feed. The feed never ends if the request sets
@@ -187,10 +171,10 @@ impl Feed {
             let stream = match &mut self.stream {
                 Some(stream) => stream,
                 none => {
-                    let request = &self.request;
+                    let (request, wants_errors) = (&self.request, self.tracks_unavailable_shards);
                     let open_stream = |channel| {
                         let mut request = Request::new(request.clone());
-                        if request.get_ref().follow {
+                        if wants_errors {
                             request
                                 .metadata_mut()
                                 .insert(FEED_ERRORS_METADATA_KEY, MetadataValue::from_static("true"));
@@ -220,9 +204,6 @@ impl Feed {
                         self.outage = Some((shard, since));
                     } else {
                         self.unavailable_shards.record_error(&status);
-                        if let Some(callback) = self.on_unavailable_shard.filter(|_| lost_shard.is_some()) {
-                            self.unavailable_shards.0.iter().copied().for_each(callback);
-                        }
                         tokio::time::sleep(REOPEN_DELAY).await;
                     }
                 }

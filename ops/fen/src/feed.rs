@@ -13,6 +13,7 @@ use fen_api::{records, wire};
 use fen_json::report;
 use fen_ledger::{FeedPosition, FeedRequest, Ledger};
 use fen_store::disk::{OpenError, RealDisk};
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::Duration;
 
@@ -139,9 +140,16 @@ fn is_data_directory_locked(data: &Path) -> bool {
     matches!(RealDisk::open(data), Err(OpenError::Locked { .. }))
 }
 
-fn warn_of_unavailable_shard(shard: u32) {
-    let warning = translate!("cli-connect-feed-waits-for-shard", shard);
-    print_stderr(format_args!("fen: {warning}\n"));
+/// Reports the start and the end of each outage, given the unavailable shards before and after a page.
+fn report_outages(before: &BTreeSet<u32>, after: &BTreeSet<u32>) {
+    for &shard in after.difference(before) {
+        let warning = translate!("cli-connect-feed-waits-for-shard", shard);
+        print_stderr(format_args!("fen: {warning}\n"));
+    }
+    for &shard in before.difference(after) {
+        let message = translate!("cli-connect-feed-resumes-shard", shard);
+        print_stderr(format_args!("fen: {message}\n"));
+    }
 }
 
 async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Exit, Failure> {
@@ -153,11 +161,13 @@ async fn run_on_cluster(arguments: &Arguments, reach: &ClusterArgs) -> Result<Ex
         follow: arguments.follow,
         limit: 0,
     };
-    let mut feed = reach.create_client()?.feed(request).on_unavailable_shard(warn_of_unavailable_shard);
+    let mut feed = reach.create_client()?.feed(request).track_unavailable_shards(BTreeSet::new());
     let mut remaining = arguments.limit.unwrap_or(u64::MAX);
     let mut exit = Exit::Success;
     while remaining > 0 {
+        let unavailable_shards = feed.unavailable_shards().clone();
         let Some(page) = feed.next_page().await.map_err(client_failure)? else { break };
+        report_outages(&unavailable_shards, feed.unavailable_shards());
         let mut out = String::new();
         let changes = page.changes.iter().take(usize::try_from(remaining).unwrap_or(usize::MAX));
         for message in changes {

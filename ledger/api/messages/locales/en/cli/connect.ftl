@@ -9,3 +9,4 @@ cli-connect-request-did-not-complete = the request did not complete within { $se
 cli-connect-restore-nodes-of-shard = find the nodes of shard { $shard } that are down with `fen cluster status`, restart or reconnect them, then retry
 cli-connect-cluster-is-overloaded = the cluster is overloaded: send fewer requests at a time, or retry later
 cli-connect-feed-waits-for-shard = warning: shard { $shard } is unavailable; the feed continues without its changes until it is back
+cli-connect-feed-resumes-shard = shard { $shard } is available again; the feed has resumed its changes

@@ -9,3 +9,4 @@ cli-connect-request-did-not-complete = 请求在 { $seconds } 秒内未能完成
 cli-connect-restore-nodes-of-shard = 请用 `fen cluster status` 找出分片 { $shard } 中不可用的节点，重启节点或恢复其网络连接，然后重试
 cli-connect-cluster-is-overloaded = 集群过载：请减少同时发送的请求，或稍后重试
 cli-connect-feed-waits-for-shard = 警告：分片 { $shard } 不可用；变更流继续输出其他分片的变更，该分片的变更将在其恢复后补上
+cli-connect-feed-resumes-shard = 分片 { $shard } 已恢复；变更流继续输出该分片的变更
