@@ -57,30 +57,28 @@ pub(crate) fn build_feed_request(event_filter: &EventFilter, from: &str, follow:
     }
 }
 
-/// Returns the position of the current end of the feed. It waits for any shard that is down.
-pub(crate) async fn end_position(client: &Client, event_filter: &EventFilter) -> Result<String, ClientError> {
+/// Returns the position of the current end of the feed. It waits for any shard that is down, and names it in `status`.
+async fn end_position(
+    client: &Client,
+    event_filter: &EventFilter,
+    status: &TargetStatus,
+) -> Result<String, ClientError> {
     let (ledger, code) = MATCH_NOTHING_FILTER;
     let ledger = Some(event_filter.ledger.unwrap_or(ledger));
     let mut feed =
         client.feed(wire::FeedRequest { ledger, code: Some(code), ..wire::FeedRequest::default() });
-    let (mut position, mut awaited_shard) = (String::new(), None);
+    let mut position = String::new();
     loop {
         match Box::pin(with_error_code(feed.next_page())).await {
             Ok(Some(page)) => position = page.position,
-            Ok(None) => {
-                if awaited_shard.is_some() {
-                    tracing::info!("all shards are available again; the start position is determined");
-                }
-                return Ok(position);
-            }
-            Err(coded) if coded.code.shard().is_some() => {
-                if awaited_shard != coded.code.shard() {
-                    awaited_shard = coded.code.shard();
-                    tracing::warn!(error = %coded.error, "waiting for a shard to determine the start position");
-                }
+            Ok(None) => return Ok(position),
+            Err(coded) => {
+                let Some(shard) = coded.code.shard() else { return Err(coded.error) };
+                status.set_cluster_error(Some(format!(
+                    "waiting for shard {shard} to determine the start position"
+                )));
                 tokio::time::sleep(RETRY_DELAY).await;
             }
-            Err(coded) => return Err(coded.error),
         }
     }
 }
@@ -90,9 +88,10 @@ pub(crate) async fn start_position(
     client: &Client,
     event_filter: &EventFilter,
     from: &str,
+    status: &TargetStatus,
 ) -> Result<String, ClientError> {
     match from {
-        "now" => end_position(client, event_filter).await,
+        "now" => end_position(client, event_filter, status).await,
         "beginning" => Ok(String::new()),
         position => Ok(position.to_owned()),
     }
@@ -124,7 +123,7 @@ impl EventReader {
 
     /// Opens the feed at the current position. A shard's outage outlasts the connection on which it was reported.
     fn open_feed(&self) -> Feed {
-        self.client.feed(self.request.clone()).with_unavailable_shards(self.status.unavailable_shards())
+        self.client.feed(self.request.clone()).track_unavailable_shards(self.status.unavailable_shards())
     }
 
     async fn stream_feed_pages(mut self, pages: mpsc::Sender<EventPage>) {

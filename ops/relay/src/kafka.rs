@@ -136,9 +136,10 @@ impl KafkaTarget {
         let producer = KafkaProducer::from_config_and_context(&client_config, log)?;
         producer.init_transactions(REQUEST_TIMEOUT)?;
         let position = match positions.read_last_committed()? {
-            Some(last) => last.position,
+            Some(last) => Some(last.position),
             None => self.start_position(&positions, partitions)?,
         };
+        let Some(position) = position else { return Ok(()) };
         tracing::info!(to = "kafka", topic = self.config.topic, position, "delivering");
         let mut reader = self.reader.clone();
         reader.request.from.clone_from(&position);
@@ -181,8 +182,12 @@ impl KafkaTarget {
         Ok(true)
     }
 
-    /// Resolves the position to start from on the first run.
-    fn start_position(&self, positions: &PositionTopic, partitions: i32) -> Result<String, DeliveryError> {
+    /// Resolves the position to start from on the first run. Returns `None` if the relay is stopped first.
+    fn start_position(
+        &self,
+        positions: &PositionTopic,
+        partitions: i32,
+    ) -> Result<Option<String>, DeliveryError> {
         let topic = &self.config.topic;
         if self.config.start_position.is_none() && !positions.is_empty(topic, partitions)? {
             return Err(DeliveryError::MissingPosition {
@@ -191,8 +196,16 @@ impl KafkaTarget {
             });
         }
         let from = self.config.start_position.as_deref().unwrap_or("beginning");
-        let start_position = feed::start_position(&self.reader.client, &self.config.events, from);
-        Ok(self.runtime.block_on(start_position)?)
+        let start_position =
+            feed::start_position(&self.reader.client, &self.config.events, from, &self.reader.status);
+        let mut stopped = self.stop_signal.clone();
+        let position = self.runtime.block_on(async {
+            tokio::select! {
+                position = start_position => Some(position),
+                _stop = stopped.wait_for(|is_stopped| *is_stopped) => None,
+            }
+        });
+        Ok(position.transpose()?)
     }
 
     fn deliver_batches(

@@ -144,12 +144,14 @@ async fn deliver_until_shutdown(config: RelayConfig) -> Result<(), RelayError> {
     target_statuses.set_active(true);
     let delivery = DeliveryContext { config, client, event_source, state_dir, target_statuses };
     let mut targets = JoinSet::new();
-    delivery.start(&mut targets, &stopped).await?;
+    delivery.start(&mut targets, &stopped)?;
     tracing::info!(targets = targets.len(), "delivering");
     tokio::select! {
         () = &mut signalled => {}
-        Some(_result) = targets.join_next() => {
-            return Err(RelayError::unreachable("a target stopped unexpectedly; restart the relay"));
+        Some(result) = targets.join_next() => {
+            return Err(result.ok().and_then(Result::err).unwrap_or_else(|| {
+                RelayError::unreachable("a target stopped unexpectedly; restart the relay")
+            }));
         }
     }
     // Wait for each target to save its position.
@@ -159,33 +161,35 @@ async fn deliver_until_shutdown(config: RelayConfig) -> Result<(), RelayError> {
 }
 
 impl DeliveryContext {
-    async fn start(
+    fn start(
         &self,
-        targets: &mut JoinSet<()>,
+        targets: &mut JoinSet<Result<(), RelayError>>,
         stopped: &watch::Receiver<bool>,
     ) -> Result<(), RelayError> {
         for webhook in &self.config.webhook {
-            self.start_webhook(webhook, targets, stopped.clone()).await?;
+            let webhook = self.create_webhook(webhook)?;
+            let reader = self.create_event_reader(&webhook.config.events, webhook.status.clone());
+            targets.spawn(run_webhook(webhook, reader, stopped.clone()));
         }
         #[cfg(feature = "kafka")]
         if let Some(kafka) = &self.config.kafka {
             let status = self.target_statuses.register_target("kafka");
             let instance = self.state_dir.instance_id()?;
-            let reader = self.create_event_reader(&kafka.events, "", status);
-            targets.spawn(kafka::run(kafka.clone(), instance, reader, stopped.clone()));
+            let reader = self.create_event_reader(&kafka.events, status);
+            let delivery = kafka::run(kafka.clone(), instance, reader, stopped.clone());
+            targets.spawn(async move {
+                delivery.await;
+                Ok(())
+            });
         }
         Ok(())
     }
 
-    fn create_event_reader(
-        &self,
-        event_filter: &EventFilter,
-        position: &str,
-        status: Arc<TargetStatus>,
-    ) -> EventReader {
+    /// Creates a reader at the beginning of the feed. Its target sets the position before it starts the reader.
+    fn create_event_reader(&self, event_filter: &EventFilter, status: Arc<TargetStatus>) -> EventReader {
         EventReader {
             client: self.client.clone(),
-            request: feed::build_feed_request(event_filter, position, true),
+            request: feed::build_feed_request(event_filter, "", true),
             event_builder: RelayEventBuilder::new(&self.event_source, event_filter.clone())
                 .with_source_per_shard(self.config.source_per_shard),
             threshold_tracker: ThresholdTracker::new(self.client.clone(), &self.config.balance_thresholds),
@@ -193,30 +197,39 @@ impl DeliveryContext {
         }
     }
 
-    async fn start_webhook(
-        &self,
-        config: &WebhookConfig,
-        targets: &mut JoinSet<()>,
-        stopped: watch::Receiver<bool>,
-    ) -> Result<(), RelayError> {
+    fn create_webhook(&self, config: &WebhookConfig) -> Result<WebhookTarget, RelayError> {
         let state_dir = self.state_dir.webhook_dir(&config.name)?;
-        let io_error = |error| RelayError::unreachable(format!("{}: {error}", state_dir.display()));
-        let position = if let Some(position) = read_position(&state_dir)? {
-            position
-        } else {
-            let position = feed::start_position(&self.client, &config.events, &config.start_position).await?;
-            // Save the start position now, so that it also applies after a stop before the first event.
-            state::write_position(&state_dir, &position).map_err(io_error)?;
-            position
-        };
-        let status = self.target_statuses.register_target(&config.name);
-        let pages = self.create_event_reader(&config.events, &position, status.clone()).start();
-        let dead_letters = DeadLetters::open(&state_dir).map_err(io_error)?;
+        let dead_letters =
+            DeadLetters::open(&state_dir).map_err(|error| state::io_error(&state_dir, &error))?;
         let endpoint = WebhookEndpoint::new(config)?;
         let pacing = RequestPacer::new(config.concurrency_max);
-        let webhook =
-            WebhookTarget { config: config.clone(), endpoint, pacing, state_dir, dead_letters, status };
-        targets.spawn(webhook.run(pages, stopped));
-        Ok(())
+        let status = self.target_statuses.register_target(&config.name);
+        Ok(WebhookTarget { config: config.clone(), endpoint, pacing, state_dir, dead_letters, status })
     }
+}
+
+/// Delivers to a webhook until it is stopped. Its first run may wait for a shard, which must not delay other targets.
+async fn run_webhook(
+    webhook: WebhookTarget,
+    mut reader: EventReader,
+    mut stopped: watch::Receiver<bool>,
+) -> Result<(), RelayError> {
+    let (config, state_dir) = (&webhook.config, &webhook.state_dir);
+    let saved_position = read_position(state_dir)?;
+    let position = if let Some(position) = saved_position {
+        position
+    } else {
+        let start_position =
+            feed::start_position(&reader.client, &config.events, &config.start_position, &webhook.status);
+        let position = tokio::select! {
+            position = start_position => position?,
+            _stop = stopped.changed() => return Ok(()),
+        };
+        // Save the start position now, so that it also applies after a stop before the first event.
+        state::write_position(state_dir, &position).map_err(|error| state::io_error(state_dir, &error))?;
+        position
+    };
+    reader.request = feed::build_feed_request(&config.events, &position, true);
+    webhook.run(reader.start(), stopped).await;
+    Ok(())
 }

@@ -25,7 +25,8 @@ pub(crate) fn write_atomically(path: &Path, text: &str) -> io::Result<()> {
     File::open(dir)?.sync_all()
 }
 
-fn io_error(path: &Path, error: &io::Error) -> RelayError {
+/// Returns the error for a file or directory that cannot be read or written.
+pub(crate) fn io_error(path: &Path, error: &io::Error) -> RelayError {
     RelayError::unreachable(format!("{}: {error}", path.display()))
 }
 
