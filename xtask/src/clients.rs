@@ -14,7 +14,7 @@ const TYPESCRIPT_CLIENT_DIR: &str = "cluster/clients/node";
 const BIOME_LINTER_PACKAGE: &str = "@biomejs/biome@2.6.11";
 const NPM_TOOLS_DIR: &str = "target/node-tools";
 /// The example of `fen-api` that connects the Rust client to the conformance suite.
-const RUST_CONFORMANCE_DRIVER: &str = "conformance_driver";
+pub(crate) const RUST_CONFORMANCE_DRIVER: &str = "conformance_driver";
 
 /// Each required program, an argument that makes it exit at once, and its Debian package.
 const TOOLCHAINS: [(&str, &str, &str); 4] = [

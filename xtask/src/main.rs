@@ -106,11 +106,16 @@ const LINT_STEPS: &[CargoStep] = &[
     // The workspace always enables the default features, which an embedding program can turn off.
     cargo_step(&["check", "--locked", "--package", "fen-ledger", "--no-default-features"]),
     // Last, because only this step keeps every core busy. CI runs the earlier ones beside other checks.
+    // `--all-targets` would also check the libraries and programs without tests a second time, as empty benchmarks.
     cargo_step(&[
         "clippy",
         "--locked",
         "--workspace",
-        "--all-targets",
+        "--lib",
+        "--bins",
+        "--tests",
+        "--examples",
+        "--bench=*",
         CI_FEATURES,
         "--",
         "--deny",
@@ -464,8 +469,15 @@ fn package_binary(arguments: &[String]) -> Result<(), ExitCode> {
     }
     let program = specified.map_or("target/dist/fen", String::as_str);
     let smoke_test_requested = arguments.iter().any(|argument| argument == "--try");
-    let run = ["run", "--locked", "--package", "fen-dist", "--", program, "target/packages"];
-    run_cargo(&run.into_iter().chain(smoke_test_requested.then_some("--try")).collect::<Vec<_>>())
+    let options = [program, "target/packages"].into_iter().chain(smoke_test_requested.then_some("--try"));
+    if std::env::var_os("FEN_TEST_FEATURES").is_some() {
+        // Reuses the dependencies that the tests built. Selecting an example enables the features of dev-dependencies.
+        let targets = ["--bin", "fen-dist", "--example", clients::RUST_CONFORMANCE_DRIVER];
+        run_cargo(&[&["build"], &prepare_cargo_test_arguments()?[1..], &targets[..]].concat())?;
+    } else {
+        run_cargo(&["build", "--locked", "--package", "fen-dist"])?;
+    }
+    run_program(&debug_binary_path("fen-dist").to_string_lossy(), options, None)
 }
 
 /// Records this release's compatibility guarantees. See compat/README.md.
