@@ -433,7 +433,9 @@ fn customers_are_imported_found_changed_and_erased() {
     let log = std::fs::read_dir(data.join("log")).map(|log| log.flatten().map(|file| file.path()).collect());
     for file in log.unwrap_or_else(|_| vec![data.join("log")]) {
         let bytes = std::fs::read(&file).unwrap();
-        assert!(!bytes.windows(6).any(|part| part == "王伟".as_bytes()), "{}", file.display());
+        // Most of a log file is preallocated space, which takes seconds to search.
+        let written: Vec<&[u8]> = bytes.chunks(4_096).filter(|block| **block != [0_u8; 4_096]).collect();
+        assert!(!written.concat().windows(6).any(|part| part == "王伟".as_bytes()), "{}", file.display());
     }
 }
 
