@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import json
 import re
 import time
 from collections.abc import Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
+from urllib.parse import parse_qs, urlsplit
 
 from drivers import TIMEOUT_SECONDS, Driver
 from nodes import Cluster, SecureNode
@@ -132,6 +134,48 @@ async def interrupted_feed(cluster: Cluster, driver: Driver, proxy: Proxy) -> No
     ids = set((await driver.call("feed", code)).values)
     assert proxy.cuts > cuts, "the feed was not cut"
     assert ids == {str(transfer.id) for transfer in transfers}, f"the feed ended after {len(ids)} of {len(transfers)} transfers"
+
+
+async def feed_shard_status(driver: Driver) -> None:
+    """A feed reports each outage and recovery once, and resumes at its last change. A stub stands in for the node."""
+
+    def change(kind: str, position: str) -> str:
+        return json.dumps({"position": position, "change": kind}) + "\n"
+
+    def error(code: str, **fields: int) -> str:
+        return json.dumps({"error": {"code": code, "field": "", "reason": "injected", **fields}}) + "\n"
+
+    streams = [
+        change("a", "1:1.0.1,2:1.0.1") + " " + error("shard_unavailable", shard=2),
+        " " + change("b", "1:2.0.2,2:1.0.1") + error("shard_unavailable", shard=2),
+        error("shard_unavailable", shard=12),
+        error("unavailable"),
+        # A node of release 0.3.0 sends no error line.
+        change("c", "1:2.0.2,12:1.0.1,2:1.0.1"),
+        change("last", "1:2.0.2,12:1.0.1,2:2.0.2"),
+    ]
+    positions: list[str] = []
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        head = (await reader.readuntil(b"\r\n\r\n")).decode()
+        if "fen-feed-errors: true" not in head.lower():
+            respond(writer, b"Fen-Feed-Errors is missing", status="400 Bad Request")
+            return
+        body = streams[len(positions)]
+        positions.extend(parse_qs(urlsplit(head.split()[1]).query).get("from", [""]))
+        writer.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n")
+        writer.write(f"{len(body):x}\r\n{body}\r\n".encode())
+        if "shard_unavailable" in body or body is streams[-1]:
+            await reader.read()
+        elif "error" not in body:
+            # An abort may discard unread changes, so this stream ends properly.
+            writer.write(b"0\r\n\r\n")
+
+    async with listen(serve) as node:
+        await driver.connect([node])
+        events = (await driver.call("follow", "last")).values
+    assert events == ["a", "2 down", "b", "12 down", "12 up", "c", "2 up", "last"], events
+    assert positions == ["", "1:1.0.1,2:1.0.1", *["1:2.0.2,2:1.0.1"] * 3, "1:2.0.2,12:1.0.1,2:1.0.1"], positions
 
 
 async def inexact_input(driver: Driver) -> None:

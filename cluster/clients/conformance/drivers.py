@@ -10,6 +10,7 @@ starts each input line as a concurrent call, and prints a line when the call end
 |---------------------|-------------------------------------------|--------------------------------------------------|
 | transfers, accounts | the fields of `Event`: `1,2,...;1,2,...`  | the statuses                                     |
 | feed                | a transfer code                           | the ids of the transfers in the feed             |
+| follow              | the kind of the last change (not Rust)    | each change's kind, `SHARD down` and `SHARD up`  |
 | inexact             | ignored                                   | the driver's inexact inputs that were accepted   |
 | fork                | as for transfers (Python only)            | the statuses, each from a forked worker          |
 | connect             | `ADDRESSES;TIMEOUT_MS;CERTIFICATES`       | nothing; replaces the client (Java only)         |

@@ -177,6 +177,7 @@ class Suite:
         await self.check("loan ids", lambda s: typed_checks.loan_ids(s.driver), ["rust"])
         await self.check("typed payments", lambda s: typed_checks.payments(cluster, s.driver), ["rust"])
         await self.check("interrupted feed", lambda s: checks.interrupted_feed(cluster, s.driver, s.proxy))
+        await self.check("shard status in the feed", lambda s: checks.feed_shard_status(s.driver), ["rust"])
         await self.check("approval requests", lambda s: checks.approvals(node, s.driver, lock))
         await self.check("pending approval", lambda s: typed_checks.pending_approval(node, s.driver), ["rust"])
         await self.check("unusual responses", lambda s: typed_checks.unusual_responses(s.driver), ["rust"])

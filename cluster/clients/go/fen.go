@@ -10,6 +10,7 @@ package fen
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -21,6 +22,9 @@ const BatchMax = 8189
 
 // How long a feed tries to reconnect.
 const feedReconnectTime = time.Minute
+
+// errShardReported ends a stream whose last line names an unavailable shard.
+var errShardReported = errors.New("a shard is unavailable")
 
 // Options configure authentication and the timeout.
 type Options struct {
@@ -191,7 +195,17 @@ type Change struct {
 // connection is lost. Store the position of the last change that you processed: a feed that resumes there misses nothing, but may repeat
 // a change. Options: follow (default true), ledger, code, product.
 func (client *Client) Feed(ctx context.Context, position string, options Fields, each func(Change) error) error {
+	return client.FeedWithShardStatus(ctx, position, options, each, nil)
+}
+
+// FeedWithShardStatus is Feed with a report of outages. A feed that follows waits for an unavailable shard, and delivers the changes of the
+// others. It calls onShardStatus, on the caller's goroutine, once when such an outage begins and once when it ends.
+func (client *Client) FeedWithShardStatus(
+	ctx context.Context, position string, options Fields, each func(Change) error, onShardStatus func(shard int, isAvailable bool),
+) error {
 	query := queryOf(withDefaults(options, Fields{"follow": true}))
+	follows := query.Get("follow") != "false"
+	outages := &shardOutages{clock: client.transport.clock, onStatus: onShardStatus}
 	backoff, lastContact, failures := 50*time.Millisecond, client.transport.clock(), 0
 	client.transport.verifyPreferred(ctx, lastContact)
 	picker := client.transport.newPicker()
@@ -201,12 +215,16 @@ func (client *Client) Feed(ctx context.Context, position string, options Fields,
 			picker = client.transport.newPicker()
 		}
 		var callbackErr error
-		began, err := client.transport.lines(ctx, picker, "/v1/feed?"+query.Encode(), func(line []byte) error {
-			var change Change
-			if err := json.Unmarshal(line, &change); err != nil {
+		req := request{method: http.MethodGet, path: "/v1/feed?" + query.Encode(), wantsFeedErrors: follows && onShardStatus != nil}
+		outages.startStream()
+		began, err := client.transport.lines(ctx, picker, req, func(line []byte) error {
+			change, err := readFeedLine(line, position, outages)
+			if change == nil {
 				return err
 			}
-			if callbackErr = each(change); callbackErr == nil {
+			defer outages.excludeTimeSince(client.transport.clock())
+			outages.reportRecovered(position, change.Position)
+			if callbackErr = each(*change); callbackErr == nil {
 				position = change.Position
 			}
 			return callbackErr
@@ -217,10 +235,11 @@ func (client *Client) Feed(ctx context.Context, position string, options Fields,
 		if began {
 			backoff, lastContact = 50*time.Millisecond, client.transport.clock()
 		}
-		if err == nil && query.Get("follow") == "false" {
+		if err == nil && !follows {
 			return nil
 		}
-		if err != nil && ctx.Err() == nil {
+		// A node that reports an unavailable shard is itself healthy, so the feed reconnects without a failover.
+		if err != nil && !errors.Is(err, errShardReported) && ctx.Err() == nil {
 			if permanent := permanentError(picker.address, err); permanent != nil {
 				return permanent
 			}
@@ -235,6 +254,29 @@ func (client *Client) Feed(ctx context.Context, position string, options Fields,
 		backoff = minimum(backoff*2, time.Second)
 	}
 	return ctx.Err()
+}
+
+// readFeedLine returns the change in a line. It returns nil for a heartbeat, and for an error, after which the node aborts the stream.
+func readFeedLine(line []byte, position string, outages *shardOutages) (*Change, error) {
+	if len(line) == 0 {
+		outages.reportRecovered(position, position)
+		return nil, nil
+	}
+	var decoded struct {
+		Change
+		Error *struct{ Shard *int }
+	}
+	if err := json.Unmarshal(line, &decoded); err != nil {
+		return nil, err
+	}
+	if decoded.Error == nil {
+		return &decoded.Change, nil
+	}
+	if decoded.Error.Shard == nil {
+		return nil, nil
+	}
+	outages.add(*decoded.Error.Shard)
+	return nil, errShardReported
 }
 
 func queryOf(options Fields) url.Values {

@@ -66,6 +66,8 @@ type request struct {
 	reason string
 	// The value of Fen-Request-Id.
 	id string
+	// Whether to send Fen-Feed-Errors.
+	wantsFeedErrors bool
 }
 
 // changesCustomerRecords reports whether the request needs an id from a node to be applied only once.
@@ -429,13 +431,14 @@ func (t *transport) sendProbe(address string, probe *sharedProbe) {
 	close(probe.done)
 }
 
-// lines passes each line of a streamed response to each. It returns whether the stream began, and nil only if it ended properly.
-func (t *transport) lines(ctx context.Context, picker *nodePicker, path string, each func([]byte) error) (began bool, err error) {
+// lines passes each line of a streamed response to each; a heartbeat is an empty line. It returns whether the stream began, and nil only if
+// it ended properly.
+func (t *transport) lines(ctx context.Context, picker *nodePicker, req request, each func([]byte) error) (began bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	silence := time.AfterFunc(silenceTimeout, cancel)
 	defer silence.Stop()
-	response, err := t.open(ctx, picker.startAttempt(), request{method: http.MethodGet, path: path})
+	response, err := t.open(ctx, picker.startAttempt(), req)
 	if err != nil {
 		return false, err
 	}
@@ -447,18 +450,25 @@ func (t *transport) lines(ctx context.Context, picker *nodePicker, path string, 
 	picker.succeeded()
 	lines := bufio.NewScanner(&watchedReader{response.Body, silence})
 	lines.Buffer(nil, lineBytesMax)
+	lines.Split(scanLinesAndHeartbeats)
 	for lines.Scan() {
-		if line := bytes.TrimSpace(lines.Bytes()); len(line) > 0 {
-			// Time spent in the callback is not silence.
-			silence.Stop()
-			err := each(line)
-			silence.Reset(silenceTimeout)
-			if err != nil {
-				return true, err
-			}
+		// Time spent in the callback is not silence.
+		silence.Stop()
+		err := each(bytes.TrimSpace(lines.Bytes()))
+		silence.Reset(silenceTimeout)
+		if err != nil {
+			return true, err
 		}
 	}
 	return true, lines.Err()
+}
+
+// scanLinesAndHeartbeats also returns each space before a line, which is a heartbeat.
+func scanLinesAndHeartbeats(data []byte, atEOF bool) (advance int, token []byte, err error) {
+	if len(data) > 0 && data[0] == ' ' {
+		return 1, data[:1], nil
+	}
+	return bufio.ScanLines(data, atEOF)
 }
 
 // watchedReader resets a timer whenever it reads data.
@@ -566,6 +576,9 @@ func (t *transport) open(ctx context.Context, address string, req request) (*htt
 	}
 	if req.id != "" {
 		outgoing.Header.Set("Fen-Request-Id", req.id)
+	}
+	if req.wantsFeedErrors {
+		outgoing.Header.Set("Fen-Feed-Errors", "true")
 	}
 	if deadline, ok := ctx.Deadline(); ok {
 		outgoing.Header.Set("Fen-Timeout-Ms", strconv.FormatInt(time.Until(deadline).Milliseconds()*nodeTimeoutPercent/100, 10))

@@ -22,6 +22,22 @@ func must[T any](value T, err error) T {
 	return value
 }
 
+func follow(ctx context.Context, client *fen.Client, lastKind string) (events []string, err error) {
+	done := errors.New("done")
+	err = client.FeedWithShardStatus(ctx, "", nil, func(change fen.Change) error {
+		if events = append(events, change.Kind); change.Kind == lastKind {
+			return done
+		}
+		return nil
+	}, func(shard int, isUp bool) {
+		events = append(events, fmt.Sprintf("%d %s", shard, map[bool]string{true: "up", false: "down"}[isUp]))
+	})
+	if errors.Is(err, done) {
+		return events, nil
+	}
+	return nil, err
+}
+
 func transfers(argument string) []fen.Transfer {
 	var events []fen.Transfer
 	for _, event := range strings.Split(argument, ";") {
@@ -140,6 +156,8 @@ func execute(ctx context.Context, client *fen.Client, operation, argument string
 			return nil
 		})
 		return ids, err
+	case "follow":
+		return follow(ctx, client, argument)
 	case "loan_ids":
 		first, _ := fen.NewLoanID(must(fen.ParseID(argument)))
 		second, err := fen.NewLoanID(must(fen.ParseID(argument)))

@@ -1,6 +1,7 @@
 import { FenError, RequestError, Unreachable } from "./errors.js";
 import { checkNumber, exactJson } from "./exact.js";
 import { Operations } from "./operations.js";
+import { ShardOutages, ShardStatus } from "./outages.js";
 import { pack, read } from "./records.js";
 import type { Account, AccountInit, Kind, Results, Transfer, TransferInit } from "./records.js";
 import { Submitter } from "./submit.js";
@@ -55,6 +56,11 @@ export interface FeedOptions {
   product?: bigint;
   /** Ends the feed. */
   signal?: AbortSignal;
+  /**
+   * Called once when a feed that follows starts to wait for an unavailable shard, and once when the shard is available again. The changes
+   * of the other shards continue. A returned promise is awaited, and an exception ends the feed.
+   */
+  onShardStatus?: (shard: number, isAvailable: boolean) => unknown;
 }
 
 /** An entry of the change feed. `change` is `opened`, `transfer`, `expired` or `burned`. */
@@ -65,6 +71,7 @@ export interface Change {
 }
 
 type Json = Record<string, unknown>;
+type FeedItem = Change | ShardStatus;
 
 /** A client for a Fen cluster, given the client addresses of one or more nodes: `new Client("10.0.0.1:7311,10.0.0.2:7311")`. */
 export class Client extends Operations {
@@ -158,7 +165,18 @@ export class Client extends Operations {
    * Iterates over the changes after `position`, and reconnects if the connection is lost. Store the `position` of the last change that you
    * processed: a feed that resumes there misses nothing, but may repeat a change.
    */
-  async *feed({ position = "", follow = true, signal, ...filter }: FeedOptions = {}): AsyncGenerator<Change> {
+  async *feed(options: FeedOptions = {}): AsyncGenerator<Change> {
+    for await (const item of this.feedItems(options)) {
+      if (item instanceof ShardStatus) {
+        await options.onShardStatus?.(item.shard, item.isAvailable);
+      } else {
+        yield item;
+      }
+    }
+  }
+
+  private async *feedItems({ position = "", follow = true, signal, onShardStatus, ...filter }: FeedOptions): AsyncGenerator<FeedItem> {
+    const outages = new ShardOutages();
     let backoff = 50;
     let failingSince: number | undefined;
     let failures = 0;
@@ -169,17 +187,29 @@ export class Client extends Operations {
         picker = new NodePicker(this.transport);
       }
       const path = `/v1/feed?${queryOf({ from: position, follow, ...filter })}`;
+      const request = { method: "GET", path, wantsFeedErrors: follow && Boolean(onShardStatus) };
+      outages.startStream();
       try {
         let rest = "";
-        for await (const chunk of this.transport.stream(path, picker, signal)) {
+        reading: for await (const chunk of this.transport.stream(request, picker, signal)) {
           [backoff, failingSince] = [50, undefined];
           const lines = (rest + chunk).split("\n");
           rest = (lines.pop() ?? "").trimStart();
           for (const line of lines.filter((line) => line.trim() !== "")) {
-            const change = JSON.parse(line) as Change;
-            position = change.position;
-            yield change;
+            const change = JSON.parse(line) as Change & { error?: { shard?: number } };
+            if (change.error === undefined) {
+              outages.pause();
+              yield* outages.takeRecovered(position, change.position);
+              position = change.position;
+              yield change;
+              outages.resume();
+            } else if (typeof change.error.shard === "number") {
+              // The node itself is healthy, so the feed reconnects without a failover. Any other error is followed by an abort.
+              yield* outages.add(change.error.shard);
+              break reading;
+            }
           }
+          yield* outages.takeRecovered(position, position);
         }
         if (rest !== "") {
           throw new Error("the last line is incomplete");

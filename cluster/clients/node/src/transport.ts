@@ -71,6 +71,8 @@ export interface Request {
   reason?: string;
   /** The value of `Fen-Request-Id`. */
   requestId?: string;
+  /** Whether to send `Fen-Feed-Errors`. */
+  wantsFeedErrors?: boolean;
 }
 
 interface Response {
@@ -359,10 +361,10 @@ export class Transport {
   }
 
   /** Streams a response as text. Throws unless the stream ends properly. */
-  async *stream(path: string, picker: NodePicker, signal?: AbortSignal): AsyncGenerator<string> {
+  async *stream(request: Request, picker: NodePicker, signal?: AbortSignal): AsyncGenerator<string> {
     const address = picker.startAttempt();
     try {
-      const response = await this.open(address, { method: "GET", path }, new Call(signal), SILENCE_MS);
+      const response = await this.open(address, request, new Call(signal), SILENCE_MS);
       this.hasResponded = true;
       if (response.statusCode !== 200) {
         checked({ status: response.statusCode ?? 0, headers: response.headers, body: await readAll(response) });
@@ -483,7 +485,8 @@ export class Transport {
     }
   }
 
-  private headers({ body, contentType = "application/json", isMerged, reason, requestId }: Request, ms: number): http.OutgoingHttpHeaders {
+  private headers(request: Request, ms: number): http.OutgoingHttpHeaders {
+    const { body, contentType = "application/json", isMerged, reason, requestId, wantsFeedErrors } = request;
     const { token } = this.security;
     return {
       "content-type": contentType,
@@ -493,6 +496,7 @@ export class Transport {
       ...(isMerged && { "fen-merged": "true" }),
       ...(reason && { "fen-reason": reason }),
       ...(requestId && { "fen-request-id": requestId }),
+      ...(wantsFeedErrors && { "fen-feed-errors": "true" }),
       ...(token !== undefined && { authorization: `Bearer ${typeof token === "string" ? token : token()}` }),
       ...(body !== undefined && { "content-length": Buffer.byteLength(body) }),
     };

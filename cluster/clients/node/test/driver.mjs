@@ -132,6 +132,15 @@ async function execute(operation, argument, signal) {
     }
     return ids;
   }
+  if (operation === "follow") {
+    const events = [];
+    for await (const { change } of client.feed({ onShardStatus: (shard, isUp) => events.push(`${shard} ${isUp ? "up" : "down"}`) })) {
+      events.push(change);
+      if (change === argument) {
+        return events;
+      }
+    }
+  }
   return (TYPED[operation] ?? acceptedInexactInputs)(argument);
 }
 

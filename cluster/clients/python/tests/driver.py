@@ -139,6 +139,12 @@ def execute(operation: str, argument: str) -> list[str]:
         return [result.status for result in client.create_accounts(accounts(argument))]
     if operation == "feed":
         return [change["transfer"]["id"] for change in client.feed(follow=False, code=argument) if change["change"] == "transfer"]
+    if operation == "follow":
+        events: list[str] = []
+        for change in client.feed(on_shard_status=lambda shard, is_up: events.append(f"{shard} {'up' if is_up else 'down'}")):
+            events.append(change["change"])
+            if change["change"] == argument:
+                return events
     if operation == "loan_ids":
         return [str(new_loan_id(int(argument))) for _ in range(2)]
     if operation in TYPED:
@@ -169,6 +175,16 @@ async def serve_async(async_client: AsyncClient, call_id: str, operation: str, c
         if operation == "feed":
             changes = async_client.feed(follow=False, code=argument)
             return [change["transfer"]["id"] async for change in changes if change["change"] == "transfer"]
+        if operation == "follow":
+            events: list[str] = []
+
+            async def record(shard: int, is_up: bool) -> None:
+                events.append(f"{shard} {'up' if is_up else 'down'}")
+
+            async for change in async_client.feed(on_shard_status=record):
+                events.append(change["change"])
+                if change["change"] == argument:
+                    return events
         if operation in TYPED:
             return await typed(async_client, lambda result: result, operation, argument)
         return await asyncio.to_thread(execute, operation, argument)

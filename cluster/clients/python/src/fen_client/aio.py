@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import inspect
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -13,7 +14,7 @@ from typing import Any, TypeVar
 from . import typed
 from .async_operations import AsyncOperations
 from .batching import AsyncBatcher
-from .client import Client, _balances, _command, _found, _history, _lookup, _Query, _query
+from .client import Client, _balances, _command, _FeedItem, _found, _history, _lookup, _Query, _query
 from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
 from .steps import Steps, Wait, advance, next_item
@@ -104,10 +105,21 @@ class AsyncClient(AsyncOperations):
         async for line in self._each(self._client._statement(account_id, options)):
             yield line
 
-    async def feed(self, position: str = "", *, follow: bool = True, **filter: Any) -> AsyncIterator[dict[str, Any]]:
-        """See `Client.feed`."""
-        async for change in self._each(self._client._feed(position, follow, filter)):
-            yield change
+    async def feed(
+        self,
+        position: str = "",
+        *,
+        follow: bool = True,
+        on_shard_status: Callable[[int, bool], object] | None = None,
+        **filter: Any,
+    ) -> AsyncIterator[dict[str, Any]]:
+        """See `Client.feed`. `on_shard_status` runs in the event loop, and may be a coroutine function."""
+        items: AsyncIterator[_FeedItem] = self._each(self._client._feed(position, follow, filter, on_shard_status is not None))
+        async for item in items:
+            if isinstance(item, dict):
+                yield item
+            elif on_shard_status is not None and inspect.isawaitable(result := on_shard_status(item.shard, item.is_available)):
+                await result
 
     async def _read(self, invocation: typed.Invocation, model: type[T]) -> T:
         return await self._cancellable(lambda call: typed.read(self._client._transport, invocation, model, call))

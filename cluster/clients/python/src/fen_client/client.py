@@ -14,6 +14,7 @@ from . import typed
 from .batching import ThreadBatcher
 from .errors import RequestError, Unreachable
 from .operations import Operations
+from .outages import ShardOutages, ShardStatus
 from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
 from .steps import Steps, Wait, iterate, run
@@ -23,6 +24,7 @@ from .transport import NETWORK_ERRORS, RETRYABLE_STATUSES, Call, NodePicker, Req
 T = TypeVar("T")
 _Query: TypeAlias = tuple[str, dict[str, Any]]
 """The name and the fields of a command that returns records."""
+_FeedItem: TypeAlias = ShardStatus | dict[str, Any]
 
 _FEED_RECONNECT_SECONDS = 60.0
 
@@ -112,13 +114,28 @@ class Client(Operations):
         """Iterates over an account's statement. Options: `from_` and `to` (dates), `by="value"`, `newest=True`."""
         yield from iterate(self._statement(account_id, options))
 
-    def feed(self, position: str = "", *, follow: bool = True, **filter: Any) -> Iterator[dict[str, Any]]:
+    def feed(
+        self,
+        position: str = "",
+        *,
+        follow: bool = True,
+        on_shard_status: Callable[[int, bool], object] | None = None,
+        **filter: Any,
+    ) -> Iterator[dict[str, Any]]:
         """Iterates over the changes after `position`, and reconnects if the connection is lost.
 
         Store the `position` of the last change that you processed: a feed that resumes there misses nothing, but may repeat a
         change. With `follow=False` the iterator ends after the latest change. Filters: `ledger`, `code`, `product`.
+
+        A feed that follows waits for an unavailable shard, and delivers the changes of the others. It calls
+        `on_shard_status(shard, is_available)` once when such an outage begins, and once when it ends.
         """
-        yield from iterate(self._feed(position, follow, filter))
+        items: Iterator[_FeedItem] = iterate(self._feed(position, follow, filter, on_shard_status is not None))
+        for item in items:
+            if isinstance(item, dict):
+                yield item
+            elif on_shard_status is not None:
+                on_shard_status(item.shard, item.is_available)
 
     def _read(self, invocation: typed.Invocation, model: type[T]) -> T:
         return run(typed.read(self._transport, invocation, model, Call()))
@@ -149,23 +166,32 @@ class Client(Operations):
                 return
             query["after"] = page["next"]
 
-    def _feed(self, position: str, follow: bool, filter: dict[str, Any]) -> Iterator[Wait | dict[str, Any]]:
+    def _feed(self, position: str, follow: bool, filter: dict[str, Any], reports_outages: bool) -> Iterator[Wait | _FeedItem]:
+        outages, headers = ShardOutages(), {"Fen-Feed-Errors": "true"} if follow and reports_outages else {}
         self._transport.verify_preferred(Call())
         backoff, failing_since, failures, picker = 0.05, None, 0, NodePicker(self._transport)
         while True:
             query = {"from": position, "follow": _text(follow), **{name: _text(value) for name, value in filter.items()}}
             if picker.outage is None:
                 picker = NodePicker(self._transport)
+            outages.start_stream()
             try:
-                for line in self._transport.lines("/v1/feed?" + urlencode(query), picker):
-                    if line:
-                        change = json.loads(line)
-                        position = change["position"]
-                        yield change
-                    else:
-                        # Releases `AsyncClient`'s worker thread, which would otherwise outlive the cancellation of an idle feed.
-                        yield Wait(0)
+                for line in self._transport.lines("/v1/feed?" + urlencode(query), picker, headers):
                     backoff, failing_since = 0.05, None
+                    change = json.loads(line) if line else None
+                    if change is not None and "error" in change:
+                        if (shard := change["error"].get("shard")) is None:
+                            # The node aborts the stream next.
+                            continue
+                        # The node itself is healthy, so the feed reconnects without a failover.
+                        yield from outages.add(shard)
+                        break
+                    before, position = position, position if change is None else change["position"]
+                    outages.pause()
+                    yield from outages.take_recovered(before, position)
+                    # The wait releases `AsyncClient`'s worker thread, which would outlive the cancellation of an idle feed.
+                    yield Wait(0) if change is None else change
+                    outages.resume()
                 if not follow:
                     return
             except (RequestError, json.JSONDecodeError, *NETWORK_ERRORS) as error:

@@ -293,14 +293,14 @@ class Transport:
         deadline = time.monotonic() + min(seconds, self._timeout / 3)
         return _checked(*self._exchange(address, request._replace(is_merged=True), call, deadline))
 
-    def lines(self, path: str, picker: NodePicker) -> Iterator[bytes]:
+    def lines(self, path: str, picker: NodePicker, headers: dict[str, str]) -> Iterator[bytes]:
         """Streams the lines of a response; a heartbeat is an empty line. A truncated stream raises a network error."""
         address, process = picker.start_attempt(), os.getpid()
         connection = self._connection(address, CONNECT_SECONDS)
         try:
             connection.connect()
             connection.sock.settimeout(SILENCE_SECONDS)
-            connection.request("GET", path, headers=self._headers())
+            connection.request("GET", path, headers=self._headers() | headers)
             response = connection.getresponse()
             self._has_responded = True
             if response.status != 200:

@@ -14,6 +14,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Function;
@@ -204,9 +205,19 @@ public final class Client extends Operations implements AutoCloseable {
      * may repeat a change. Options: follow (default true), ledger, code, product.
      */
     public void feed(String position, Map<String, Object> options, Predicate<Map<String, Object>> each) {
+        feed(position, options, each, null);
+    }
+
+    /**
+     * Reads the feed like {@link #feed(String, Map, Predicate)}, and reports outages to {@code listener} unless it is null. A feed that
+     * follows waits for an unavailable shard, and delivers the changes of the others.
+     */
+    public void feed(String position, Map<String, Object> options, Predicate<Map<String, Object>> each, ShardStatusListener listener) {
         Map<String, Object> query = new LinkedHashMap<>(Map.of("follow", true));
         query.putAll(options);
         query.put("from", position);
+        boolean follows = !String.valueOf(query.get("follow")).equals("false");
+        ShardOutages outages = new ShardOutages(listener);
         long lastContactNs = System.nanoTime();
         long failures = 0;
         transport.verifyPreferred(new Call());
@@ -216,20 +227,10 @@ public final class Client extends Operations implements AutoCloseable {
                 picker = transport.newPicker();
             }
             boolean hasBegun = false;
-            try (WatchedStream body = transport.stream(picker, "/v1/feed?" + query(query))) {
+            outages.startStream();
+            try (WatchedStream body = transport.stream(picker, "/v1/feed?" + query(query), follows && listener != null)) {
                 hasBegun = true;
-                BufferedReader lines = new BufferedReader(new InputStreamReader(body, StandardCharsets.UTF_8));
-                for (String line = lines.readLine(); line != null; line = lines.readLine()) {
-                    if (line.isBlank()) {
-                        continue;
-                    }
-                    Map<String, Object> change = Json.object(Json.parse(line));
-                    if (!each.test(change)) {
-                        return;
-                    }
-                    query.put("from", change.get("position"));
-                }
-                if (String.valueOf(query.get("follow")).equals("false")) {
+                if (!readChanges(body, query, each, outages) || !follows) {
                     return;
                 }
             } catch (IOException error) {
@@ -243,6 +244,35 @@ public final class Client extends Operations implements AutoCloseable {
             lastContactNs = hasBegun ? System.nanoTime() : lastContactNs;
             transport.sleep(Math.max(100, picker.delayMsMin));
         }
+    }
+
+    /** Reads one stream and advances {@code from} in the query. Returns false if {@code each} has ended the feed. */
+    private static boolean readChanges(WatchedStream body, Map<String, Object> query, Predicate<Map<String, Object>> each,
+            ShardOutages outages) throws IOException {
+        BufferedReader lines = new BufferedReader(new InputStreamReader(body, StandardCharsets.UTF_8));
+        for (int first = lines.read(); first >= 0; first = lines.read()) {
+            String position = (String) query.get("from");
+            if (Character.isWhitespace(first)) {
+                // A heartbeat.
+                outages.reportRecovered(position, position);
+                continue;
+            }
+            Map<String, Object> change = Json.object(Json.parse((char) first + Objects.toString(lines.readLine(), "")));
+            if (change.get("error") == null) {
+                long startNs = System.nanoTime();
+                outages.reportRecovered(position, (String) change.get("position"));
+                if (!each.test(change)) {
+                    return false;
+                }
+                query.put("from", change.get("position"));
+                outages.excludeTimeSince(startNs);
+            } else if (Json.object(change.get("error")).get("shard") instanceof Number shard) {
+                // The node itself is healthy, so the feed reconnects without a failover. Any other error is followed by an abort.
+                outages.add(shard.intValue());
+                break;
+            }
+        }
+        return true;
     }
 
     private static String query(Map<String, Object> options) {

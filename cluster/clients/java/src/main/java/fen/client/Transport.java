@@ -424,10 +424,14 @@ final class Transport {
     }
 
     /** Opens a streamed response, which the caller closes. A retryable status is an {@link IOException} caused by the rejection. */
-    WatchedStream stream(NodePicker picker, String path) throws IOException {
+    WatchedStream stream(NodePicker picker, String path, boolean wantsFeedErrors) throws IOException {
         String address = picker.startAttempt();
         try {
-            HttpResponse<InputStream> response = http.send(build(address, Request.get(path), SILENCE_MS), BodyHandlers.ofInputStream());
+            HttpRequest request = build(address, Request.get(path), SILENCE_MS);
+            if (wantsFeedErrors) {
+                request = HttpRequest.newBuilder(request, (name, value) -> true).header("Fen-Feed-Errors", "true").build();
+            }
+            HttpResponse<InputStream> response = http.send(request, BodyHandlers.ofInputStream());
             noteResponse(address, response);
             WatchedStream body = new WatchedStream(response.body(), SILENCE_MS);
             if (response.statusCode() == 200) {

@@ -84,6 +84,11 @@ public final class Driver {
                 client.feed("", Map.of("follow", false, "code", argument),
                         change -> !"transfer".equals(change.get("change")) || ids.add((String) ((Map<?, ?>) change.get("transfer")).get("id")));
                 return ids;
+            case "follow":
+                List<String> events = new ArrayList<>();
+                client.feed("", Map.of(), change -> events.add((String) change.get("change")) && !argument.equals(change.get("change")),
+                        (shard, isUp) -> events.add(shard + (isUp ? " up" : " down")));
+                return events;
             case "loan_ids":
                 return Stream.generate(() -> Ids.nextLoan(new BigInteger(argument)).toString()).limit(2).toList();
             case "pay":
