@@ -16,8 +16,8 @@ use tonic::metadata::MetadataValue;
 use tonic::{Request, Status, Streaming};
 
 /// The request metadata key and HTTP header with which a reader requests errors that it would otherwise not receive. With `true`,
-/// a feed that follows ends with `shard_unavailable` after it has waited 10 s for a shard, and a REST feed sends its error as
-/// the last line. The reader resumes from its last position.
+/// a gRPC feed that follows ends with `shard_unavailable` after it has waited 10 s for a shard, and the reader resumes from its
+/// last position. A REST feed lists the missing shards without ending, and sends any error as its last line.
 pub const FEED_ERRORS_METADATA_KEY: &str = "fen-feed-errors";
 /// The gRPC status metadata key that lists all shards that a feed with `follow` was waiting for when it ended with
 /// `shard_unavailable`, for example `2,5`.

@@ -64,6 +64,8 @@ pub(crate) enum OutagePolicy {
     Wait,
     /// End with an error that names the shard, after [`OUTAGE_REPORT_DELAY`].
     Report,
+    /// Keep waiting, and add the shard to [`ChangeFeed::missing_shards`] after [`OUTAGE_REPORT_DELAY`].
+    Track,
 }
 
 impl OutagePolicy {
@@ -76,21 +78,28 @@ impl OutagePolicy {
 /// A running feed.
 pub(crate) struct ChangeFeed {
     pub(crate) pages: mpsc::Receiver<ShardFeedPage>,
-    pub(crate) silent_shards: SilentShards,
+    /// The current state, which may be ahead of the pages that the reader has received.
+    pub(crate) missing_shards: watch::Receiver<MissingShards>,
 }
 
-/// The shards from which a stream has not received any page.
-pub(crate) struct SilentShards(watch::Receiver<BTreeSet<u32>>);
+/// The shards that a stream is waiting for.
+pub(crate) struct MissingShards {
+    /// The shards that have sent no page since the stream was opened, or since their outage was detected.
+    pub(crate) shards: BTreeSet<u32>,
+    /// Whether the stream has detected an outage. It has then run for long enough that a shard without a first page is missing too.
+    pub(crate) has_detected_outage: bool,
+}
 
-impl SilentShards {
-    /// Returns the value of [`MISSING_SHARDS_METADATA_KEY`](fen_api::feed::MISSING_SHARDS_METADATA_KEY) for the error that ends a
-    /// stream that follows, if it names a shard. Such a stream has run for at least [`OUTAGE_REPORT_DELAY`], so the shards that
-    /// are still silent are missing too.
-    pub(crate) fn list_missing_shards(&self, error: &ServeError) -> Option<String> {
+impl MissingShards {
+    /// Returns the missing shards, or `None` while a new stream is still waiting for first pages.
+    pub(crate) fn list(&self) -> Option<&BTreeSet<u32>> {
+        (self.has_detected_outage || self.shards.is_empty()).then_some(&self.shards)
+    }
+
+    /// Returns the missing shards for the error that ends a stream, if it names a shard.
+    pub(crate) fn list_for_error(&self, error: &ServeError) -> Option<BTreeSet<u32>> {
         let named = error.code().shard().filter(|shard| *shard != GroupId::DIRECTORY.0)?;
-        let mut shards = self.0.borrow().clone();
-        shards.insert(named);
-        Some(shards.iter().map(u32::to_string).collect::<Vec<_>>().join(","))
+        Some(self.shards.iter().copied().chain([named]).collect())
     }
 }
 
@@ -99,6 +108,8 @@ enum ShardUpdate {
     Page(ShardFeedPage),
     /// The shard is down or has stalled. The stream must not wait for its first page, or count it as caught up.
     Down,
+    /// The shard has been unavailable for [`OUTAGE_REPORT_DELAY`], and its task keeps retrying.
+    Missing,
 }
 
 /// A reader's position on each shard.
@@ -167,7 +178,7 @@ async fn read_page_with_retry<F: Future<Output = ShardFeedPage>>(
     let is_retryable = |error: &ServeError| {
         let is_busy = matches!(error, ServeError::Busy);
         if is_following {
-            let is_report_due = outages == OutagePolicy::Report
+            let is_report_due = outages != OutagePolicy::Wait
                 && error.code().shard().is_some()
                 && started_at.elapsed() >= OUTAGE_REPORT_DELAY;
             is_busy || (error.is_outcome_unknown() && !is_report_due)
@@ -214,7 +225,7 @@ impl Gateway {
         }
         let (pages, pages_rx) = mpsc::channel(1);
         let merged = MergedFeed::new(cursor, shards, request.follow);
-        let feed = ChangeFeed { pages: pages_rx, silent_shards: merged.watch_silent_shards() };
+        let feed = ChangeFeed { pages: pages_rx, missing_shards: merged.missing_shards.subscribe() };
         if let Some(unknown) = merged.cursor.0.keys().copied().find(|shard| !merged.shards.contains(shard)) {
             task::spawn(self.clone().reject_unknown_shard(unknown, pages));
             return Ok(feed);
@@ -368,6 +379,14 @@ impl Gateway {
             };
             let page = match page {
                 Ok(page) => page,
+                Err(error)
+                    if request.follow && outages == OutagePolicy::Track && error.is_outcome_unknown() =>
+                {
+                    if pages.send((shard, ShardUpdate::Missing)).await.is_err() {
+                        return;
+                    }
+                    continue;
+                }
                 Err(error) => {
                     // The reader may have disconnected.
                     let _send_result = pages.send((shard, ShardUpdate::Page(Err(error)))).await;
@@ -425,8 +444,7 @@ struct MergedFeed {
     shards: BTreeSet<u32>,
     /// The shards whose latest page reached the end of their feed, and that have not stalled since.
     caught_up_shards: BTreeSet<u32>,
-    /// See [`SilentShards`].
-    silent_shards: watch::Sender<BTreeSet<u32>>,
+    missing_shards: watch::Sender<MissingShards>,
     is_following: bool,
     /// The errors of unavailable shards, which end the stream once the other shards have finished.
     deferred_errors: BTreeMap<u32, ServeError>,
@@ -436,7 +454,10 @@ impl MergedFeed {
     fn new(cursor: FeedCursor, shards: BTreeSet<u32>, is_following: bool) -> Self {
         Self {
             cursor,
-            silent_shards: watch::Sender::new(shards.clone()),
+            missing_shards: watch::Sender::new(MissingShards {
+                shards: shards.clone(),
+                has_detected_outage: false,
+            }),
             shards,
             caught_up_shards: BTreeSet::new(),
             is_following,
@@ -444,8 +465,11 @@ impl MergedFeed {
         }
     }
 
-    fn watch_silent_shards(&self) -> SilentShards {
-        SilentShards(self.silent_shards.subscribe())
+    fn record_outage(&self, shard: u32) {
+        self.missing_shards.send_modify(|missing| {
+            missing.shards.insert(shard);
+            missing.has_detected_outage = true;
+        });
     }
 
     /// Returns the page or error to deliver for a shard's update, if there is one.
@@ -455,7 +479,12 @@ impl MergedFeed {
                 self.caught_up_shards.remove(&shard);
                 None
             }
+            ShardUpdate::Missing => {
+                self.record_outage(shard);
+                None
+            }
             ShardUpdate::Page(Err(error)) if !self.is_following && error.code().shard().is_some() => {
+                self.record_outage(shard);
                 self.deferred_errors.insert(shard, error);
                 None
             }
@@ -478,7 +507,7 @@ impl MergedFeed {
         }
         self.cursor.advance_shard(shard, &page.position)?;
         page.position = self.cursor.to_string();
-        self.silent_shards.send_if_modified(|shards| shards.remove(&shard));
+        self.missing_shards.send_if_modified(|missing| missing.shards.remove(&shard));
         if page.is_end {
             self.caught_up_shards.insert(shard);
         } else {
@@ -634,18 +663,40 @@ mod tests {
     #[test]
     fn outage_report_lists_every_missing_shard() {
         let mut merged = MergedFeed::new(FeedCursor::default(), [1, 2, 3, 4].into(), true);
-        let silent_shards = merged.watch_silent_shards();
+        let missing = merged.missing_shards.subscribe();
         for shard in [1, 3] {
             let page = wire::FeedPage { position: "3.0.7".to_owned(), ..wire::FeedPage::default() };
             assert!(merged.apply_update(shard, ShardUpdate::Page(Ok(page))).unwrap().is_ok());
         }
         drop(merged);
         let list =
-            |group| silent_shards.list_missing_shards(&ServeError::timed_out().attribute_to_shard(group));
-        assert_eq!(list(GroupId(4)).as_deref(), Some("2,4"));
-        assert_eq!(list(GroupId(3)).as_deref(), Some("2,3,4"));
+            |group| missing.borrow().list_for_error(&ServeError::timed_out().attribute_to_shard(group));
+        assert_eq!(list(GroupId(4)), Some([2, 4].into()));
+        assert_eq!(list(GroupId(3)), Some([2, 3, 4].into()));
         assert_eq!(list(GroupId::DIRECTORY), None);
-        assert_eq!(silent_shards.list_missing_shards(&shards_changed_error()), None);
+        assert_eq!(missing.borrow().list_for_error(&shards_changed_error()), None);
+    }
+
+    #[test]
+    fn shard_is_missing_from_its_outage_until_its_next_page() {
+        let mut merged = MergedFeed::new(FeedCursor::default(), [1, 2, 3].into(), true);
+        let page = || {
+            ShardUpdate::Page(Ok(wire::FeedPage {
+                position: "3.0.7".to_owned(),
+                ..wire::FeedPage::default()
+            }))
+        };
+        let mut list_after = |shard: u32, update: ShardUpdate| {
+            let _page = merged.apply_update(shard, update);
+            merged.missing_shards.borrow().list().cloned()
+        };
+        assert_eq!(list_after(1, page()), None);
+        assert_eq!(list_after(2, ShardUpdate::Missing), Some([2, 3].into()));
+        assert_eq!(list_after(3, page()), Some([2].into()));
+        assert_eq!(list_after(1, ShardUpdate::Down), Some([2].into()));
+        assert_eq!(list_after(1, ShardUpdate::Missing), Some([1, 2].into()));
+        assert_eq!(list_after(2, page()), Some([1].into()));
+        assert_eq!(list_after(1, page()), Some(BTreeSet::new()));
     }
 
     #[test]

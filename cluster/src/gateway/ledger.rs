@@ -173,9 +173,10 @@ service! {
         let feed = Self::start_change_feed(self, &request.into_inner(), outages).map_err(to_grpc_status)?;
         let pages = stream::unfold(feed, move |mut feed: ChangeFeed| async move {
             let page = feed.pages.recv().await?.map_err(|error| {
-                let missing_shards = feed.silent_shards.list_missing_shards(&error).filter(|_| follows);
+                let missing_shards = feed.missing_shards.borrow().list_for_error(&error).filter(|_| follows);
+                let list = missing_shards.map(|shards| shards.iter().map(u32::to_string).collect::<Vec<_>>().join(","));
                 let mut status = to_grpc_status(error);
-                if let Some(list) = missing_shards.and_then(|list| list.parse::<AsciiMetadataValue>().ok()) {
+                if let Some(list) = list.and_then(|list| list.parse::<AsciiMetadataValue>().ok()) {
                     status.metadata_mut().insert(MISSING_SHARDS_METADATA_KEY, list);
                 }
                 status

@@ -162,7 +162,7 @@ fn header_parameters() -> Value {
                 Every attempt with that id, for one hour, applies the change at most once"},
         "FeedErrors": {"name": "Fen-Feed-Errors", "in": "header", "schema": {"type": "string", "enum": ["true"]},
             "description": "`true`: a feed that fails ends with an error object as its last line, and a feed with \
-                `follow` fails with `shard_unavailable` once it has waited 10 s for a shard"},
+                `follow` lists the unavailable shards in `{missing_shards}` lines"},
         "Reason": {"name": "Fen-Reason", "in": "header", "schema": String::schema(),
             "description": "The justification that the approver reads if the request needs approval: at most \
                 500 bytes of UTF-8, which may be percent-encoded after the prefix `UTF-8''` (RFC 8187)"},

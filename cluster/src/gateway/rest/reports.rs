@@ -7,7 +7,7 @@ use super::{
     json_response_with_status, serve_error_response,
 };
 use crate::error::ServeError;
-use crate::gateway::feed::OutagePolicy;
+use crate::gateway::feed::{ChangeFeed, OutagePolicy};
 use crate::gateway::{CallContext, ExecuteError, Gateway};
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{RawQuery, State};
@@ -22,9 +22,9 @@ use futures_util::stream;
 use percent_encoding::percent_decode_str;
 use serde_json::{Value, json as value};
 use std::borrow::Cow;
+use std::collections::BTreeSet;
 use std::fmt::Display;
 use std::time::Duration;
-use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 /// The default number of lines in a statement.
@@ -260,8 +260,12 @@ pub(super) async fn stream_change_feed(
     RawQuery(query): RawQuery,
     headers: HeaderMap,
 ) -> Response {
-    let outages =
-        OutagePolicy::from_header(headers.get(feed::FEED_ERRORS_METADATA_KEY).map(HeaderValue::as_bytes));
+    let requested = headers.get(feed::FEED_ERRORS_METADATA_KEY).map(HeaderValue::as_bytes);
+    // Unlike a gRPC page, a line can report an outage without ending the stream.
+    let outages = match OutagePolicy::from_header(requested) {
+        OutagePolicy::Wait => OutagePolicy::Wait,
+        OutagePolicy::Report | OutagePolicy::Track => OutagePolicy::Track,
+    };
     let open_feed = || {
         let query = ParsedQueryString::from_query_string(query.as_deref(), parameters::FEED_PARAMETERS)?;
         let number = |name: &str| {
@@ -277,55 +281,108 @@ pub(super) async fn stream_change_feed(
             follow: query.parse_boolean_parameter("follow")?,
             limit: 0,
         };
-        Ok((gateway.start_change_feed(&request, outages).map_err(feed_position_error)?.pages, request.follow))
+        Ok((gateway.start_change_feed(&request, outages).map_err(feed_position_error)?, request.follow))
     };
-    let (mut pages, follows) = match open_feed() {
+    let (mut source, follows) = match open_feed() {
         Err(reason) => return error_response(&reason),
         Ok(opened) => opened,
     };
-    let (started_at, mut first) = (Instant::now(), pages.recv().await);
+    let (started_at, mut first) = (Instant::now(), source.pages.recv().await);
     while !follows
         && started_at.elapsed() < FEED_STATUS_DELAY_MAX
         && matches!(&first, Some(Ok(page)) if page.changes.is_empty() && page.gaps.is_empty())
     {
-        first = pages.recv().await;
+        first = source.pages.recv().await;
     }
     match first {
         Some(Err(error)) => error_response(&feed_position_error(error)),
         first => {
-            let body = feed_body(first, pages, follows, outages);
+            let body = feed_body(first, source, follows, outages);
             (StatusCode::OK, [(header::CONTENT_TYPE, "application/x-ndjson")], body).into_response()
         }
     }
 }
 
-/// Returns the lines of a feed. An error aborts the body, after a line with the error under [`OutagePolicy::Report`].
+/// Returns the lines of a feed. An error aborts the body. Under [`OutagePolicy::Track`], a line with the error precedes the abort, and
+/// a feed that follows lists its missing shards once they are known and whenever they change.
 fn feed_body(
     first: Option<Result<wire::FeedPage, ServeError>>,
-    pages: mpsc::Receiver<Result<wire::FeedPage, ServeError>>,
+    source: ChangeFeed,
     follows: bool,
     outages: OutagePolicy,
 ) -> Body {
-    let state = (first, pages, outages == OutagePolicy::Report);
-    Body::from_stream(stream::unfold(state, move |(next, mut pages, needs_error_line)| async move {
-        let page = match next {
-            Some(page) => page,
-            None => pages.recv().await?,
-        };
-        if let Err(error) = &page {
-            if needs_error_line {
-                let json =
-                    to_bytes(serve_error_response(error).into_body(), usize::MAX).await.unwrap_or_default();
-                let line = Bytes::from([json.trim_ascii_end(), b"\n".as_slice()].concat());
-                return Some((Ok(line), (Some(page), pages, false)));
-            }
-            tokio::time::sleep(FEED_ABORT_DELAY).await;
-        }
-        let lines = page
-            .and_then(|page| format_feed_page(&page))
-            .map(|lines| Bytes::from(if follows && lines.is_empty() { " ".to_owned() } else { lines }));
-        Some((lines, (None, pages, needs_error_line)))
+    let lines = FeedLines {
+        next: first,
+        source,
+        follows,
+        sends_reports: outages == OutagePolicy::Track,
+        position: None,
+        reported_shards: None,
+    };
+    Body::from_stream(stream::unfold(lines, |mut lines: FeedLines| async move {
+        let chunk = lines.next_chunk().await?;
+        Some((chunk.map(Bytes::from), lines))
     }))
+}
+
+/// The state of a feed's response body.
+struct FeedLines {
+    /// An item that has been taken from `source` and not yet sent.
+    next: Option<Result<wire::FeedPage, ServeError>>,
+    source: ChangeFeed,
+    follows: bool,
+    sends_reports: bool,
+    /// The position of the last page sent. It never passes a change that the body lacks.
+    position: Option<String>,
+    reported_shards: Option<BTreeSet<u32>>,
+}
+
+impl FeedLines {
+    async fn next_chunk(&mut self) -> Option<Result<String, ServeError>> {
+        let page = match self.next.take() {
+            Some(page) => page,
+            None => self.source.pages.recv().await?,
+        };
+        match page {
+            Ok(page) => Some(self.format_page(page)),
+            Err(error) if self.sends_reports => {
+                let body = serve_error_response(&error).into_body();
+                let json = to_bytes(body, usize::MAX).await.unwrap_or_default();
+                let mut line: Value = serde_json::from_slice(&json).unwrap_or_default();
+                if let Some(position) = self.position.take() {
+                    line["position"] = Value::String(position);
+                }
+                if let Some(shards) = self.source.missing_shards.borrow().list_for_error(&error) {
+                    line["missing_shards"] = value!(shards);
+                }
+                self.sends_reports = false;
+                self.next = Some(Err(error));
+                Some(Ok(format!("{line}\n")))
+            }
+            Err(error) => {
+                tokio::time::sleep(FEED_ABORT_DELAY).await;
+                Some(Err(error))
+            }
+        }
+    }
+
+    fn format_page(&mut self, page: wire::FeedPage) -> Result<String, ServeError> {
+        let mut lines = format_feed_page(&page)?;
+        self.position = Some(page.position);
+        if self.follows && self.sends_reports {
+            let missing = self.source.missing_shards.borrow().list().cloned();
+            if missing != self.reported_shards
+                && let Some(shards) = missing
+            {
+                lines.insert_str(0, &format!("{}\n", value!({ "missing_shards": shards })));
+                self.reported_shards = Some(shards);
+            }
+        }
+        if self.follows && lines.is_empty() {
+            lines.push(' ');
+        }
+        Ok(lines)
+    }
 }
 
 fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
@@ -349,21 +406,57 @@ fn format_feed_page(page: &wire::FeedPage) -> Result<String, ServeError> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::gateway::feed::MissingShards;
     use fen_raft::GroupId;
     use futures_util::StreamExt as _;
+    use tokio::sync::{mpsc, watch};
+
+    fn empty_page(position: &str) -> wire::FeedPage {
+        wire::FeedPage { position: position.to_owned(), ..wire::FeedPage::default() }
+    }
 
     #[tokio::test(start_paused = true)]
     async fn aborted_feed_has_an_error_line_only_on_request() {
-        let chunks = |outages| {
-            let lost = ServeError::timed_out().attribute_to_shard(GroupId(3));
-            feed_body(Some(Err(lost)), mpsc::channel(1).1, false, outages).into_data_stream()
-        };
-        assert!(chunks(OutagePolicy::Wait).next().await.unwrap().is_err());
-        let mut reported = chunks(OutagePolicy::Report);
-        let line = reported.next().await.unwrap().unwrap();
-        assert_eq!(line.iter().position(|byte| *byte == b'\n'), Some(line.len() - 1));
-        assert_eq!(serde_json::from_slice::<Value>(&line).unwrap()["error"]["shard"], 3);
-        assert!(reported.next().await.unwrap().is_err());
+        for outages in [OutagePolicy::Wait, OutagePolicy::Track] {
+            let (sender, pages) = mpsc::channel(1);
+            assert!(sender.try_send(Err(ServeError::timed_out().attribute_to_shard(GroupId(3)))).is_ok());
+            let missing = MissingShards { shards: [2].into(), has_detected_outage: true };
+            let source = ChangeFeed { pages, missing_shards: watch::channel(missing).1 };
+            let mut chunks =
+                feed_body(Some(Ok(empty_page("1:3.0.7"))), source, false, outages).into_data_stream();
+            assert!(chunks.next().await.unwrap().unwrap().is_empty());
+            if outages == OutagePolicy::Track {
+                let line = chunks.next().await.unwrap().unwrap();
+                assert_eq!(line.iter().position(|byte| *byte == b'\n'), Some(line.len() - 1));
+                let line: Value = serde_json::from_slice(&line).unwrap();
+                assert_eq!(line["error"]["shard"], 3);
+                assert_eq!(line["position"], "1:3.0.7");
+                assert_eq!(line["missing_shards"], value!([2, 3]));
+            }
+            assert!(chunks.next().await.unwrap().is_err());
+        }
+    }
+
+    #[tokio::test]
+    async fn following_feed_lists_missing_shards_only_on_request() {
+        for outages in [OutagePolicy::Wait, OutagePolicy::Track] {
+            let (sender, pages) = mpsc::channel(1);
+            let (missing, missing_shards) =
+                watch::channel(MissingShards { shards: BTreeSet::new(), has_detected_outage: false });
+            let mut chunks =
+                feed_body(None, ChangeFeed { pages, missing_shards }, true, outages).into_data_stream();
+            for (shards, has_detected_outage, report) in [
+                (BTreeSet::from([2, 3]), false, " "),
+                (BTreeSet::from([2, 3]), true, "{\"missing_shards\":[2,3]}\n"),
+                (BTreeSet::from([2, 3]), true, " "),
+                (BTreeSet::new(), true, "{\"missing_shards\":[]}\n"),
+            ] {
+                missing.send_replace(MissingShards { shards, has_detected_outage });
+                assert!(sender.try_send(Ok(empty_page("1:3.0.7"))).is_ok());
+                let expected = if outages == OutagePolicy::Track { report } else { " " };
+                assert_eq!(chunks.next().await.unwrap().unwrap(), expected);
+            }
+        }
     }
 
     fn describe_parsed_query(text: &str) -> String {
