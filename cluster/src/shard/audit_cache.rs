@@ -13,6 +13,8 @@ pub(super) type SharedSealedHistoryAudit = Arc<Mutex<SealedAudit>>;
 /// The totals of sealed history.
 pub(super) struct SealedHistoryTotals {
     pub(super) sealed_history_audit: SharedSealedHistoryAudit,
+    /// Why the checkpoint's payment texts could not be read when the totals were computed.
+    pub(super) payment_text_error: Option<String>,
     pub(super) computed_at: Instant,
     pub(super) compute_time: Duration,
     /// Whether an audit has used the totals. If so, the next audit rereads every file.

@@ -28,7 +28,7 @@ use bytes::Bytes;
 use compact_map::CompactMap;
 use fen_book::AccountId;
 use fen_book::home::{Home, SLOTS, Slot, home};
-use fen_store::checkpoint::{Generation, PageId};
+use fen_store::checkpoint::{CheckpointError, Generation, PageId};
 use payment_texts::PaymentTexts;
 use serde::{Deserialize, Serialize};
 use slot_map::SlotMap;
@@ -249,6 +249,11 @@ impl CustomerRecords {
             }
         }
         Ok(records)
+    }
+
+    /// Checks that the checkpoint's payment texts are readable, which a digest does not show. Blocks while it reads all of them.
+    pub(crate) fn verify_text_pages(&self) -> Result<(), CheckpointError> {
+        self.0.paged_texts.verify_stored_pages()
     }
 
     /// Returns a record's version, or 0 if the shard has neither the record nor its tombstone.

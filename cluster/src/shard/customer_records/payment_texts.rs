@@ -19,7 +19,7 @@ use super::{CustomerRecordId, EncryptedCustomerRecord, PAYMENT_TEXTS_TABLE_ID, R
 use crate::shard::error::CheckpointTableError;
 use crate::shard::slot_ownership::split_into_pages;
 use fen_book::home::{SLOTS, Slot};
-use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId};
+use fen_store::checkpoint::{CheckpointError, Generation, PAGE_BYTES, PageId};
 use sha2::{Digest as _, Sha256};
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -274,6 +274,16 @@ impl PaymentTexts {
             }
         }
         Ok(found)
+    }
+
+    /// Reads every page of texts in the attached checkpoint, and returns the first error.
+    pub(super) fn verify_stored_pages(&self) -> Result<(), CheckpointError> {
+        let Some(checkpoint) = &self.checkpoint else { return Ok(()) };
+        let mut bytes = vec![0; PAGE_BYTES];
+        for (id, _) in checkpoint.pages().filter(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID) {
+            checkpoint.read(id, &mut bytes)?;
+        }
+        Ok(())
     }
 
     pub(super) fn has_changed_pages(&self) -> bool {

@@ -162,7 +162,9 @@ fn corrupt_page_is_an_error_and_not_a_missing_text() {
     let mut replica = Replica::with_retired_texts();
     let generation = replica.store.pin_current_generation();
     let (_, location) = generation.pages().find(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID).unwrap();
+    replica.records.verify_text_pages().unwrap();
     assert!(replica.disk.flip_bit(&Path::new(DIRECTORY).join("pages"), location.offset(), 0));
+    assert!(replica.records.verify_text_pages().unwrap_err().is_corruption());
     assert!(replica.records.read_live_records(&[text_id(1, 1)]).is_err());
     assert_eq!(replica.records.read_live_records(&[text_id(1, 4)]).unwrap().len(), 1);
     replica.write(text_id(1, 1), text(32, 10));

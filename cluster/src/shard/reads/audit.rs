@@ -1,7 +1,7 @@
 //! A replica's audit, which recomputes the ledger's totals.
 //!
-//! Sealed history is summed off the state machine's thread, however long that takes. Then commands are
-//! blocked while the newer records are added and the book is compared with the totals.
+//! Sealed history is summed and retired payment texts are read off the state machine's thread, however long that takes. Then
+//! commands are blocked while the newer records are added and the book is compared with the totals.
 
 use super::{ShardReader, encode_protobuf, ledger_totals_to_wire, trial_balance};
 use crate::error::ServeError;
@@ -36,21 +36,29 @@ impl ShardReader<'_> {
         Ok(Bytes::new())
     }
 
-    /// Returns the cached totals, computing them if necessary.
-    async fn cached_sealed_totals(&self) -> Result<SharedSealedHistoryAudit, ServeError> {
+    /// Returns the cached totals and [error](SealedHistoryTotals::payment_text_error), computing them if necessary.
+    async fn cached_sealed_totals(&self) -> Result<(SharedSealedHistoryAudit, Option<String>), ServeError> {
         let mut cached = self.proposer.audit_cache().0.lock().await;
         let sums = match cached.take().filter(SealedHistoryTotals::is_fresh) {
             Some(sums) => sums,
             None => self.compute_sealed_totals().await?,
         };
-        Ok(cached
-            .insert(SealedHistoryTotals { was_used_by_audit: true, ..sums })
-            .sealed_history_audit
-            .clone())
+        let sums = cached.insert(SealedHistoryTotals { was_used_by_audit: true, ..sums });
+        Ok((sums.sealed_history_audit.clone(), sums.payment_text_error.clone()))
+    }
+
+    async fn find_payment_text_error(&self) -> Result<Option<String>, ServeError> {
+        let records = self.read_state(|machine| machine.books().customer_records_view().records).await?;
+        let task = self.proposer.executor().run_blocking(move || records.verify_text_pages());
+        let error = task.await.map_err(ServeError::internal)?.err();
+        Ok(error.map(|error| {
+            format!("payment purposes cannot be read; restart this node, which repairs a corrupt checkpoint: {error}")
+        }))
     }
 
     async fn compute_sealed_totals(&self) -> Result<SealedHistoryTotals, ServeError> {
         let started = Instant::now();
+        let payment_text_error = self.find_payment_text_error().await?;
         let mut sealed_history_audit = self.read_state(|machine| SealedAudit::new(machine.shard())).await?;
         loop {
             let known_accounts = sealed_history_audit.known_accounts();
@@ -65,6 +73,7 @@ impl ShardReader<'_> {
                 let sealed_history_audit = Arc::new(Mutex::new(updated));
                 return Ok(SealedHistoryTotals {
                     sealed_history_audit,
+                    payment_text_error,
                     computed_at: Instant::now(),
                     compute_time: started.elapsed(),
                     was_used_by_audit: false,
@@ -77,18 +86,20 @@ impl ShardReader<'_> {
     /// Audits the current state, or the state right after a given log entry. If no further entry arrives for
     /// a while, audits the state at that time.
     pub(super) async fn run_audit(&self, after_index: Option<u64>) -> Result<Bytes, ServeError> {
-        let sealed = self.cached_sealed_totals().await?;
+        let (sealed, payment_text_error) = self.cached_sealed_totals().await?;
         let audit = match after_index {
             Some(index) => self.audit_at_log_index(index, &sealed).await?,
             None => None,
         };
-        let audit = match audit {
+        let mut audit = match audit {
             Some(audit) => audit,
             None => self.read_state(move |machine| finish_replica_audit(machine, &sealed)).await?,
         };
         if !audit.faults.is_empty() {
             self.proposer.repair_signal().notify_one();
         }
+        // The scrubber cannot repair a checkpoint, so this error does not wake it.
+        audit.faults.extend(payment_text_error);
         Ok(encode_protobuf(&audit))
     }
 
