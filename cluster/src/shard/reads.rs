@@ -33,6 +33,7 @@ use crate::shard::cross_shard_transfer::submit;
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use crate::shard::new_ids::{IdAvailability, IdKind};
 use crate::shard::proposer::Proposer;
+use crate::shard::snapshot::is_permanent_read_error;
 use crate::shard::{ShardMachine, membership};
 use bytes::Bytes;
 use carried_reservations::possible_hold;
@@ -332,8 +333,7 @@ impl ShardReader<'_> {
             .await
             .flatten();
         result.map(|chunk| encode_protobuf(&chunk)).map_err(|error| {
-            // A missing file is permanent, so retrying does not help.
-            if error.kind() == std::io::ErrorKind::NotFound {
+            if is_permanent_read_error(&error) {
                 ServeError::unreadable(error)
             } else {
                 ServeError::storage_failure(error)

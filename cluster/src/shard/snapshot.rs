@@ -41,7 +41,7 @@ pub(crate) use leader::ShardSnapshotCoordinator;
 use bytes::Bytes;
 use fen_api::wire::{self, backup_piece_request::ChunkSelector};
 use fen_raft::{LogPosition, SnapshotPart, StateSnapshotContent};
-use fen_store::checkpoint::{Generation, PAGE_BYTES, PageId};
+use fen_store::checkpoint::{CheckpointError, Generation, PAGE_BYTES, PageId};
 use fen_store::disk::Disk;
 use fen_store::journal::Journal;
 use fen_store::segment::{JournalError, Segment};
@@ -51,6 +51,12 @@ use tokio::sync::watch;
 
 /// Maximum size of a chunk.
 pub(crate) const CHUNK_BYTES_MAX: usize = 2 << 20;
+
+/// Returns whether reading a snapshot has failed on a missing file or a corrupt page, so that a retry does not help.
+pub(crate) fn is_permanent_read_error(error: &io::Error) -> bool {
+    let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<CheckpointError>());
+    error.kind() == io::ErrorKind::NotFound || cause.is_some_and(CheckpointError::is_corruption)
+}
 
 /// The state machine's progress on a requested checkpoint.
 pub(crate) enum CheckpointStage {
@@ -267,5 +273,18 @@ impl StateSnapshotContent for ShardSnapshot {
             buffer = &mut buffer[read..];
         }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn corrupt_page_is_a_permanent_read_error() {
+        let corrupt = CheckpointError::CorruptPage { table: 1, page: 0, file: "pages".to_owned(), offset: 0 };
+        assert!(is_permanent_read_error(&io::Error::other(corrupt)));
+        assert!(is_permanent_read_error(&io::ErrorKind::NotFound.into()));
+        assert!(!is_permanent_read_error(&io::Error::other("the disk is busy")));
     }
 }
