@@ -14,7 +14,7 @@ use crate::tail::SharedLogTail;
 use crate::task;
 use crate::types::{GroupId, LogPosition, Peer, RaftTypes, Vote};
 use bytes::{Bytes, BytesMut};
-use fen_net::{FrameBody, FrameKind, Link, LinkCall, LinkPool, NetError, NodeId, StreamKind};
+use fen_net::{FrameBody, FrameKind, Link, LinkCall, LinkPool, LogRateLimiter, NetError, NodeId, StreamKind};
 use futures_util::{Stream, StreamExt, stream};
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -116,6 +116,7 @@ impl PeerClientFactory {
             can_defer_commit_notice: self.can_defer_commit_notice,
             heartbeat_activity: self.heartbeat_activity.clone(),
             executor: self.executor.clone(),
+            snapshot_error_log_limiter: LogRateLimiter::default(),
             follower: FollowerContext {
                 node: target,
                 leader_term: self.log_tail.lock_state().vote_term(),
@@ -151,6 +152,7 @@ pub(crate) struct PeerClient {
     can_defer_commit_notice: DeferCommitNotificationFn,
     heartbeat_activity: HeartbeatActivity,
     executor: Executor,
+    snapshot_error_log_limiter: LogRateLimiter,
     follower: FollowerContext,
 }
 
@@ -465,7 +467,7 @@ impl PeerClient {
         let content = snapshot.snapshot;
         let content_to_list = content.clone();
         let parts = self.executor.run_blocking(move || content_to_list.parts()).await.flatten();
-        let parts = parts.map_err(|error| io_to_rpc_error(&error))?;
+        let parts = parts.map_err(|error| self.report_unreadable_snapshot(&error))?;
         let mut call = self.data_link.start_call();
         call.send_end_on_drop();
         let mut writer = BytesWriter::default();
@@ -523,11 +525,20 @@ impl PeerClient {
             let mut chunk = BytesMut::zeroed(usize::try_from(bytes).map_err(io::Error::other)?);
             content.read(offset, &mut chunk).map(|()| chunk.freeze())
         };
-        let chunk =
-            self.executor.run_blocking(chunk).await.flatten().map_err(|error| io_to_rpc_error(&error))?;
+        let chunk = self.executor.run_blocking(chunk).await.flatten();
+        let chunk = chunk.map_err(|error| self.report_unreadable_snapshot(&error))?;
         let mut body = FrameBody::from(BytesWriter::default().u64(offset).finish());
         body.push(chunk);
         Ok(body)
+    }
+
+    /// Logs an error of this node's own storage. Raft retries it like a network error, so the peer would seem to be at fault.
+    fn report_unreadable_snapshot(&self, error: &io::Error) -> RemoteError {
+        if let Some(times) = self.snapshot_error_log_limiter.record_occurrence(error.to_string()) {
+            let (group, peer) = (self.group.0, self.follower.node);
+            tracing::error!(group, peer, fault = %error, times, "cannot read the snapshot that a peer needs");
+        }
+        io_to_rpc_error(error)
     }
 }
 
