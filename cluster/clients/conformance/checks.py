@@ -137,22 +137,21 @@ async def interrupted_feed(cluster: Cluster, driver: Driver, proxy: Proxy) -> No
 
 
 async def feed_shard_status(driver: Driver) -> None:
-    """A feed reports each outage and recovery once, and resumes at its last change. A stub stands in for the node."""
+    """A feed reports each outage and recovery once, and resumes at the last position that it received. A stub stands in for the node."""
 
     def change(kind: str, position: str) -> str:
         return json.dumps({"position": position, "change": kind}) + "\n"
 
-    def error(code: str, **fields: int) -> str:
-        return json.dumps({"error": {"code": code, "field": "", "reason": "injected", **fields}}) + "\n"
+    def missing(*shards: int) -> str:
+        return json.dumps({"missing_shards": shards}) + "\n"
 
+    error = json.dumps({"error": {"code": "unavailable", "field": "", "reason": "injected"}, "position": "1:9.0.9"}) + "\n"
     streams = [
-        change("a", "1:1.0.1,2:1.0.1") + " " + error("shard_unavailable", shard=2),
-        " " + change("b", "1:2.0.2,2:1.0.1") + error("shard_unavailable", shard=2),
-        error("shard_unavailable", shard=12),
-        error("unavailable"),
-        # A node of release 0.3.0 sends no error line.
-        change("c", "1:2.0.2,12:1.0.1,2:1.0.1"),
-        change("last", "1:2.0.2,12:1.0.1,2:2.0.2"),
+        missing() + change("a", "1:1.0.1") + " " + missing(2, 12) + change("b", "1:2.0.2") + " " + error,
+        " " + missing(2, 12) + missing(2, 3),
+        # A node of release 0.3.0 sends only changes.
+        change("c", "1:10.0.10"),
+        missing() + change("last", "1:11.0.11"),
     ]
     positions: list[str] = []
 
@@ -165,17 +164,17 @@ async def feed_shard_status(driver: Driver) -> None:
         positions.extend(parse_qs(urlsplit(head.split()[1]).query).get("from", [""]))
         writer.write(b"HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n")
         writer.write(f"{len(body):x}\r\n{body}\r\n".encode())
-        if "shard_unavailable" in body or body is streams[-1]:
+        if body is streams[-1]:
             await reader.read()
-        elif "error" not in body:
-            # An abort may discard unread changes, so this stream ends properly.
+        else:
+            # An abort may discard unread lines, so each stream ends properly.
             writer.write(b"0\r\n\r\n")
 
     async with listen(serve) as node:
         await driver.connect([node])
         events = (await driver.call("follow", "last")).values
-    assert events == ["a", "2 down", "b", "12 down", "12 up", "c", "2 up", "last"], events
-    assert positions == ["", "1:1.0.1,2:1.0.1", *["1:2.0.2,2:1.0.1"] * 3, "1:2.0.2,12:1.0.1,2:1.0.1"], positions
+    assert events == ["a", "2 down", "12 down", "b", "12 up", "3 down", "c", "2 up", "3 up", "last"], events
+    assert positions == ["", "1:9.0.9", "1:9.0.9", "1:10.0.10"], positions
 
 
 async def inexact_input(driver: Driver) -> None:

@@ -10,7 +10,6 @@ package fen
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -22,9 +21,6 @@ const BatchMax = 8189
 
 // How long a feed tries to reconnect.
 const feedReconnectTime = time.Minute
-
-// errShardReported ends a stream whose last line names an unavailable shard.
-var errShardReported = errors.New("a shard is unavailable")
 
 // Options configure authentication and the timeout.
 type Options struct {
@@ -205,7 +201,7 @@ func (client *Client) FeedWithShardStatus(
 ) error {
 	query := queryOf(withDefaults(options, Fields{"follow": true}))
 	follows := query.Get("follow") != "false"
-	outages := &shardOutages{clock: client.transport.clock, onStatus: onShardStatus}
+	var missing []int
 	backoff, lastContact, failures := 50*time.Millisecond, client.transport.clock(), 0
 	client.transport.verifyPreferred(ctx, lastContact)
 	picker := client.transport.newPicker()
@@ -216,16 +212,19 @@ func (client *Client) FeedWithShardStatus(
 		}
 		var callbackErr error
 		req := request{method: http.MethodGet, path: "/v1/feed?" + query.Encode(), wantsFeedErrors: follows && onShardStatus != nil}
-		outages.startStream()
 		began, err := client.transport.lines(ctx, picker, req, func(line []byte) error {
-			change, err := readFeedLine(line, position, outages)
-			if change == nil {
+			var entry feedLine
+			if err := json.Unmarshal(line, &entry); err != nil {
 				return err
 			}
-			defer outages.excludeTimeSince(client.transport.clock())
-			outages.reportRecovered(position, change.Position)
-			if callbackErr = each(*change); callbackErr == nil {
-				position = change.Position
+			if entry.MissingShards != nil {
+				reportStatusChanges(missing, entry.MissingShards, onShardStatus)
+				missing = entry.MissingShards
+			} else if entry.Error == nil {
+				callbackErr = each(entry.Change)
+			}
+			if entry.Position != "" {
+				position = entry.Position
 			}
 			return callbackErr
 		})
@@ -238,8 +237,7 @@ func (client *Client) FeedWithShardStatus(
 		if err == nil && !follows {
 			return nil
 		}
-		// A node that reports an unavailable shard is itself healthy, so the feed reconnects without a failover.
-		if err != nil && !errors.Is(err, errShardReported) && ctx.Err() == nil {
+		if err != nil && ctx.Err() == nil {
 			if permanent := permanentError(picker.address, err); permanent != nil {
 				return permanent
 			}
@@ -256,27 +254,11 @@ func (client *Client) FeedWithShardStatus(
 	return ctx.Err()
 }
 
-// readFeedLine returns the change in a line. It returns nil for a heartbeat, and for an error, after which the node aborts the stream.
-func readFeedLine(line []byte, position string, outages *shardOutages) (*Change, error) {
-	if len(line) == 0 {
-		outages.reportRecovered(position, position)
-		return nil, nil
-	}
-	var decoded struct {
-		Change
-		Error *struct{ Shard *int }
-	}
-	if err := json.Unmarshal(line, &decoded); err != nil {
-		return nil, err
-	}
-	if decoded.Error == nil {
-		return &decoded.Change, nil
-	}
-	if decoded.Error.Shard == nil {
-		return nil, nil
-	}
-	outages.add(*decoded.Error.Shard)
-	return nil, errShardReported
+// feedLine is a change, a list of missing shards, or an error, after which the node aborts the stream.
+type feedLine struct {
+	Change
+	MissingShards []int     `json:"missing_shards"`
+	Error         *struct{} `json:"error"`
 }
 
 func queryOf(options Fields) url.Values {

@@ -431,8 +431,7 @@ func (t *transport) sendProbe(address string, probe *sharedProbe) {
 	close(probe.done)
 }
 
-// lines passes each line of a streamed response to each; a heartbeat is an empty line. It returns whether the stream began, and nil only if
-// it ended properly.
+// lines passes each line of a streamed response to each. It returns whether the stream began, and nil only if it ended properly.
 func (t *transport) lines(ctx context.Context, picker *nodePicker, req request, each func([]byte) error) (began bool, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -450,25 +449,18 @@ func (t *transport) lines(ctx context.Context, picker *nodePicker, req request, 
 	picker.succeeded()
 	lines := bufio.NewScanner(&watchedReader{response.Body, silence})
 	lines.Buffer(nil, lineBytesMax)
-	lines.Split(scanLinesAndHeartbeats)
 	for lines.Scan() {
-		// Time spent in the callback is not silence.
-		silence.Stop()
-		err := each(bytes.TrimSpace(lines.Bytes()))
-		silence.Reset(silenceTimeout)
-		if err != nil {
-			return true, err
+		if line := bytes.TrimSpace(lines.Bytes()); len(line) > 0 {
+			// Time spent in the callback is not silence.
+			silence.Stop()
+			err := each(line)
+			silence.Reset(silenceTimeout)
+			if err != nil {
+				return true, err
+			}
 		}
 	}
 	return true, lines.Err()
-}
-
-// scanLinesAndHeartbeats also returns each space before a line, which is a heartbeat.
-func scanLinesAndHeartbeats(data []byte, atEOF bool) (advance int, token []byte, err error) {
-	if len(data) > 0 && data[0] == ' ' {
-		return 1, data[:1], nil
-	}
-	return bufio.ScanLines(data, atEOF)
 }
 
 // watchedReader resets a timer whenever it reads data.

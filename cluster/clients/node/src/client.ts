@@ -1,7 +1,7 @@
 import { FenError, RequestError, Unreachable } from "./errors.js";
 import { checkNumber, exactJson } from "./exact.js";
 import { Operations } from "./operations.js";
-import { ShardOutages, ShardStatus } from "./outages.js";
+import { ShardStatus, statusChanges } from "./outages.js";
 import { pack, read } from "./records.js";
 import type { Account, AccountInit, Kind, Results, Transfer, TransferInit } from "./records.js";
 import { Submitter } from "./submit.js";
@@ -72,6 +72,7 @@ export interface Change {
 
 type Json = Record<string, unknown>;
 type FeedItem = Change | ShardStatus;
+type FeedLine = Partial<Change> & { missing_shards?: number[]; error?: unknown };
 
 /** A client for a Fen cluster, given the client addresses of one or more nodes: `new Client("10.0.0.1:7311,10.0.0.2:7311")`. */
 export class Client extends Operations {
@@ -176,7 +177,7 @@ export class Client extends Operations {
   }
 
   private async *feedItems({ position = "", follow = true, signal, onShardStatus, ...filter }: FeedOptions): AsyncGenerator<FeedItem> {
-    const outages = new ShardOutages();
+    let missing: number[] = [];
     let backoff = 50;
     let failingSince: number | undefined;
     let failures = 0;
@@ -188,28 +189,22 @@ export class Client extends Operations {
       }
       const path = `/v1/feed?${queryOf({ from: position, follow, ...filter })}`;
       const request = { method: "GET", path, wantsFeedErrors: follow && Boolean(onShardStatus) };
-      outages.startStream();
       try {
         let rest = "";
-        reading: for await (const chunk of this.transport.stream(request, picker, signal)) {
+        for await (const chunk of this.transport.stream(request, picker, signal)) {
           [backoff, failingSince] = [50, undefined];
           const lines = (rest + chunk).split("\n");
           rest = (lines.pop() ?? "").trimStart();
           for (const line of lines.filter((line) => line.trim() !== "")) {
-            const change = JSON.parse(line) as Change & { error?: { shard?: number } };
-            if (change.error === undefined) {
-              outages.pause();
-              yield* outages.takeRecovered(position, change.position);
-              position = change.position;
-              yield change;
-              outages.resume();
-            } else if (typeof change.error.shard === "number") {
-              // The node itself is healthy, so the feed reconnects without a failover. Any other error is followed by an abort.
-              yield* outages.add(change.error.shard);
-              break reading;
+            const entry = JSON.parse(line) as FeedLine;
+            position = entry.position ?? position;
+            if (entry.missing_shards !== undefined) {
+              yield* statusChanges(missing, entry.missing_shards);
+              missing = entry.missing_shards;
+            } else if (entry.error === undefined) { // After an error, the node aborts the stream.
+              yield entry as Change;
             }
           }
-          yield* outages.takeRecovered(position, position);
         }
         if (rest !== "") {
           throw new Error("the last line is incomplete");

@@ -14,7 +14,7 @@ from . import typed
 from .batching import ThreadBatcher
 from .errors import RequestError, Unreachable
 from .operations import Operations
-from .outages import ShardOutages, ShardStatus
+from .outages import ShardStatus, status_changes
 from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
 from .steps import Steps, Wait, iterate, run
@@ -167,31 +167,28 @@ class Client(Operations):
             query["after"] = page["next"]
 
     def _feed(self, position: str, follow: bool, filter: dict[str, Any], reports_outages: bool) -> Iterator[Wait | _FeedItem]:
-        outages, headers = ShardOutages(), {"Fen-Feed-Errors": "true"} if follow and reports_outages else {}
+        headers = {"Fen-Feed-Errors": "true"} if follow and reports_outages else {}
+        missing: list[int] = []
         self._transport.verify_preferred(Call())
         backoff, failing_since, failures, picker = 0.05, None, 0, NodePicker(self._transport)
         while True:
             query = {"from": position, "follow": _text(follow), **{name: _text(value) for name, value in filter.items()}}
             if picker.outage is None:
                 picker = NodePicker(self._transport)
-            outages.start_stream()
             try:
                 for line in self._transport.lines("/v1/feed?" + urlencode(query), picker, headers):
                     backoff, failing_since = 0.05, None
-                    change = json.loads(line) if line else None
-                    if change is not None and "error" in change:
-                        if (shard := change["error"].get("shard")) is None:
-                            # The node aborts the stream next.
-                            continue
-                        # The node itself is healthy, so the feed reconnects without a failover.
-                        yield from outages.add(shard)
-                        break
-                    before, position = position, position if change is None else change["position"]
-                    outages.pause()
-                    yield from outages.take_recovered(before, position)
-                    # The wait releases `AsyncClient`'s worker thread, which would outlive the cancellation of an idle feed.
-                    yield Wait(0) if change is None else change
-                    outages.resume()
+                    if not line:
+                        # Releases `AsyncClient`'s worker thread, which would otherwise outlive the cancellation of an idle feed.
+                        yield Wait(0)
+                        continue
+                    entry = json.loads(line)
+                    position = entry.get("position", position)
+                    if "missing_shards" in entry:
+                        yield from status_changes(missing, entry["missing_shards"])
+                        missing = entry["missing_shards"]
+                    elif "error" not in entry:  # After an error, the node aborts the stream.
+                        yield entry
                 if not follow:
                     return
             except (RequestError, json.JSONDecodeError, *NETWORK_ERRORS) as error:

@@ -14,7 +14,6 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.function.Function;
@@ -227,7 +226,6 @@ public final class Client extends Operations implements AutoCloseable {
                 picker = transport.newPicker();
             }
             boolean hasBegun = false;
-            outages.startStream();
             try (WatchedStream body = transport.stream(picker, "/v1/feed?" + query(query), follows && listener != null)) {
                 hasBegun = true;
                 if (!readChanges(body, query, each, outages) || !follows) {
@@ -250,26 +248,19 @@ public final class Client extends Operations implements AutoCloseable {
     private static boolean readChanges(WatchedStream body, Map<String, Object> query, Predicate<Map<String, Object>> each,
             ShardOutages outages) throws IOException {
         BufferedReader lines = new BufferedReader(new InputStreamReader(body, StandardCharsets.UTF_8));
-        for (int first = lines.read(); first >= 0; first = lines.read()) {
-            String position = (String) query.get("from");
-            if (Character.isWhitespace(first)) {
-                // A heartbeat.
-                outages.reportRecovered(position, position);
+        for (String line = lines.readLine(); line != null; line = lines.readLine()) {
+            if (line.isBlank()) {
                 continue;
             }
-            Map<String, Object> change = Json.object(Json.parse((char) first + Objects.toString(lines.readLine(), "")));
-            if (change.get("error") == null) {
-                long startNs = System.nanoTime();
-                outages.reportRecovered(position, (String) change.get("position"));
-                if (!each.test(change)) {
-                    return false;
-                }
-                query.put("from", change.get("position"));
-                outages.excludeTimeSince(startNs);
-            } else if (Json.object(change.get("error")).get("shard") instanceof Number shard) {
-                // The node itself is healthy, so the feed reconnects without a failover. Any other error is followed by an abort.
-                outages.add(shard.intValue());
-                break;
+            Map<String, Object> entry = Json.object(Json.parse(line));
+            // After an error, the node aborts the stream.
+            if (entry.get("missing_shards") instanceof List<?> shards) {
+                outages.update(shards);
+            } else if (entry.get("error") == null && !each.test(entry)) {
+                return false;
+            }
+            if (entry.get("position") instanceof String position) {
+                query.put("from", position);
             }
         }
         return true;
