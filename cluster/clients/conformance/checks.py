@@ -137,7 +137,7 @@ async def interrupted_feed(cluster: Cluster, driver: Driver, proxy: Proxy) -> No
 
 
 async def feed_shard_status(driver: Driver) -> None:
-    """A feed reports each outage and recovery once, and resumes at the last position that it received. A stub stands in for the node."""
+    """A feed reports each outage and recovery once, and resumes at its last position. A stub stands in for the node."""
 
     def change(kind: str, position: str) -> str:
         return json.dumps({"position": position, "change": kind}) + "\n"
