@@ -45,6 +45,7 @@ pub(crate) mod log_archive;
 pub(crate) mod log_notices;
 pub(crate) mod member_check;
 mod memory;
+pub(crate) mod page_scrubber;
 pub(crate) mod payer_texts;
 pub(crate) mod payment_latency;
 mod plan;

@@ -41,7 +41,7 @@ pub enum FindingCode {
     NodeUnresponsive,
     /// The node's disk has not completed a log write for several seconds.
     DiskStalled,
-    /// A replica cannot start, or is waiting for archived history. Its node keeps retrying.
+    /// A replica cannot start, is waiting for archived history or has an unreadable page. Its node keeps retrying.
     ReplicaBlocked,
     /// The node sent no code, or one that this release does not know.
     Other,

@@ -221,14 +221,14 @@ impl NodeContext {
         rejections.chain(stopped).chain(stalled).collect()
     }
 
-    /// Returns the replicas that cannot start or are waiting for archived history. They do not make the node unready: an
-    /// unavailable bucket blocks a shard on all its nodes, which still serve the other shards.
+    /// Returns the replicas that cannot start, are waiting for archived history or have an unreadable page. They do not
+    /// make the node unready: an unavailable bucket blocks a shard on all its nodes, which still serve the other shards.
     fn blocked_replica_findings(&self) -> Vec<Finding> {
         let (directory, node) = (self.shard_router.directory(), self.node_id.0);
         let assigned = directory.all_shard_entries().filter(|shard| shard.replica_nodes.contains(&node));
         let findings = assigned.filter_map(|shard| {
-            let reason =
-                self.shard_router.failed_command_registry().for_shard(shard.group).blocked_reason()?;
+            let failures = self.shard_router.failed_command_registry().for_shard(shard.group);
+            let reason = failures.blocked_reason().or_else(|| failures.page_error())?;
             let finding =
                 Finding::new(FindingCode::ReplicaBlocked, format!("shard {} {reason}", shard.group));
             Some(finding.on_node(node).in_shard(shard.group))

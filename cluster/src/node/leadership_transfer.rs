@@ -37,7 +37,8 @@ pub(crate) async fn transfer_all_leaderships(router: &ShardRouter) {
     tokio::join!(directory, shards);
 }
 
-async fn transfer_leadership<M: StateMachine>(group: &ReplicationGroup<M>) {
+/// Transfers the leadership of a replica that is about to stop. It starts no election afterwards.
+pub(crate) async fn transfer_leadership<M: StateMachine>(group: &ReplicationGroup<M>) {
     let Some(to) = leader_candidates(&group.status()).first().copied() else { return };
     let deadline = Instant::now() + LEADERSHIP_TRANSFER_TIMEOUT;
     if let Err(error) = group.transfer_leadership(to).await {

@@ -28,6 +28,7 @@ use fen_ledger::shard::Repairer;
 use fen_net::NodeId;
 use fen_raft::task;
 use fen_raft::{Executor, GroupId, SnapshotInbox, SnapshotPart, StateSnapshotContent};
+use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::journal::{Journal, JournalError};
 use fen_store::segment::{SegmentHash, parse_file_name};
 use std::sync::Arc;
@@ -464,17 +465,9 @@ impl SnapshotFetcher<'_> {
         at_least: u64,
         local: Arc<dyn StateSnapshotContent>,
     ) -> io::Result<Arc<dyn StateSnapshotContent>> {
-        let (remote, mut contents_bytes) =
-            RemoteSnapshot::request_from_peer(self.router, (source, replica), at_least)
-                .await
-                .map_err(io_error)?;
-        let length = install::checked_contents_length(&contents_bytes)?;
-        while contents_bytes.len() < length {
-            let rest = (length - contents_bytes.len()) as u64;
-            contents_bytes.extend_from_slice(&remote.fetch_chunk(contents_bytes.len() as u64, rest).await?);
-        }
-        contents_bytes.truncate(length);
-        let contents_bytes = contents_bytes.freeze();
+        let (remote, contents_bytes) =
+            fetch_snapshot_contents(self.router, source, replica, at_least).await?;
+        let length = contents_bytes.len();
         let contents = install::decode_snapshot_contents(contents_bytes.clone())?;
         let parts = iter::once(SnapshotPart::from_content(&contents_bytes)).chain(contents.parts()).collect();
         let mut incoming = self.snapshot_inbox.begin_receiving(to, parts, Some(local)).await?;
@@ -518,6 +511,41 @@ impl SnapshotFetcher<'_> {
         self.executor.run_blocking(install).await.flatten()?;
         self.snapshot_inbox.clear(group).await
     }
+}
+
+/// Requests a replica's snapshot, and returns it with its encoded table of contents.
+async fn fetch_snapshot_contents(
+    router: &ShardRouter,
+    group: GroupId,
+    replica: NodeId,
+    at_least: u64,
+) -> io::Result<(RemoteSnapshot<'_>, Bytes)> {
+    let (remote, mut contents_bytes) =
+        RemoteSnapshot::request_from_peer(router, (group, replica), at_least).await.map_err(io_error)?;
+    let length = install::checked_contents_length(&contents_bytes)?;
+    while contents_bytes.len() < length {
+        let rest = (length - contents_bytes.len()) as u64;
+        contents_bytes.extend_from_slice(&remote.fetch_chunk(contents_bytes.len() as u64, rest).await?);
+    }
+    contents_bytes.truncate(length);
+    Ok((remote, contents_bytes.freeze()))
+}
+
+/// Fetches and discards every page of a replica's snapshot. The replica verifies each page that it reads.
+pub(crate) async fn verify_remote_pages(
+    router: &ShardRouter,
+    group: GroupId,
+    replica: NodeId,
+    at_least: u64,
+) -> io::Result<()> {
+    let (remote, contents_bytes) = fetch_snapshot_contents(router, group, replica, at_least).await?;
+    let mut offset = contents_bytes.len() as u64;
+    let page_count = install::decode_snapshot_contents(contents_bytes)?.pages.len() as u64;
+    let end = offset + page_count * PAGE_BYTES as u64;
+    while offset < end {
+        offset += remote.fetch_chunk(offset, end - offset).await?.len() as u64;
+    }
+    Ok(())
 }
 
 /// A snapshot that a peer retains for as long as its chunks are being requested.

@@ -9,6 +9,7 @@ use crate::environment::NodeEnvironment;
 use crate::error::NodeError;
 use crate::node::cross_shard_driver::CrossShardDriver;
 use crate::node::indexes::maintain_indexes;
+use crate::node::page_scrubber::run_page_scrubber;
 use crate::node::repair::{self, SnapshotFetcher};
 use crate::node::router::ShardRouter;
 use crate::node::wait_log::WaitLog;
@@ -122,8 +123,8 @@ impl ShardStarter {
             for shard in directory.all_shard_entries().filter(|shard| is_assigned(shard)) {
                 let failures = self.router.failed_command_registry().for_shard(shard.group);
                 failures.set_skip_list(directory.skipped_commands_of_shard(shard.group));
-                // The replica halted at a command that is now skipped, so reopen it from its checkpoint.
-                if failures.can_restart()
+                // Reopen a replica that has a corrupt page, or that halted at a command that is now skipped.
+                if (failures.take_reopen_request() || failures.can_restart())
                     && let Some(proposer) = self.router.proposer(GroupId(shard.group))
                 {
                     self.stop_shard(&proposer, &fences).await;
@@ -141,6 +142,7 @@ impl ShardStarter {
                 match Box::pin(self.start_shard(shard, &directory, &mut fences, &mut index_tasks)).await {
                     Ok(ShardStartOutcome::Started) => {
                         failures.set_blocked_reason(None);
+                        failures.set_page_error(None);
                         if let Some(waited_seconds) =
                             failed_starts.remove(&shard.group).and_then(|log| log.waited_seconds())
                         {
@@ -376,6 +378,7 @@ impl ShardStarter {
             index_tasks.insert(id, task::spawn(maintenance));
         }
         task::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
+        task::spawn(run_page_scrubber(self.router.clone(), proposer.clone()));
         CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
         Ok(ShardStartOutcome::Started)
     }

@@ -253,7 +253,13 @@ impl CustomerRecords {
 
     /// Checks that the checkpoint's payment texts are readable, which a digest does not show. Blocks while it reads all of them.
     pub(crate) fn verify_text_pages(&self) -> Result<(), CheckpointError> {
-        self.0.paged_texts.verify_stored_pages()
+        self.scrub_text_pages(0, usize::MAX).map(drop)
+    }
+
+    /// Reads up to `count` of the checkpoint's pages of payment texts, starting at page number `first`. Returns the number of
+    /// the next page, or 0 after the last one.
+    pub(crate) fn scrub_text_pages(&self, first: u32, count: usize) -> Result<u32, CheckpointError> {
+        self.0.paged_texts.verify_stored_pages(first, count)
     }
 
     /// Returns a record's version, or 0 if the shard has neither the record nor its tombstone.

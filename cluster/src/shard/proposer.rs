@@ -132,6 +132,7 @@ pub struct ProposerState {
     clearing_totals: ClearingTally,
     ids_pending_creation: PendingCreationIds,
     repair_signal: Arc<Notify>,
+    page_scrub_signal: Arc<Notify>,
     /// Used to avoid proposing commands that are known to fail.
     failed_commands: ShardFailures,
     archive_check: ArchiveCheck,
@@ -188,6 +189,7 @@ impl Proposer {
             clearing_totals: ClearingTally::default(),
             ids_pending_creation: PendingCreationIds::default(),
             repair_signal: Arc::default(),
+            page_scrub_signal: Arc::default(),
             failed_commands,
             archive_check,
             setting_order: Arc::default(),
@@ -431,6 +433,11 @@ impl Proposer {
     /// Returns the signal that wakes the repair task when corruption is found.
     pub(crate) fn repair_signal(&self) -> &Notify {
         &self.repair_signal
+    }
+
+    /// Returns the signal that wakes the page scrubber when a checkpoint page could not be read.
+    pub(crate) fn page_scrub_signal(&self) -> &Notify {
+        &self.page_scrub_signal
     }
 
     /// Returns the current time of the proposer's clock.

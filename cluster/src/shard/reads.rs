@@ -334,6 +334,7 @@ impl ShardReader<'_> {
             .flatten();
         result.map(|chunk| encode_protobuf(&chunk)).map_err(|error| {
             if is_permanent_read_error(&error) {
+                self.proposer.page_scrub_signal().notify_one();
                 ServeError::unreadable(error)
             } else {
                 ServeError::storage_failure(error)

@@ -158,6 +158,8 @@ struct ShardFailureState {
     blocking_command: Option<FailedCommand>,
     skip_list: Vec<FailedCommand>,
     blocked_reason: Option<String>,
+    page_error: Option<String>,
+    is_reopen_requested: bool,
 }
 
 impl ShardFailures {
@@ -218,6 +220,29 @@ impl ShardFailures {
         self.lock_state().blocked_reason.clone()
     }
 
+    /// Sets or clears the report of an unreadable checkpoint page. It is printed like a blocked reason, but the replica
+    /// keeps running, so the balancer does not replace it.
+    pub(crate) fn set_page_error(&self, error: Option<String>) {
+        self.lock_state().page_error = error;
+    }
+
+    /// Returns the report that [`Self::set_page_error`] has set.
+    pub(crate) fn page_error(&self) -> Option<String> {
+        self.lock_state().page_error.clone()
+    }
+
+    /// Makes the shard supervisor stop the replica and open it again.
+    pub(crate) fn request_reopen(&self) {
+        self.lock_state().is_reopen_requested = true;
+        self.change_counter.send_modify(|count| *count += 1);
+    }
+
+    /// Clears the request to reopen the replica, and returns whether it applies. It does not to one that has halted at a command.
+    pub(crate) fn take_reopen_request(&self) -> bool {
+        let mut state = self.lock_state();
+        std::mem::take(&mut state.is_reopen_requested) && state.blocking_command.is_none()
+    }
+
     /// Returns the skip list entries for a command: none, one for the entire command, or the items omitted
     /// from an end-of-day run.
     pub(crate) fn skip_list_entries_for(&self, entry: u64, command: u32) -> Vec<FailedCommand> {
@@ -255,7 +280,7 @@ pub(crate) fn quarantined_item(listed: &FailedCommand) -> Option<DayEndTask> {
 #[derive(Clone, Default)]
 pub struct FailureRegistry {
     failures_by_shard: Arc<Mutex<HashMap<u32, ShardFailures>>>,
-    /// The number of failures so far.
+    /// The number of failures and requests to reopen so far.
     change_counter: Arc<watch::Sender<u64>>,
 }
 
@@ -290,7 +315,7 @@ impl FailureRegistry {
         blocked.map(|(shard, _)| *shard).collect()
     }
 
-    /// Returns a receiver that is notified whenever a replica stops.
+    /// Returns a receiver that is notified whenever a replica stops or must be reopened.
     pub(crate) fn subscribe_to_failures(&self) -> watch::Receiver<u64> {
         self.change_counter.subscribe()
     }

@@ -278,7 +278,13 @@ impl NodeContext {
             keys.extend(self.fetch_keys(group, missing).await?);
         }
         let (records, ids) = (records.clone(), ids.to_vec());
-        let stored = run_blocking(move || records.read_live_records(&ids)).await?;
+        let stored = run_blocking(move || records.read_live_records(&ids)).await;
+        if stored.is_err()
+            && let Some(proposer) = self.shard_router.proposer(group)
+        {
+            proposer.page_scrub_signal().notify_one();
+        }
+        let stored = stored?;
         Ok(keys
             .iter()
             .filter_map(|key| Some((key.record, key.combine_with_record(stored.get(&key.record)?))))

@@ -276,14 +276,16 @@ impl PaymentTexts {
         Ok(found)
     }
 
-    /// Reads every page of texts in the attached checkpoint, and returns the first error.
-    pub(super) fn verify_stored_pages(&self) -> Result<(), CheckpointError> {
-        let Some(checkpoint) = &self.checkpoint else { return Ok(()) };
+    /// Reads up to `count` pages of texts in the attached checkpoint, starting at `first`. Returns the next page, or 0 if there is none.
+    pub(super) fn verify_stored_pages(&self, first: u32, count: usize) -> Result<u32, CheckpointError> {
+        let Some(checkpoint) = &self.checkpoint else { return Ok(0) };
         let mut bytes = vec![0; PAGE_BYTES];
-        for (id, _) in checkpoint.pages().filter(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID) {
+        let mut pages =
+            checkpoint.pages().filter(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID && id.page >= first);
+        for (id, _) in pages.by_ref().take(count) {
             checkpoint.read(id, &mut bytes)?;
         }
-        Ok(())
+        Ok(pages.next().map_or(0, |(id, _)| id.page))
     }
 
     pub(super) fn has_changed_pages(&self) -> bool {

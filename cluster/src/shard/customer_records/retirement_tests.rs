@@ -171,6 +171,20 @@ fn corrupt_page_is_an_error_and_not_a_missing_text() {
     assert!(replica.records.freeze().changed_text_pages().is_err(), "the page's other texts are not dropped");
 }
 
+#[test]
+fn scrub_resumes_at_the_next_page_and_ignores_a_replaced_one() {
+    let mut replica = Replica::with_retired_texts();
+    let generation = replica.store.pin_current_generation();
+    let pages: Vec<_> = generation.pages().filter(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID).collect();
+    let (open_page, location) = pages[10];
+    assert!(replica.disk.flip_bit(&Path::new(DIRECTORY).join("pages"), location.offset(), 0));
+    assert_eq!(replica.records.scrub_text_pages(0, 10).unwrap(), open_page.page);
+    assert!(replica.records.scrub_text_pages(open_page.page, 10).unwrap_err().is_corruption());
+    replica.write(text_id(1, 32), text(32, 10));
+    replica.checkpoint();
+    assert_eq!(replica.records.scrub_text_pages(open_page.page, 10).unwrap(), 0);
+}
+
 #[derive(Clone, Copy, Debug)]
 enum Step {
     SetText {

@@ -51,9 +51,10 @@ impl ShardReader<'_> {
         let records = self.read_state(|machine| machine.books().customer_records_view().records).await?;
         let task = self.proposer.executor().run_blocking(move || records.verify_text_pages());
         let error = task.await.map_err(ServeError::internal)?.err();
-        Ok(error.map(|error| {
-            format!("payment purposes cannot be read; restart this node, which repairs a corrupt checkpoint: {error}")
-        }))
+        if error.is_some() {
+            self.proposer.page_scrub_signal().notify_one();
+        }
+        Ok(error.map(|error| format!("payment purposes cannot be read: {error}")))
     }
 
     async fn compute_sealed_totals(&self) -> Result<SealedHistoryTotals, ServeError> {
@@ -98,7 +99,7 @@ impl ShardReader<'_> {
         if !audit.faults.is_empty() {
             self.proposer.repair_signal().notify_one();
         }
-        // The scrubber cannot repair a checkpoint, so this error does not wake it.
+        // This error concerns only the page scrubber, which has been woken already.
         audit.faults.extend(payment_text_error);
         Ok(encode_protobuf(&audit))
     }
