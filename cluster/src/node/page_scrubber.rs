@@ -6,7 +6,7 @@
 //! corruption is only reported. Each attempt reads the page again from the current checkpoint, which may have replaced it.
 //!
 //! **Limits.** Shards with fewer than three voters are not repaired. If the only intact replica fails between the check
-//! and the end of the copy, the stopped replica waits for it.
+//! and the end of the copy, the stopped replica waits for it. It also waits if its disk has no space for the copy.
 
 use crate::join::join_all;
 use crate::node::leadership_transfer::transfer_leadership;
@@ -20,8 +20,10 @@ use fen_store::checkpoint::CheckpointError;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-/// The interval between two batches of a shard's pages.
-const SCRUB_INTERVAL: Duration = Duration::from_secs(10);
+/// The interval between two batches on a node. Its shards share this rate, so the cost does not grow with their number.
+const NODE_BATCH_INTERVAL: Duration = Duration::from_secs(1);
+/// The shortest interval between two batches of one shard.
+const SHARD_BATCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// The size of a batch (8 MiB).
 const PAGES_PER_BATCH: usize = 128;
 /// The longest delay between two attempts at a repair, each of which reads the other replicas' checkpoints.
@@ -33,10 +35,18 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 pub(crate) async fn run_page_scrubber(router: ShardRouter, proposer: Proposer) {
     let (mut first_page, mut is_unthrottled) = (0, false);
     loop {
-        if !is_unthrottled
-            && tokio::time::timeout(SCRUB_INTERVAL, proposer.page_scrub_signal().notified()).await.is_ok()
-        {
-            (first_page, is_unthrottled) = (0, true);
+        if !is_unthrottled {
+            let interval = batch_interval(router.proposers().len());
+            if tokio::time::timeout(interval, proposer.page_scrub_signal().notified()).await.is_ok() {
+                (first_page, is_unthrottled) = (0, true);
+            }
+        }
+        if !router.is_current_proposer(&proposer) {
+            return;
+        }
+        if !proposer.has_payment_texts() {
+            (first_page, is_unthrottled) = (0, false);
+            continue;
         }
         let Some(next_page) = scrub_until_readable(&router, &proposer, first_page).await else { return };
         first_page = next_page;
@@ -44,12 +54,19 @@ pub(crate) async fn run_page_scrubber(router: ShardRouter, proposer: Proposer) {
     }
 }
 
+/// Returns the interval between two batches of a shard on a node with `shard_count` shards.
+fn batch_interval(shard_count: usize) -> Duration {
+    NODE_BATCH_INTERVAL
+        .saturating_mul(u32::try_from(shard_count).unwrap_or(u32::MAX))
+        .max(SHARD_BATCH_INTERVAL_MIN)
+}
+
 /// Repeats a batch until it is readable, and returns the first page of the next one. Returns `None` if the replica has
 /// stopped or is about to be reopened.
 async fn scrub_until_readable(router: &ShardRouter, proposer: &Proposer, first_page: u32) -> Option<u32> {
     let group = proposer.group().id().0;
     let failures = router.failed_command_registry().for_shard(group);
-    let backoff = RetryBackoff::start_with_limits(SCRUB_INTERVAL, RETRY_DELAY_MAX);
+    let backoff = RetryBackoff::start_with_limits(SHARD_BATCH_INTERVAL_MIN, RETRY_DELAY_MAX);
     let mut wait_log = WaitLog::default();
     loop {
         let error = match scrub_batch(router, proposer, first_page).await? {
@@ -146,6 +163,12 @@ mod tests {
         assert!(!can_stop(1, 2, &[2], &[2]), "a quorum of two needs both");
         assert!(!can_stop(1, 3, &[2], &[2, 3]), "node 3 has failed since its pages were read");
         assert!(!can_stop(1, 3, &[2, 3], &[]), "all replicas are corrupt");
+    }
+
+    #[test]
+    fn shards_share_the_scrub_rate_of_their_node() {
+        assert_eq!(batch_interval(1), Duration::from_secs(10));
+        assert_eq!(batch_interval(200), Duration::from_secs(200));
     }
 
     #[test]

@@ -232,6 +232,7 @@ impl ShardRouter {
     pub async fn close(&self) {
         let proposers = std::mem::take(&mut *self.proposers.write().unwrap_or_else(PoisonError::into_inner));
         for proposer in proposers.into_values() {
+            proposer.page_scrub_signal().notify_one();
             proposer.group().stop().await;
         }
         let directory = self.cluster_directory_group.write().unwrap_or_else(PoisonError::into_inner).take();

@@ -201,6 +201,7 @@ impl ShardStarter {
     async fn stop_shard(&self, proposer: &Proposer, fences: &WriteFences) {
         let group = proposer.group().id();
         self.router.stop_serving_shard(group);
+        proposer.page_scrub_signal().notify_one();
         self.raft_groups.remove(group);
         proposer.group().stop().await;
         if let Some(fence) = fences.get(&group) {

@@ -251,6 +251,11 @@ impl CustomerRecords {
         Ok(records)
     }
 
+    /// Returns whether any payment text is in a page, or will be with the next checkpoint.
+    pub(crate) fn has_paged_texts(&self) -> bool {
+        self.0.paged_texts.slots().next().is_some()
+    }
+
     /// Checks that the checkpoint's payment texts are readable, which a digest does not show. Blocks while it reads all of them.
     pub(crate) fn verify_text_pages(&self) -> Result<(), CheckpointError> {
         self.scrub_text_pages(0, usize::MAX).map(drop)

@@ -198,6 +198,7 @@ impl ShardMachine {
             copied_parent_log_index,
         };
         machine.publish_proposer_hints();
+        machine.publish_has_payment_texts();
         Ok(machine)
     }
 
@@ -270,6 +271,11 @@ impl ShardMachine {
         let result = read(self);
         self.shard_ledger.shard_mut().free_unpacked_records();
         result
+    }
+
+    fn publish_has_payment_texts(&self) {
+        let records = self.shard_ledger.customer_records_view().records;
+        self.proposer_hints.set_has_payment_texts(records.has_paged_texts());
     }
 
     fn publish_proposer_hints(&self) {
@@ -563,6 +569,7 @@ impl StateMachine for ShardMachine {
             CheckpointWriteProgress::Durable(durable) => {
                 self.journal_sealer.set_checkpoint_chunk(durable.journal_chunk_number);
                 self.shard_ledger.customer_records_mut().attach_checkpoint(durable.generation.clone());
+                self.publish_has_payment_texts();
                 (self.snapshot_metadata, self.current_checkpoint) =
                     (durable.snapshot_metadata, durable.generation);
                 self.checkpoint_clearing_balances[0] = self.checkpoint_clearing_balances[1].clone();
@@ -610,6 +617,7 @@ impl StateMachine for ShardMachine {
         (self.proposer_hints, self.cross_shard_tracker) = shared;
         self.release_memory_after_split();
         self.publish_proposer_hints();
+        self.publish_has_payment_texts();
         if self.snapshot_metadata != state_snapshot.meta {
             return Err(io::Error::other(
                 "the installed snapshot's log position differs from the announced one",

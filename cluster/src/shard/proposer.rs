@@ -240,6 +240,11 @@ impl Proposer {
         self.state_machine_hints.exceeds_lending_quota()
     }
 
+    /// Returns whether the shard had payment texts when its checkpoint was completed or opened.
+    pub(crate) fn has_payment_texts(&self) -> bool {
+        self.state_machine_hints.has_payment_texts()
+    }
+
     /// Sets how long credits from one shard wait for those from others, so that they share a log entry.
     pub(crate) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {
         self.state_machine_hints.set_credit_batching_delay_ms(delay_ms);
@@ -435,7 +440,8 @@ impl Proposer {
         &self.repair_signal
     }
 
-    /// Returns the signal that wakes the page scrubber when a checkpoint page could not be read.
+    /// Returns the signal that wakes the page scrubber when a checkpoint page could not be read, or when the replica
+    /// stops, so that the scrubber releases it.
     pub(crate) fn page_scrub_signal(&self) -> &Notify {
         &self.page_scrub_signal
     }

@@ -13,6 +13,8 @@ pub struct ProposerHints {
     allows_compression: AtomicBool,
     credit_batching_delay_ms: AtomicU64,
     exceeds_lending_quota: AtomicBool,
+    /// Published with each checkpoint instead of each entry.
+    has_payment_texts: AtomicBool,
     fence_error: OnceLock<ServeError>,
 }
 
@@ -29,6 +31,14 @@ impl ProposerHints {
 
     pub(super) fn exceeds_lending_quota(&self) -> bool {
         self.exceeds_lending_quota.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_has_payment_texts(&self, has_texts: bool) {
+        self.has_payment_texts.store(has_texts, Ordering::Relaxed);
+    }
+
+    pub(super) fn has_payment_texts(&self) -> bool {
+        self.has_payment_texts.load(Ordering::Relaxed)
     }
 
     pub(super) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {

@@ -162,6 +162,8 @@ fn corrupt_page_is_an_error_and_not_a_missing_text() {
     let mut replica = Replica::with_retired_texts();
     let generation = replica.store.pin_current_generation();
     let (_, location) = generation.pages().find(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID).unwrap();
+    assert!(replica.records.has_paged_texts());
+    assert!(!CustomerRecords::default().has_paged_texts());
     replica.records.verify_text_pages().unwrap();
     assert!(replica.disk.flip_bit(&Path::new(DIRECTORY).join("pages"), location.offset(), 0));
     assert!(replica.records.verify_text_pages().unwrap_err().is_corruption());

@@ -48,6 +48,9 @@ impl ShardReader<'_> {
     }
 
     async fn find_payment_text_error(&self) -> Result<Option<String>, ServeError> {
+        if !self.proposer.has_payment_texts() {
+            return Ok(None);
+        }
         let records = self.read_state(|machine| machine.books().customer_records_view().records).await?;
         let task = self.proposer.executor().run_blocking(move || records.verify_text_pages());
         let error = task.await.map_err(ServeError::internal)?.err();
