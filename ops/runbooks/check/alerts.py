@@ -253,10 +253,12 @@ def all_clocks_were_wrong(bank: Bank, page: Page) -> Iterator[None]:
 @trial("FenKeyArchiveFailing")
 def key_archive_is_read_only(bank: Bank, page: Page) -> Iterator[None]:
     """The nodes can write logs to the archive, but not customer keys."""
+    # A shard archives no keys until it has a customer record.
+    must(f"fen customer {ANNA} --name Anna {bank.reach}", bank.folder)
     until("the keys are archived", lambda: any(bank.archive.glob("fen/*/customer-keys")))
     keys = next(bank.archive.glob("fen/*/customer-keys"))
     must(f"mount -t tmpfs -o ro fen {keys}")
-    must(f"fen customer {ANNA} --name Anna {bank.reach}", bank.folder)
+    must(f"fen customer {ANNA} --name Anne {bank.reach}", bank.folder)
     yield
     page.do("fen cluster status", says="cannot archive its customer keys")
     page.do("journalctl", on=bank.leader(), says="customer key maintenance failed")
