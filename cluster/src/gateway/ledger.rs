@@ -23,6 +23,17 @@ fn decode_packed_results(bytes: &[u8]) -> Result<Vec<PackedResult>, Status> {
     records::unpack_results(bytes).ok_or_else(|| to_grpc_status(malformed_response()))
 }
 
+/// Converts the error that ends a feed. If the feed follows, the status lists its missing shards.
+fn feed_error_status(error: ServeError, feed: &ChangeFeed, follows: bool) -> Status {
+    let missing_shards = feed.missing_shards.borrow().list_for_error(&error).filter(|_| follows);
+    let list = missing_shards.map(|shards| shards.iter().map(u32::to_string).collect::<Vec<_>>().join(","));
+    let mut status = to_grpc_status(error);
+    if let Some(list) = list.and_then(|list| list.parse::<AsciiMetadataValue>().ok()) {
+        status.metadata_mut().insert(MISSING_SHARDS_METADATA_KEY, list);
+    }
+    status
+}
+
 /// Packs messages into records. An error includes the index of the invalid message.
 fn pack_messages<M, R: IntoBytes + zerocopy::Immutable, E: Display>(
     messages: &[M],
@@ -168,19 +179,12 @@ service! {
     }
 
     async fn feed(&self, request: Request<wire::FeedRequest>) -> RpcReply<Self::FeedStream> {
-        let outages = OutagePolicy::from_header(request.metadata().get(FEED_ERRORS_METADATA_KEY).map(AsciiMetadataValue::as_encoded_bytes));
+        let requested = request.metadata().get(FEED_ERRORS_METADATA_KEY).map(AsciiMetadataValue::as_encoded_bytes);
+        let outages = OutagePolicy::Report.if_requested(requested);
         let follows = request.get_ref().follow;
         let feed = Self::start_change_feed(self, &request.into_inner(), outages).map_err(to_grpc_status)?;
         let pages = stream::unfold(feed, move |mut feed: ChangeFeed| async move {
-            let page = feed.pages.recv().await?.map_err(|error| {
-                let missing_shards = feed.missing_shards.borrow().list_for_error(&error).filter(|_| follows);
-                let list = missing_shards.map(|shards| shards.iter().map(u32::to_string).collect::<Vec<_>>().join(","));
-                let mut status = to_grpc_status(error);
-                if let Some(list) = list.and_then(|list| list.parse::<AsciiMetadataValue>().ok()) {
-                    status.metadata_mut().insert(MISSING_SHARDS_METADATA_KEY, list);
-                }
-                status
-            });
+            let page = feed.pages.recv().await?.map_err(|error| feed_error_status(error, &feed, follows));
             Some((page, feed))
         });
         Ok(Response::new(Box::pin(pages)))

@@ -261,11 +261,7 @@ pub(super) async fn stream_change_feed(
     headers: HeaderMap,
 ) -> Response {
     let requested = headers.get(feed::FEED_ERRORS_METADATA_KEY).map(HeaderValue::as_bytes);
-    // Unlike a gRPC page, a line can report an outage without ending the stream.
-    let outages = match OutagePolicy::from_header(requested) {
-        OutagePolicy::Wait => OutagePolicy::Wait,
-        OutagePolicy::Report | OutagePolicy::Track => OutagePolicy::Track,
-    };
+    let outages = OutagePolicy::Track.if_requested(requested);
     let open_feed = || {
         let query = ParsedQueryString::from_query_string(query.as_deref(), parameters::FEED_PARAMETERS)?;
         let number = |name: &str| {
