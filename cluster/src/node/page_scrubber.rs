@@ -10,7 +10,7 @@
 
 use crate::join::join_all;
 use crate::node::leadership_transfer::transfer_leadership;
-use crate::node::repair::verify_remote_pages;
+use crate::node::repair::remote_snapshot::verify_remote_pages;
 use crate::node::router::ShardRouter;
 use crate::node::router::backoff::RetryBackoff;
 use crate::node::wait_log::WaitLog;
