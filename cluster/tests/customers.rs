@@ -20,9 +20,13 @@ use fen_customers::{
 };
 use fen_net::ReleaseVersions;
 use fen_raft::GroupId;
+use fen_store::checkpoint::{PageId, PageStore};
+use fen_store::disk::RealDisk;
 use futures_util::future::join_all;
 use std::fs;
-use std::path::Path;
+use std::os::unix::fs::FileExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
@@ -65,6 +69,43 @@ fn assert_long_payment_texts(file: &dyn CustomerFile) {
     let (payments, texts): (Vec<u64>, Vec<Option<String>>) =
         long_payment_texts().map(|(payment, _, text)| (payment, Some(text))).unzip();
     assert!(file.lookup_payment_purposes(&payments).unwrap().eq(&texts), "the payment texts differ");
+}
+
+/// Flips a bit in the last full page of payment texts in a shard's checkpoint. Returns the file that holds the page.
+fn corrupt_last_full_text_page(shard_dir: &Path) -> PathBuf {
+    const PAYMENT_TEXTS_TABLE_ID: u16 = 286;
+    let number = u64::from_le_bytes(fs::read(shard_dir.join("CURRENT")).unwrap().try_into().unwrap());
+    let checkpoint_dir = Path::new(&number.to_string()).join("checkpoint");
+    let store =
+        PageStore::open(Arc::new(RealDisk::for_shared_directory(shard_dir)), &checkpoint_dir).unwrap();
+    let checkpoint = store.pin_current_generation();
+    let has_successor = |id: PageId| checkpoint.location(PageId { page: id.page + 1, ..id }).is_some();
+    let full_pages =
+        checkpoint.pages().filter(|(id, _)| id.table == PAYMENT_TEXTS_TABLE_ID && has_successor(*id));
+    let offset = full_pages.max_by_key(|(id, _)| id.page).unwrap().1.offset();
+    let path = shard_dir.join(checkpoint_dir).join("pages");
+    let (file, mut byte) = (fs::File::options().read(true).write(true).open(&path).unwrap(), [0]);
+    file.read_exact_at(&mut byte, offset).unwrap();
+    file.write_all_at(&[byte[0] ^ 1], offset).unwrap();
+    path
+}
+
+/// Corrupts the retired texts of customer 4 on the leader of shard 2, and waits until the running node has repaired them.
+async fn assert_corrupt_text_page_is_repaired(cluster: &TestCluster) {
+    let leader = cluster.leader_of(2).unwrap();
+    let corrupt_file = corrupt_last_full_text_page(&cluster.configs[leader].data_dir.join("shards/2"));
+    // The failed read starts a scrub at once. Its retry may succeed on the next leader.
+    with_customer_file(cluster, leader, |file| drop(file.lookup_payment_purposes(&[1_034]))).await;
+    wait_until("the corrupt checkpoint is replaced", async || !corrupt_file.exists()).await;
+    wait_until("all replicas are intact", async || {
+        cluster.client.verify(&|_loans| ()).await.is_ok_and(|verified| {
+            verified.members.len() == 6
+                && verified.faults.is_empty()
+                && verified.members.iter().all(|replica| replica.faults.is_empty())
+        })
+    })
+    .await;
+    with_customer_file(cluster, leader, assert_long_payment_texts).await;
 }
 
 /// Returns the customers from 1 to 40 that a search finds, after checking that lookups agree.
@@ -216,6 +257,7 @@ async fn changes_and_erasures_survive_an_outage_concurrent_edits_and_a_split() {
         assert_long_payment_texts(file);
     })
     .await;
+    assert_corrupt_text_page_is_repaired(&cluster).await;
     let plaintext = cluster.configs.iter().any(|config| any_file_contains(&config.data_dir, b"New Street"));
     assert!(!plaintext, "no file has personal data in plaintext");
 }
