@@ -1,8 +1,8 @@
 //! Submits a form's change to customer records under a request id that its page obtained. A cluster then applies the change
 //! once, whichever nodes receive the form, and rejects an edit whose page was loaded before the customer's erasure.
 //!
-//! That comparison of times allows for clock offsets. A form that could create an erased customer's record again therefore also
-//! has an [`ErasureGuard`], which the customer file checks without a clock.
+//! That check tolerates clock offsets, so it misses an erasure shortly after the page was loaded. A form that could recreate an
+//! erased customer's record therefore also has an [`ErasureGuard`], which the customer file checks without a clock.
 
 use crate::error::Error;
 use crate::posted::PostedForm;
