@@ -27,7 +27,7 @@ const SHARD_BATCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
 /// The size of a batch (8 MiB).
 const PAGES_PER_BATCH: usize = 128;
 /// The longest delay between two attempts at a repair, each of which reads the other replicas' checkpoints.
-const RETRY_DELAY_MAX: Duration = Duration::from_secs(600);
+const RETRY_DELAY_MAX: Duration = Duration::from_mins(10);
 /// Timeout for another replica to show that it is up to date.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
