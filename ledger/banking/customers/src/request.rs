@@ -146,6 +146,18 @@ pub struct TooManyCustomersError {
 }
 
 impl CustomerRequest {
+    /// Returns whether the request is an update rather than a query.
+    pub fn is_update(&self) -> bool {
+        match self {
+            Self::Change(_) | Self::Erase(_) | Self::SetPaymentPurpose { .. } => true,
+            Self::Names(_)
+            | Self::ReadPaymentPurposes(_)
+            | Self::Find { .. }
+            | Self::Read(_)
+            | Self::ExportBucket(_) => false,
+        }
+    }
+
     /// Validates the request as a whole. Returns an error if it is invalid.
     pub fn validation_error(&self) -> Option<TooManyCustomersError> {
         let count = match self {
