@@ -52,15 +52,10 @@ impl ClusterConnection {
 
 impl CustomerFile for ClusterConnection {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
-        let reply = match &request {
-            CustomerRequest::Change(_)
-            | CustomerRequest::Erase(_)
-            | CustomerRequest::SetPaymentPurpose { .. } => self.send_customer_change(&json!(request))?,
-            CustomerRequest::Names(_)
-            | CustomerRequest::ReadPaymentPurposes(_)
-            | CustomerRequest::Find { .. }
-            | CustomerRequest::Read(_)
-            | CustomerRequest::ExportBucket(_) => self.send_customer_file_request(&json!(request))?,
+        let reply = if request.is_update() {
+            self.send_customer_change(&json!(request))?
+        } else {
+            self.send_customer_file_request(&json!(request))?
         };
         serde_json::from_value(reply).map_err(malformed_json_error)
     }

@@ -114,25 +114,13 @@ impl Gateway {
             };
             self.authorize_current_caller(operation)?;
             Self::set_audit_subject(|| describe_request_subject(&request));
-            match &request {
-                CustomerRequest::Change(_)
-                | CustomerRequest::Erase(_)
-                | CustomerRequest::SetPaymentPurpose { .. } => {
-                    self.change_customers(operation, request, guard, call).await
-                }
-                CustomerRequest::Names(_)
-                | CustomerRequest::ReadPaymentPurposes(_)
-                | CustomerRequest::Find { .. }
-                | CustomerRequest::Read(_)
-                | CustomerRequest::ExportBucket(_) => {
-                    let unfiltered = self
-                        .node_context
-                        .execute_customer_request(request.clone(), None, call.deadline)
-                        .await?;
-                    self.reauthorize_current_caller(operation)?;
-                    self.filter_visible(&request, unfiltered, call).await
-                }
+            if request.is_update() {
+                return self.change_customers(operation, request, guard, call).await;
             }
+            let unfiltered =
+                self.node_context.execute_customer_request(request.clone(), None, call.deadline).await?;
+            self.reauthorize_current_caller(operation)?;
+            self.filter_visible(&request, unfiltered, call).await
         })
     }
 

@@ -130,20 +130,14 @@ impl NodeContext {
         guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
-        let is_change = matches!(
-            request,
-            CustomerRequest::Change(_)
-                | CustomerRequest::Erase(_)
-                | CustomerRequest::SetPaymentPurpose { .. }
-        );
-        if is_change {
+        if request.is_update() {
             self.check_site_is_writable()?;
             // The client may have made later changes through another node.
             Caller::delay_current_after_pause().await;
         }
         let clock = || self.shard_router.clocks().now();
         if let Some(now) = local_file_time_us(clock, self.are_customers_stored_in_shards(deadline)).await? {
-            if !is_change {
+            if !request.is_update() {
                 return self.with_local_file(move |store| store.query(&request)).await;
             }
             let entries = self.with_local_file(move |store| store.prepare_entries(&request, now)).await?;
