@@ -23,7 +23,7 @@ use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
 use crate::shard::customer_records::{CustomerRecordId, RECORDS_COMMAND_KIND, VERSION_CONFLICT_RESPONSE};
 use crate::shard::setting_order::OrderingToken;
-use fen_customers::{CustomerRequest, ErasureGuard};
+use fen_customers::CustomerRequest;
 use fen_raft::GroupId;
 use plan::{changed_record_ids, plan_change, recorded_outcome};
 use std::collections::BTreeMap;
@@ -45,9 +45,8 @@ impl NodeContext {
         self: &Arc<Self>,
         group: GroupId,
         part: &ChangePart,
-        guard: Option<ErasureGuard>,
     ) -> Result<ChangeOutcome, ServeError> {
-        let (outcome, version) = self.apply_change_once(group, part, guard).await?;
+        let (outcome, version) = self.apply_change_once(group, part).await?;
         let (CustomerRequest::Erase(customer), ChangeOutcome::Applied { .. }) = (&part.request, &outcome)
         else {
             return Ok(outcome);
@@ -61,7 +60,6 @@ impl NodeContext {
         self: &Arc<Self>,
         group: GroupId,
         part: &ChangePart,
-        guard: Option<ErasureGuard>,
     ) -> Result<(ChangeOutcome, u64), ServeError> {
         let ids = changed_record_ids(&part.request);
         if ids.is_empty() || ids.len() != part.items.len() {
@@ -86,8 +84,7 @@ impl NodeContext {
         } else {
             self.encrypted_entries_with_keys(group, &view.records, &ids).await?
         };
-        let plan =
-            plan_change(&view.records, part, guard, entries, now_ns).map_err(ServeError::storage_failure)?;
+        let plan = plan_change(&view.records, part, entries, now_ns).map_err(ServeError::storage_failure)?;
         if ids.len() > 1 && plan.command.encode().len() > BODY_BYTES_MAX {
             return Ok((ChangeOutcome::TooLarge, 0));
         }

@@ -24,7 +24,7 @@ pub(super) enum CustomerLeaderRequest {
     /// to serve.
     Query { request: CustomerRequest, slots: u32 },
     /// Applies each item of a change once, however often it is sent. Returns a `ChangeOutcome`.
-    Change { part: ChangePart, guard: Option<ErasureGuard> },
+    Change(ChangePart),
     /// Returns an `EntryPage` with the records of the first slots in this range. Its cursor is the next slot.
     Export { from: usize, to: usize },
     /// Imports entries of a local file, in base64. Returns nothing.
@@ -41,6 +41,7 @@ pub(super) struct ChangePart {
     /// The item number of each record that `request` names.
     pub(super) items: Vec<u16>,
     pub(super) request: CustomerRequest,
+    pub(super) guard: Option<ErasureGuard>,
 }
 
 impl ChangePart {
@@ -112,9 +113,14 @@ mod tests {
 
     #[test]
     fn router_distinguishes_changes_from_queries() {
-        let part =
-            ChangePart { issued_at_ns: 1, nonce: 1, items: vec![0], request: CustomerRequest::Erase(7) };
-        assert!(is_customer_change(&encode(&CustomerLeaderRequest::Change { part, guard: None })));
+        let part = ChangePart {
+            issued_at_ns: 1,
+            nonce: 1,
+            items: vec![0],
+            request: CustomerRequest::Erase(7),
+            guard: None,
+        };
+        assert!(is_customer_change(&encode(&CustomerLeaderRequest::Change(part))));
         let query = CustomerLeaderRequest::Query { request: CustomerRequest::Read(7), slots: 1 };
         assert!(!is_customer_change(&encode(&query)));
     }

@@ -36,9 +36,9 @@ impl NodeContext {
             CustomerLeaderRequest::Query { request, slots } => {
                 protocol::encode(&self.query_records(group, request, slots).await?)
             }
-            CustomerLeaderRequest::Change { part, guard } => {
+            CustomerLeaderRequest::Change(part) => {
                 self.ensure_migrated(group).await?;
-                protocol::encode(&self.change_records(group, &part, guard).await?)
+                protocol::encode(&self.change_records(group, &part).await?)
             }
             CustomerLeaderRequest::Export { from, to } => {
                 protocol::encode(&self.export_slots(group, from, to).await?)

@@ -144,9 +144,9 @@ impl NodeContext {
             return Ok(CustomerReply::Done { missing: self.broadcast_entries(entries).await? });
         }
         let id = RequestId::current().unwrap_or_else(|| self.issue_request_id());
-        let call = ChangeCall::new(id, &request);
+        let call = ChangeCall::new(id, &request, guard);
         if let CustomerRequest::Change(changes) = request {
-            return self.change_customers(&call, changes, guard, deadline).await;
+            return self.change_customers(&call, changes, deadline).await;
         }
         let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
         loop {
@@ -180,7 +180,7 @@ impl NodeContext {
             }
             CustomerRequest::Erase(customer) | CustomerRequest::SetPaymentPurpose { payer: customer, .. } => {
                 let group = require_shard_of_slot(&directory, slot_of_customer(customer))?;
-                let missing = self.send_change_part(group, call, request, None, deadline).await?;
+                let missing = self.send_change_part(group, call, request, deadline).await?;
                 Ok(CustomerReply::Done { missing: missing.ok_or_else(protocol::malformed_message_error)? })
             }
             CustomerRequest::Names(customers) => {
@@ -399,7 +399,6 @@ impl NodeContext {
         &self,
         call: &ChangeCall,
         changes: CustomerDetailChanges,
-        guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<CustomerReply, ServeError> {
         let mut pending = self.validate_and_merge_changes(changes, deadline).await?;
@@ -415,7 +414,7 @@ impl NodeContext {
             }
             let mut requests = Vec::new();
             for (shard, part) in by_shard {
-                requests.push(self.send_changes_to_shard(GroupId(shard), call, part, guard, deadline));
+                requests.push(self.send_changes_to_shard(GroupId(shard), call, part, deadline));
             }
             for remaining in join_all(requests).await {
                 pending.extend(remaining?);
@@ -433,10 +432,9 @@ impl NodeContext {
         group: GroupId,
         call: &ChangeCall,
         request: CustomerRequest,
-        guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<Option<Vec<String>>, ServeError> {
-        let request = CustomerLeaderRequest::Change { part: call.part(request), guard };
+        let request = CustomerLeaderRequest::Change(call.part(request));
         call.result(self.request_customer_shard(group, &request, deadline).await?)
     }
 
@@ -446,13 +444,12 @@ impl NodeContext {
         group: GroupId,
         call: &ChangeCall,
         mut changes: CustomerDetailChanges,
-        guard: Option<ErasureGuard>,
         deadline: Instant,
     ) -> Result<CustomerDetailChanges, ServeError> {
         let mut count = changes_fitting_one_message(&changes);
         while !changes.is_empty() {
             let request = CustomerRequest::Change(changes[..count].to_vec());
-            let result = self.send_change_part(group, call, request, guard, deadline).await;
+            let result = self.send_change_part(group, call, request, deadline).await;
             if is_busy(&result) {
                 break;
             }

@@ -5,7 +5,7 @@ use crate::error::ServeError;
 use crate::node::customers::protocol::{self, ChangeOutcome, ChangePart};
 use crate::shard::customer_records::{CustomerRecordId, Rejection, RejectionReason};
 use fen_api::request_id::RequestId;
-use fen_customers::CustomerRequest;
+use fen_customers::{CustomerRequest, ErasureGuard};
 use sha2::{Digest as _, Sha256};
 
 /// One call that changes customer records. Every copy of the call gives the same value, on any node.
@@ -13,6 +13,7 @@ pub(in crate::node::customers) struct ChangeCall {
     id: RequestId,
     /// The distinct records, in order. The position of each is its item number.
     records: Vec<CustomerRecordId>,
+    guard: Option<ErasureGuard>,
 }
 
 pub(in crate::node::customers) fn missing_name_error(customer: u64) -> ServeError {
@@ -22,7 +23,11 @@ pub(in crate::node::customers) fn missing_name_error(customer: u64) -> ServeErro
 impl ChangeCall {
     /// Derives the call's id from the client's id, the operation and the records. An id that is reused for other customers or for
     /// an erasure is therefore not mistaken for a retry. The details are left out, because the id outlives an erasure.
-    pub(in crate::node::customers) fn new(id: RequestId, request: &CustomerRequest) -> Self {
+    pub(in crate::node::customers) fn new(
+        id: RequestId,
+        request: &CustomerRequest,
+        guard: Option<ErasureGuard>,
+    ) -> Self {
         let mut records = changed_record_ids(request);
         records.sort_unstable();
         records.dedup();
@@ -32,14 +37,20 @@ impl ChangeCall {
             record.encode(&mut bytes);
         }
         let nonce = Sha256::digest(bytes).first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes));
-        Self { id: RequestId { nonce, ..id }, records }
+        Self { id: RequestId { nonce, ..id }, records, guard }
     }
 
     /// Returns the message for a request that names some of the call's records, each once.
     pub(in crate::node::customers) fn part(&self, request: CustomerRequest) -> ChangePart {
         let item = |id: &CustomerRecordId| u16::try_from(self.records.binary_search(id).ok()?).ok();
         let items = changed_record_ids(&request).iter().filter_map(item).collect();
-        ChangePart { issued_at_ns: self.id.issued_at_ns, nonce: self.id.nonce, items, request }
+        ChangePart {
+            issued_at_ns: self.id.issued_at_ns,
+            nonce: self.id.nonce,
+            items,
+            request,
+            guard: self.guard,
+        }
     }
 
     /// Returns the replicas that have not destroyed an erased key yet, or `None` if the part must be divided.

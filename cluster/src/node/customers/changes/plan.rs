@@ -192,7 +192,6 @@ pub(super) fn recorded_outcome(
 pub(super) fn plan_change(
     records: &CustomerRecords,
     part: &ChangePart,
-    guard: Option<ErasureGuard>,
     mut entries: BTreeMap<CustomerRecordId, SealedEntry>,
     now_ns: u64,
 ) -> io::Result<CustomerWritePlan> {
@@ -208,7 +207,7 @@ pub(super) fn plan_change(
             continue;
         }
         let is_erased_since = was_erased_since(records, id.customer_id, part.issued_at_ns, now_ns)
-            || guard.is_some_and(|guard| guard_finds_erasure(records, id.customer_id, guard));
+            || part.guard.is_some_and(|guard| guard_finds_erasure(records, id.customer_id, guard));
         let reason = if is_erased_since {
             Some(RejectionReason::ErasedSince)
         } else if let Some(fields) = changed_fields(&part.request, index) {

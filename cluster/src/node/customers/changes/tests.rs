@@ -211,7 +211,7 @@ impl Simulation {
     fn part(&self, call: usize, customers: &[u64]) -> ChangePart {
         let (nonce, call) = (call as u64, &self.model.calls[call]);
         let id = RequestId { issued_at_ns: call.started_seconds * SECOND_NS, nonce };
-        ChangeCall::new(id, &call.request(&call.customers())).part(call.request(customers))
+        ChangeCall::new(id, &call.request(&call.customers()), None).part(call.request(customers))
     }
 
     fn deliver(&mut self, call: usize, shard: usize, selection: u8, is_commit_delayed: bool) {
@@ -229,7 +229,7 @@ impl Simulation {
         }
         let ids = changed_record_ids(&part.request);
         let entries = ids.into_iter().filter_map(|id| Some((id, self.entry(id)?))).collect();
-        let plan = plan_change(&self.shards[shard], &part, None, entries, now_ns).unwrap();
+        let plan = plan_change(&self.shards[shard], &part, entries, now_ns).unwrap();
         self.keys.extend(plan.keys_to_replicate.iter().map(|key| (key.id(), *key)));
         let rejection = if let ChangeOutcome::Rejected(rejection) = plan.outcome() {
             Some((self.model.calls[call].customers()[usize::from(rejection.item)], rejection.reason))
@@ -322,7 +322,7 @@ proptest! {
 #[test]
 fn id_that_is_reused_for_another_customer_or_an_erasure_names_another_call() {
     let id = RequestId { issued_at_ns: 1, nonce: 2 };
-    let call_id = |request: CustomerRequest| ChangeCall::new(id, &request).part(request).id();
+    let call_id = |request: CustomerRequest| ChangeCall::new(id, &request, None).part(request).id();
     let change = |customer| CustomerRequest::Change(vec![(customer, CustomerDetails::default())]);
     let ids = [change(1), change(2), CustomerRequest::Erase(1)].map(call_id);
     assert_eq!(BTreeSet::from(ids).len(), 3);
