@@ -14,6 +14,7 @@ mod access;
 mod body;
 mod commands;
 mod customers;
+mod feed;
 mod general_ledger;
 mod history;
 mod openapi;
@@ -95,7 +96,7 @@ pub(crate) fn build_rest_router(gateway: Gateway) -> Router {
             json_get_route(parameters::LOAN_STATEMENT_PARAMETERS, reports::serve_loan_statement),
         )
         .route("/v1/day-ends", json_get_route(&[], reports::day_end_status).merge(command_route("day_end")))
-        .route("/v1/feed", get(reports::stream_change_feed))
+        .route("/v1/feed", get(feed::stream_change_feed))
         .route(
             "/v1/general-ledger",
             json_get_route(parameters::GENERAL_LEDGER_PARAMETERS, reports::serve_general_ledger),
