@@ -22,10 +22,10 @@ mod slot_map;
 mod tests;
 
 pub(crate) use codec::RecordPages;
+pub(crate) use compact_map::CompactMap;
 pub(crate) use requests::{ItemStatus, RecentRequests, Rejection, RejectionReason, RequestReceipt};
 
 use bytes::Bytes;
-use compact_map::CompactMap;
 use fen_book::AccountId;
 use fen_book::home::{Home, SLOTS, Slot, home};
 use fen_store::checkpoint::{CheckpointError, Generation, PageId};
@@ -169,7 +169,7 @@ impl CustomerRecordsCommand {
 /// A persistent map in chunks of 16. Some clone is always in use, so every write copies, but only one chunk.
 type SlotCustomerRecords = immutable_chunkmap::map::Map<CustomerRecordId, EncryptedCustomerRecord, 16>;
 /// Pairs of a payment and its payer.
-type PaymentPayerPairs = CompactMap<()>;
+type PaymentPayerPairs = CompactMap<2>;
 
 #[derive(Clone, Default)]
 struct CustomerRecordsState {
@@ -186,7 +186,7 @@ impl CustomerRecordsState {
     fn add_payer(&mut self, id: CustomerRecordId) {
         if let Some(payment) = id.payment_id_low_bits {
             Arc::make_mut(self.payers_by_payment.get_or_insert_default(slot_of_customer(payment)))
-                .insert((payment, id.customer_id), ());
+                .insert([payment, id.customer_id]);
         }
     }
 
@@ -327,11 +327,9 @@ impl CustomerRecords {
 
     /// Returns the latest live text of a payment.
     pub(crate) fn payment_text_record_id(&self, payment: u64) -> Option<CustomerRecordId> {
-        let payers = self.0.payers_by_payment.get(slot_of_customer(payment))?.entries_with_prefix(payment);
-        let texts = payers.map(|((_, payer), ())| CustomerRecordId {
-            customer_id: payer,
-            payment_id_low_bits: Some(payment),
-        });
+        let payers = self.0.payers_by_payment.get(slot_of_customer(payment))?.rows_with_prefix(payment);
+        let texts = payers
+            .map(|[_, payer]| CustomerRecordId { customer_id: payer, payment_id_low_bits: Some(payment) });
         texts.filter(|id| self.live_record(*id).is_some()).max_by_key(|id| self.record_version(*id))
     }
 

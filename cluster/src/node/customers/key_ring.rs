@@ -6,11 +6,11 @@
 //! **Invariants.** A key is durable before [`KeyRing::insert`] returns. A destroyed key is overwritten in place.
 //! A corrupt row is cleared, and the key is fetched from another replica. A read creates no file.
 //!
-//! **Limits.** The keys stay in the file. Memory holds a hash and an offset for each, so that keys and records are
-//! compared without reading the file.
+//! **Limits.** The keys stay in the file. Memory holds a hash and an offset for each, in about 13 bytes, so that keys and
+//! records are compared without reading the file.
 
 use crate::shard::customer_records::{
-    CustomerRecordId, CustomerRecords, EncryptedCustomerRecord, RecordHeader,
+    CompactMap, CustomerRecordId, CustomerRecords, EncryptedCustomerRecord, RecordHeader,
 };
 use bytes::Buf as _;
 use fen_book::home::Slot;
@@ -135,8 +135,8 @@ struct KeyRow {
 #[derive(Default)]
 pub(super) struct KeyRing {
     dir: PathBuf,
-    /// The [hash](KeyRef::index_hash) and the file offset of each key. No set is empty.
-    index_by_slot: BTreeMap<Slot, BTreeSet<(u64, u64)>>,
+    /// The [hash](KeyRef::index_hash) and the file offset of each key. No index is empty.
+    index_by_slot: BTreeMap<Slot, CompactMap<2>>,
     free_file_offsets: Vec<u64>,
     file_end_offset: u64,
     /// The slots that have gained keys, or lost one to corruption, since [`KeyRing::take_changed_slots`].
@@ -170,14 +170,14 @@ impl KeyRing {
     }
 
     fn add_to_index(&mut self, offset: u64, key: KeyRef) {
-        self.index_by_slot.entry(key.record.slot()).or_default().insert((key.index_hash(), offset));
+        self.index_by_slot.entry(key.record.slot()).or_default().insert([key.index_hash(), offset]);
         self.changed_slots.insert(key.record.slot());
     }
 
     /// Returns whether the row was in the index.
     fn remove_from_index(&mut self, row: KeyRow) -> bool {
         let Some(index) = self.index_by_slot.get_mut(&row.slot) else { return false };
-        let was_indexed = index.remove(&(row.hash, row.offset));
+        let was_indexed = index.remove((row.hash, row.offset)).is_some();
         if index.is_empty() {
             self.index_by_slot.remove(&row.slot);
         }
@@ -196,16 +196,16 @@ impl KeyRing {
 
     /// Returns the rows of a slot, ordered by hash.
     fn rows_in_slot(&self, slot: Slot) -> impl Iterator<Item = KeyRow> {
-        let entries = self.index_by_slot.get(&slot).into_iter().flatten();
-        entries.map(move |&(hash, offset)| KeyRow { slot, hash, offset })
+        let entries = self.index_by_slot.get(&slot).into_iter().flat_map(CompactMap::rows);
+        entries.map(move |[hash, offset]| KeyRow { slot, hash, offset })
     }
 
     /// Returns the rows that have a key's hash.
     fn candidate_rows(&self, key: KeyRef) -> impl Iterator<Item = KeyRow> {
         let (slot, hash) = (key.record.slot(), key.index_hash());
         let index = self.index_by_slot.get(&slot).into_iter();
-        let entries = index.flat_map(move |index| index.range((hash, 0)..=(hash, u64::MAX)));
-        entries.map(move |&(_, offset)| KeyRow { slot, hash, offset })
+        let entries = index.flat_map(move |index| index.rows_with_prefix(hash));
+        entries.map(move |[_, offset]| KeyRow { slot, hash, offset })
     }
 
     /// Reads the keys in these rows. A corrupt row is cleared and omitted.

@@ -1,4 +1,4 @@
-//! Payment texts whose ciphertext is in the pages of the checkpoint. Memory holds an index entry of 48 bytes for each.
+//! Payment texts whose ciphertext is in the pages of the checkpoint. Memory holds a packed index entry of about 30 bytes for each.
 //!
 //! ```text
 //! append to an open page -> freeze -> changed pages are written -> attach the checkpoint -> full pages leave memory
@@ -37,6 +37,9 @@ const CIPHERTEXT_BYTES_MAX: usize = PAGE_BYTES / 2;
 
 type RecordsById = BTreeMap<CustomerRecordId, EncryptedCustomerRecord>;
 
+/// A payer, a payment and their [`TextEntry`].
+type TextRow = [u64; 8];
+
 /// The part of a text that stays in memory.
 #[derive(Clone, Copy)]
 struct TextEntry {
@@ -59,6 +62,32 @@ impl TextEntry {
             page,
             ciphertext_bytes: u16::try_from(record.ciphertext.len()).expect("the text fits in a page"),
             ciphertext_checksum: u16::from_le_bytes([low, high]),
+        }
+    }
+
+    fn to_row(self, (payer, payment): (u64, u64)) -> TextRow {
+        [
+            payer,
+            payment,
+            self.version,
+            // Zero unless the text has been changed, so this column usually takes no memory.
+            self.version ^ self.key_first_used_version,
+            self.key_id,
+            u64::from(self.page),
+            u64::from(self.ciphertext_bytes),
+            u64::from(self.ciphertext_checksum),
+        ]
+    }
+
+    fn from_row(row: TextRow) -> Self {
+        let [_, _, version, version_difference, key_id, page, ciphertext_bytes, checksum] = row;
+        Self {
+            version,
+            key_first_used_version: version ^ version_difference,
+            key_id,
+            page: u32::try_from(page).expect("the column holds a u32"),
+            ciphertext_bytes: u16::try_from(ciphertext_bytes).expect("the column holds a u16"),
+            ciphertext_checksum: u16::try_from(checksum).expect("the column holds a u16"),
         }
     }
 
@@ -87,8 +116,8 @@ impl TextEntry {
 
 #[derive(Clone, Default)]
 struct SlotTexts {
-    /// The entries by payer and payment.
-    entries: CompactMap<TextEntry>,
+    /// The [rows](TextRow) by payer and payment.
+    entries: CompactMap<8>,
     /// The wrapping sum of their [hashes](TextEntry::content_hash).
     hash_sum: u128,
 }
@@ -109,10 +138,9 @@ fn key_of(id: CustomerRecordId) -> Option<(u64, u64)> {
     id.payment_id_low_bits.map(|payment| (id.customer_id, payment))
 }
 
-fn id_and_header(
-    ((customer_id, payment), entry): ((u64, u64), TextEntry),
-) -> (CustomerRecordId, RecordHeader) {
-    (CustomerRecordId { customer_id, payment_id_low_bits: Some(payment) }, entry.header())
+fn id_and_header(row: TextRow) -> (CustomerRecordId, RecordHeader) {
+    let [customer_id, payment, ..] = row;
+    (CustomerRecordId { customer_id, payment_id_low_bits: Some(payment) }, TextEntry::from_row(row).header())
 }
 
 /// Returns the page numbers of a partition.
@@ -163,7 +191,7 @@ impl PaymentTexts {
 
     fn entry(&self, id: CustomerRecordId) -> Option<TextEntry> {
         let key = key_of(id)?;
-        self.index_by_slot.get(id.slot())?.entries.get(key)
+        self.index_by_slot.get(id.slot())?.entries.get(key).map(TextEntry::from_row)
     }
 
     pub(super) fn header(&self, id: CustomerRecordId) -> Option<RecordHeader> {
@@ -174,7 +202,7 @@ impl PaymentTexts {
         &self,
         slot: Slot,
     ) -> impl Iterator<Item = (CustomerRecordId, RecordHeader)> {
-        self.index_by_slot.get(slot).into_iter().flat_map(|texts| texts.entries.entries()).map(id_and_header)
+        self.index_by_slot.get(slot).into_iter().flat_map(|texts| texts.entries.rows()).map(id_and_header)
     }
 
     pub(super) fn headers_of_payer(
@@ -182,7 +210,7 @@ impl PaymentTexts {
         payer: u64,
     ) -> impl Iterator<Item = (CustomerRecordId, RecordHeader)> {
         let texts = self.index_by_slot.get(CustomerRecordId::for_customer_details(payer).slot());
-        texts.into_iter().flat_map(move |texts| texts.entries.entries_with_prefix(payer)).map(id_and_header)
+        texts.into_iter().flat_map(move |texts| texts.entries.rows_with_prefix(payer)).map(id_and_header)
     }
 
     /// Adds or replaces a text that is [accepted](Self::accepts).
@@ -208,7 +236,7 @@ impl PaymentTexts {
         let key = key_of(id).expect("only payment texts are accepted");
         let texts = Arc::make_mut(self.index_by_slot.get_or_insert_default(id.slot()));
         texts.hash_sum = texts.hash_sum.wrapping_add(entry.content_hash(key));
-        if let Some(replaced) = texts.entries.insert(key, entry) {
+        if let Some(replaced) = texts.entries.insert(entry.to_row(key)).map(TextEntry::from_row) {
             texts.hash_sum = texts.hash_sum.wrapping_sub(replaced.content_hash(key));
             self.changed_pages.insert(replaced.page);
         }
@@ -217,7 +245,7 @@ impl PaymentTexts {
     pub(super) fn remove(&mut self, id: CustomerRecordId) {
         let Some(key) = key_of(id) else { return };
         let Some(texts) = self.index_by_slot.get_mut(id.slot()).map(Arc::make_mut) else { return };
-        let Some(removed) = texts.entries.remove(key) else { return };
+        let Some(removed) = texts.entries.remove(key).map(TextEntry::from_row) else { return };
         texts.hash_sum = texts.hash_sum.wrapping_sub(removed.content_hash(key));
         if texts.entries.is_empty() {
             self.index_by_slot.remove(id.slot());
@@ -230,7 +258,7 @@ impl PaymentTexts {
         self.index_by_slot.retain(|slot, texts| {
             let is_kept = is_served(slot);
             if !is_kept {
-                changed_pages.extend(texts.entries.entries().map(|(_, entry)| entry.page));
+                changed_pages.extend(texts.entries.rows().map(|row| TextEntry::from_row(row).page));
             }
             is_kept
         });

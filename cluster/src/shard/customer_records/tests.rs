@@ -131,7 +131,7 @@ fn erasure_leaves_a_tombstone_only_for_a_text_that_is_later() {
     assert!(records.apply(sample_records_command(2, vec![erase_payer(7)]), NOW_NS));
     assert_eq!(records.get(text_id(8)), None);
     assert_eq!(records.get(text_id(9)), Some(EncryptedCustomerRecord::tombstone(8).header()));
-    assert_eq!(records.0.payers_by_payment.values().map(|payers| payers.entries().count()).sum::<usize>(), 1);
+    assert_eq!(records.0.payers_by_payment.values().map(|payers| payers.rows().count()).sum::<usize>(), 1);
     assert!(!records.apply(sample_records_command(3, vec![earlier]), NOW_NS));
 }
 
