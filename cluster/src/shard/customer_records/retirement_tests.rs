@@ -11,6 +11,7 @@ use fen_store::disk::MemoryDisk;
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -245,6 +246,60 @@ fn apply(records: &mut CustomerRecords, version: u64, step: Step) -> bool {
     records.apply(command, 0)
 }
 
+/// The rules for records, without pages or indexes.
+#[derive(Default)]
+struct Model(BTreeMap<CustomerRecordId, EncryptedCustomerRecord>);
+
+impl Model {
+    fn last_erasure_version(&self, id: CustomerRecordId) -> u64 {
+        self.0.get(&id).map_or(0, |record| record.last_erasure_version)
+    }
+
+    fn apply(&mut self, version: u64, step: Step) {
+        match step {
+            Step::SetText { payer, payment, bytes } => {
+                let id = text_id(payer, payment);
+                let last_erasure_version = self.last_erasure_version(id);
+                self.0.insert(id, EncryptedCustomerRecord { last_erasure_version, ..text(version, bytes) });
+            }
+            Step::Erase { payer, delay } => self.erase(payer, version - delay),
+            Step::Split { departing_payer } => {
+                self.0.retain(|id, _| id.slot() != slot_of_customer(departing_payer));
+            }
+            Step::Freeze | Step::Checkpoint | Step::Restart | Step::TakeView => {}
+        }
+    }
+
+    fn erase(&mut self, payer: u64, version: u64) {
+        let details = CustomerRecordId::for_customer_details(payer);
+        if version <= self.last_erasure_version(details) {
+            return;
+        }
+        self.0.retain(|id, record| id.customer_id != payer || record.version >= version);
+        for (id, record) in &mut self.0 {
+            if id.customer_id == payer && !record.is_erased() {
+                *record = EncryptedCustomerRecord::tombstone(record.version + 1);
+            }
+        }
+        self.0.insert(details, EncryptedCustomerRecord::tombstone(version));
+    }
+
+    fn assert_matches(&self, records: &CustomerRecords) {
+        let headers: BTreeMap<_, _> =
+            records.occupied_slots().flat_map(|slot| records.records_in_slot(slot)).collect();
+        let expected: BTreeMap<_, _> = self.0.iter().map(|(id, record)| (*id, record.header())).collect();
+        assert_eq!(headers, expected);
+        let ids: Vec<CustomerRecordId> = self.0.keys().copied().collect();
+        let live = || self.0.iter().filter(|(_, record)| !record.is_erased());
+        assert!(records.read_live_records(&ids).unwrap().iter().eq(live()), "the texts differ");
+        for payment in 0..PAYMENTS {
+            let texts = live().filter(|(id, _)| id.payment_id_low_bits == Some(payment));
+            let latest = texts.max_by_key(|(_, record)| record.version).map(|(id, _)| *id);
+            assert_eq!(records.payment_text_record_id(payment), latest);
+        }
+    }
+}
+
 fn assert_same_state(actual: &CustomerRecords, expected: &CustomerRecords) {
     assert!(actual.encode().eq(&expected.encode()), "the records differ");
     assert!(actual.encode_for_digest().eq(&expected.encode_for_digest()), "the digests differ");
@@ -253,8 +308,9 @@ fn assert_same_state(actual: &CustomerRecords, expected: &CustomerRecords) {
     }
 }
 
-/// Runs the steps on a replica that retires its texts and on records that never do.
+/// Runs the steps on a replica that retires its texts and on records that never do, and compares them with the model.
 fn run_on_both(steps: Vec<Step>) {
+    let mut model = Model::default();
     let (mut replica, mut reference) = (Replica::open(MemoryDisk::new()), CustomerRecords::default());
     let mut view = (replica.records.clone(), reference.clone());
     // The lengths of the log at the last freeze and at the last durable checkpoint.
@@ -283,6 +339,8 @@ fn run_on_both(steps: Vec<Step>) {
             Step::SetText { .. } | Step::Erase { .. } | Step::Split { .. } | Step::Freeze => {}
         }
         assert_same_state(&replica.records, &reference);
+        model.apply(version, step);
+        model.assert_matches(&replica.records);
     }
 }
 
