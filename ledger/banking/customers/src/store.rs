@@ -206,13 +206,7 @@ impl CustomerStore {
 /// The customer file of an embedded ledger.
 impl CustomerFile for CustomerStore {
     fn execute(&self, request: CustomerRequest) -> Result<CustomerReply, ConnectionError> {
-        let is_change = matches!(
-            request,
-            CustomerRequest::Change(_)
-                | CustomerRequest::Erase(_)
-                | CustomerRequest::SetPaymentPurpose { .. }
-        );
-        let _changing = is_change.then(|| self.lock_changes());
+        let _changing = request.is_update().then(|| self.lock_changes());
         self.validate_and_execute(&request)
     }
 
