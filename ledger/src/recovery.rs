@@ -352,7 +352,19 @@ fn restore(disk: &Arc<dyn Disk>, journal: &Arc<Journal>) -> LedgerResult<Restore
     if restored.is_some() {
         tracing::warn!("{error}; falling back to the previous checkpoint and a longer replay");
     }
-    restored.ok_or(error)
+    restored.ok_or_else(|| if is_corruption { with_restore_advice(error) } else { error })
+}
+
+/// Adds the remedy to the error of a corrupt checkpoint that recovery could not replace with the previous one.
+fn with_restore_advice(error: LedgerError) -> LedgerError {
+    const ADVICE: &str = "no earlier checkpoint is usable: restore the ledger from a backup";
+    if let LedgerError::Open(message) = &error {
+        LedgerError::Open(format!("{message}; {ADVICE}").into())
+    } else if let LedgerError::Damaged(message) = &error {
+        LedgerError::Damaged(format!("{message}; {ADVICE}").into())
+    } else {
+        error
+    }
 }
 
 /// Returns whether a checkpoint failed to restore because it is corrupt, rather than because another release

@@ -204,6 +204,7 @@ fn corrupt_checkpoint_falls_back_to_the_previous_one() {
     corrupt_checkpoint(&disk, newest - 1);
     let error = open(&disk).err().unwrap().to_string();
     assert!(error.starts_with("cannot open the ledger: page 0 of table"), "{error}");
+    assert!(error.ends_with("restore the ledger from a backup"), "{error}");
 }
 
 #[test]

@@ -76,16 +76,15 @@ async fn scrub_until_readable(router: &ShardRouter, proposer: &Proposer, first_p
             }
             Err(error) => error,
         };
-        let cause = describe_cause(&error);
         if let Some(waited_seconds) = wait_log.record_failure() {
-            tracing::error!(group, waited_seconds, fault = %cause, "a page of payment purposes is unreadable");
+            tracing::error!(group, waited_seconds, fault = %error, "a page of payment purposes is unreadable");
         }
         let remedy = if error.is_corruption() {
             "it is repaired once another replica is intact and the others form a quorum"
         } else {
             "check the disk"
         };
-        failures.set_page_error(Some(format!("cannot read some payment purposes ({remedy}): {cause}")));
+        failures.set_page_error(Some(format!("cannot read some payment purposes ({remedy}): {error}")));
         if error.is_corruption() && can_stop_for_repair(router, proposer).await {
             // The check takes long enough for a checkpoint to replace the page.
             if scrub_batch(router, proposer, first_page).await?.is_ok() {
@@ -98,15 +97,6 @@ async fn scrub_until_readable(router: &ShardRouter, proposer: &Proposer, first_p
         }
         tokio::time::sleep(backoff.next_delay()).await;
     }
-}
-
-/// Describes an error without the advice for a corrupt page, which is for a node that cannot start. Following it would
-/// stop a replica that still serves payments.
-fn describe_cause(error: &CheckpointError) -> String {
-    if let CheckpointError::CorruptPage { table, page, file, offset } = error {
-        return format!("page {page} of table {table} is corrupt ({file} at byte {offset})");
-    }
-    error.to_string()
 }
 
 /// Reads a batch from the current checkpoint. Returns `None` if the replica has stopped.

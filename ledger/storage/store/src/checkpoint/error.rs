@@ -7,10 +7,7 @@ use thiserror::Error;
 #[derive(Debug, Error)]
 pub enum CheckpointError {
     /// A manifest is corrupt.
-    #[error(
-        "{file} is corrupt: {reason}. Nothing was changed. Open the previous generation if the log \
-         still covers it, or restore this node from its peers or from a backup"
-    )]
+    #[error("{file} is corrupt: {reason}")]
     Corrupt {
         /// The file name.
         file: String,
@@ -18,10 +15,7 @@ pub enum CheckpointError {
         reason: &'static str,
     },
     /// A page is corrupt.
-    #[error(
-        "page {page} of table {table} is corrupt ({file} at byte {offset}). Open the previous \
-         generation if the log still covers it, or restore this node from its peers or from a backup"
-    )]
+    #[error("page {page} of table {table} is corrupt ({file} at byte {offset})")]
     CorruptPage {
         /// The table number.
         table: u16,
