@@ -120,6 +120,7 @@ impl ChangeError {
             )) => {
                 return ErrorDetail::from(denial).with_message(self.to_string());
             }
+            Self::UnusableRequestId => return ErrorDetail::unusable_request_id(self),
             Self::AccessChangeRejected(error) => access_change_cause(error),
             Self::AnonymousPromotion => ErrorCause::AccessRule,
             Self::NotInitialised => ErrorCause::NotBootstrapped,
@@ -159,7 +160,6 @@ impl ChangeError {
             | Self::StaleReplicationState
             | Self::ReplicationRoundIncomplete
             | Self::FenceOnStandby
-            | Self::UnusableRequestId
             | Self::PromotionOfPrimary => ErrorCause::Conflict,
         };
         ErrorDetail::new(cause, self)

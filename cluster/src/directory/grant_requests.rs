@@ -49,6 +49,7 @@ impl Directory {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::compat_0_2_0_3::decode_directory_rejection;
     use crate::directory::{DirectoryChange, NodeEntry};
     use fen_access::{Role, Scope};
     use fen_api::request_id::RequestId;
@@ -110,5 +111,14 @@ mod tests {
         submit(&mut directory, revocation(), NOW_MS + 2 * DAY_MS, NOW_MS + 2 * DAY_MS).unwrap();
         let delayed = submit(&mut directory, grant(), NOW_MS + 3, NOW_MS + 2 * DAY_MS);
         assert!(matches!(delayed, Err(ChangeError::UnusableRequestId)));
+    }
+
+    #[test]
+    fn gateway_recognises_a_rejected_request_id() {
+        let decode = |error: ChangeError| decode_directory_rejection(&error.detail().to_text(true));
+        let error = decode(ChangeError::UnusableRequestId);
+        assert!(error.needs_new_request_id());
+        assert_eq!(error.cause(), Some(&fen_api::ErrorCause::Conflict));
+        assert!(!decode(ChangeError::PromotionOfPrimary).needs_new_request_id());
     }
 }

@@ -9,18 +9,15 @@ use fen_api::ErrorCause;
 use serde_json::Value;
 use std::fmt::{self, Display};
 
+/// The field of an encoded cause that marks a rejected request id.
+const NEEDS_NEW_REQUEST_ID_FIELD: &str = "needs_new_request_id";
+
 /// A cause, and what the node that raised the error knows about a retry.
 #[derive(Clone, PartialEq, Eq, Debug)]
 struct DetailedCause {
     reported: ErrorCause,
-    /// Whether the request id is rejected, so that a retry with it cannot succeed. It is not sent to other nodes.
+    /// Whether the request id is rejected, so that a retry with it cannot succeed.
     needs_new_request_id: bool,
-}
-
-impl DetailedCause {
-    fn boxed(reported: ErrorCause) -> Box<Self> {
-        Box::new(Self { reported, needs_new_request_id: false })
-    }
 }
 
 /// See the module documentation.
@@ -34,7 +31,14 @@ pub struct ErrorDetail {
 
 impl ErrorDetail {
     pub(crate) fn new(cause: ErrorCause, message: impl Display) -> Self {
-        Self { cause: Some(DetailedCause::boxed(cause)), message: message.to_string() }
+        let cause = DetailedCause { reported: cause, needs_new_request_id: false };
+        Self { cause: Some(Box::new(cause)), message: message.to_string() }
+    }
+
+    /// Rejects a request id that has expired or belongs to another request. The message must say how to continue.
+    pub(crate) fn unusable_request_id(message: impl Display) -> Self {
+        let cause = DetailedCause { reported: ErrorCause::Conflict, needs_new_request_id: true };
+        Self { cause: Some(Box::new(cause)), message: message.to_string() }
     }
 
     /// Returns the cause, if it is known.
@@ -49,10 +53,14 @@ impl ErrorDetail {
 
     /// Encodes the detail for a response that has only a text.
     pub(crate) fn to_text(&self, includes_cause: bool) -> String {
-        match self.cause().filter(|_| includes_cause) {
-            Some(cause) => format!("{} {}", cause.to_json(), self.message),
-            None => self.message.clone(),
+        let Some(cause) = self.cause.as_deref().filter(|_| includes_cause) else {
+            return self.message.clone();
+        };
+        let mut json = cause.reported.to_json();
+        if cause.needs_new_request_id {
+            json[NEEDS_NEW_REQUEST_ID_FIELD] = Value::Bool(true);
         }
+        format!("{json} {}", self.message)
     }
 
     /// Decodes the result of [`ErrorDetail::to_text`].
@@ -63,7 +71,10 @@ impl ErrorDetail {
             return Self { cause: None, message: text.to_owned() };
         };
         let message = rest.strip_prefix(' ').unwrap_or(rest).to_owned();
-        Self { cause: ErrorCause::from_json(&cause).map(DetailedCause::boxed), message }
+        let needs_new_request_id = cause.get(NEEDS_NEW_REQUEST_ID_FIELD).is_some();
+        let cause = ErrorCause::from_json(&cause)
+            .map(|reported| Box::new(DetailedCause { reported, needs_new_request_id }));
+        Self { cause, message }
     }
 }
 
@@ -119,14 +130,13 @@ impl ServeError {
         Self::invalid(ErrorCause::Conflict, message)
     }
 
-    /// Rejects a request id that has expired or belongs to another request. The message must say how to continue.
+    /// See [`ErrorDetail::unusable_request_id`].
     pub(crate) fn unusable_request_id(message: &str) -> Self {
-        let cause = DetailedCause { reported: ErrorCause::Conflict, needs_new_request_id: true };
-        Self::InvalidRequest(ErrorDetail { cause: Some(Box::new(cause)), message: message.to_owned() })
+        Self::InvalidRequest(ErrorDetail::unusable_request_id(message))
     }
 
     /// Returns whether the error is a [`Self::unusable_request_id`].
-    pub(super) fn needs_new_request_id(&self) -> bool {
+    pub(crate) fn needs_new_request_id(&self) -> bool {
         matches!(self, Self::InvalidRequest(ErrorDetail { cause: Some(cause), .. }) if cause.needs_new_request_id)
     }
 

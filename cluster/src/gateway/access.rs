@@ -311,7 +311,12 @@ impl Gateway {
             self.node_context.shard_router.check_directory_link()?;
         }
         let change = DirectoryChange::for_access_change(change, self.setting_request_id());
-        self.node_context.shard_router.submit_directory_change(&change, call.deadline).await?;
+        let result = self.node_context.shard_router.submit_directory_change(&change, call.deadline).await;
+        if result.as_ref().is_err_and(ServeError::needs_new_request_id) {
+            // An earlier copy may have been applied. Unless the response reports that, the client adds its own advice to retry.
+            Caller::record_current_execution();
+        }
+        result?;
         // Refresh, so that the next call to this node is authorised against the change.
         self.node_context.shard_router.read_latest_directory(call.deadline).await.map(|_| ())
     }
