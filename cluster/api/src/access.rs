@@ -4,11 +4,12 @@ use crate::client::{Client, ClientFuture};
 use crate::error::ClientError;
 use crate::services::new_cluster_client;
 use crate::{MESSAGE_BYTES_MAX, wire};
+use fen_access::request::AccessControlRequest;
 use fen_book::{AccountId, TransferId};
 
-/// Returns whether a command grants or revokes a role. It reads only the command's name, which is its single key.
+/// Returns whether a command grants or revokes a role.
 fn changes_roles(command: &str) -> bool {
-    command.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with("\"order\""))
+    matches!(serde_json::from_str(command), Ok(AccessControlRequest::GrantOrRevokeRole(_)))
 }
 
 impl Client {
