@@ -22,6 +22,7 @@ use fen_api::records;
 use fen_book::{CreateTransferStatus as Status, Timestamp, Transfer, TransferId};
 use fen_raft::GroupId;
 use futures_util::future::join3;
+use std::pin::pin;
 use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::{Immutable, IntoBytes};
@@ -85,6 +86,16 @@ impl CrossShardStepSender {
 
     /// Runs the next step of these transfers on their target shard. Returns `Busy` if a payee has moved.
     pub(super) async fn send(
+        &self,
+        key: CrossShardStreamKey,
+        transfers: &[CrossShardTransfer],
+    ) -> Result<TargetShardResponses, ServeError> {
+        // Pinned here, so that the step's large future is not moved into each enclosing one.
+        let step = pin!(self.run_target_step(key, transfers));
+        self.router.run_step_with_probes(key.payee_shard, step).await
+    }
+
+    async fn run_target_step(
         &self,
         key: CrossShardStreamKey,
         transfers: &[CrossShardTransfer],

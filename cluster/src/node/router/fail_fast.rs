@@ -8,6 +8,9 @@
 //! **Invariants.** A leader election rejects no request. An outage ends with the shard's first response, or when no probe
 //! has confirmed it for [`OUTAGE_LIFETIME`]. A rejected request has an unknown outcome, like one that timed out.
 //!
+//! Only a shard that owes this node a response is probed. A probe costs more than a request, so probes of every shard that a
+//! slow batch involves would keep a busy cluster overloaded. Long election timeouts allow for slow nodes, and delay probes too.
+//!
 //! A shard without traffic is not probed, so it can recover unnoticed. The first probe after such a pause therefore has
 //! [`PROBE_INTERVAL`] to succeed before any request is rejected.
 
@@ -21,15 +24,15 @@ use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep};
 
 /// The number of requests that may wait for one shard during its outage. It is far below the 256 connections of a client
 /// and the 512 blocking threads of a node, because the loss of two nodes can stop several shards.
 const WAITING_REQUESTS_MAX: usize = 16;
-/// The time after which a request is slow, and the interval between the probes of a shard that does not respond.
+/// The least time after which a request is slow, and the interval between the probes of a shard that does not respond.
 const PROBE_INTERVAL: Duration = Duration::from_millis(250);
-/// How long a shard is not probed after any response, so that probes do not add to an overload.
+/// The least time for which a shard is not probed after any response, so that probes do not add to an overload.
 const PROBE_INTERVAL_AFTER_RESPONSE: Duration = Duration::from_secs(1);
 /// How long failed probes are remembered.
 const OUTAGE_LIFETIME: Duration = Duration::from_secs(3);
@@ -58,6 +61,8 @@ pub(crate) struct FailFastLimiter {
     election_timeout_max: OnceLock<Duration>,
     /// The shards that have had a slow request.
     probes_by_shard: Mutex<BTreeMap<GroupId, ShardProbes>>,
+    /// Notified by each failed probe of a shard that has an outage.
+    outage_confirmed: Notify,
     /// Held while the rejection of a large batch is delayed.
     large_batch_rejection: tokio::sync::Mutex<()>,
 }
@@ -102,6 +107,23 @@ impl FailFastLimiter {
         self.lock_probes().values().any(|probes| self.shows_outage(probes))
     }
 
+    /// Returns how long to wait for a shard before checking its leader: `delay_min`, or half the election timeout if that is longer.
+    pub(super) fn leader_check_delay(&self, delay_min: Duration) -> Duration {
+        delay_min.max(self.election_timeout_max() / 2)
+    }
+
+    fn election_timeout_max(&self) -> Duration {
+        self.election_timeout_max.get().copied().unwrap_or_default()
+    }
+
+    /// Returns once any shard has an outage. It sends no probe and sets no timer.
+    async fn wait_for_any_outage(&self) {
+        let confirmed = self.outage_confirmed.notified();
+        if !self.has_any_outage() {
+            confirmed.await;
+        }
+    }
+
     /// Runs a request, unless its shard has an outage and too many others are waiting. `probe` returns whether the shard has a
     /// reachable leader.
     async fn run_request<T, F: Future<Output = bool>>(
@@ -140,15 +162,27 @@ impl FailFastLimiter {
                 };
                 permit = Some(acquired);
             } else {
-                sleep(PROBE_INTERVAL).await;
+                self.wait_until_next_check(group).await;
             }
-            let Some(started_at) = self.start_probe_if_due(group) else { continue };
-            // Boxed because few requests get here.
-            if Box::pin(probe()).await {
-                self.record_response(group);
-            } else {
-                self.record_failed_probe(group, started_at);
-            }
+            self.probe_if_due(group, &probe).await;
+        }
+    }
+
+    /// Waits until a slow request should probe its shard, or look for an outage, again.
+    async fn wait_until_next_check(&self, group: GroupId) {
+        let delay = self.leader_check_delay(PROBE_INTERVAL);
+        let is_suspected = delay > PROBE_INTERVAL
+            && self.lock_probes().get(&group).is_some_and(|probes| probes.recent_failures().is_some());
+        sleep(if is_suspected { PROBE_INTERVAL } else { delay }).await;
+    }
+
+    async fn probe_if_due<F: Future<Output = bool>>(&self, group: GroupId, probe: &impl Fn() -> F) {
+        let Some(started_at) = self.start_probe_if_due(group) else { return };
+        // Boxed because few requests get here.
+        if Box::pin(probe()).await {
+            self.record_response(group);
+        } else {
+            self.record_failed_probe(group, started_at);
         }
     }
 
@@ -172,9 +206,8 @@ impl FailFastLimiter {
 
     fn shows_outage(&self, probes: &ShardProbes) -> bool {
         probes.recent_failures().is_some_and(|(first, last)| {
-            let election_timeout = self.election_timeout_max.get().copied().unwrap_or_default();
-            last - first
-                >= election_timeout.saturating_mul(ELECTION_TIMEOUTS_PER_FAILOVER).max(FAILOVER_TIMEOUT_MIN)
+            let failover_time = self.election_timeout_max().saturating_mul(ELECTION_TIMEOUTS_PER_FAILOVER);
+            last - first >= failover_time.max(FAILOVER_TIMEOUT_MIN)
         })
     }
 
@@ -200,7 +233,7 @@ impl FailFastLimiter {
         if let Some(probes) = self.lock_probes().get_mut(&group) {
             let now = Instant::now();
             (probes.last_response_at, probes.failures) = (Some(now), None);
-            probes.next_probe_at = now + PROBE_INTERVAL_AFTER_RESPONSE;
+            probes.next_probe_at = now + self.leader_check_delay(PROBE_INTERVAL_AFTER_RESPONSE);
         }
     }
 
@@ -211,6 +244,9 @@ impl FailFastLimiter {
         {
             let (first, last) = probes.recent_failures().unwrap_or((started_at, started_at));
             probes.failures = Some((first.min(started_at), last.max(started_at)));
+            if self.shows_outage(probes) {
+                self.outage_confirmed.notify_waiters();
+            }
         }
     }
 

@@ -39,7 +39,7 @@ impl ShardRouter {
         }
         let no_response_expected = async {
             let Some((term, proposer)) = replica else {
-                sleep(peer_timeout(request)).await;
+                sleep(self.fail_fast_limiter().leader_check_delay(peer_timeout(request))).await;
                 return Box::pin(self.wait_until_replicas_lose_leader(target, group)).await;
             };
             if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
@@ -108,7 +108,7 @@ impl ShardRouter {
                 }
                 probed_at = Instant::now();
             }
-            sleep(PEER_TIMEOUT).await;
+            sleep(self.fail_fast_limiter().leader_check_delay(PEER_TIMEOUT)).await;
         }
     }
 

@@ -29,8 +29,8 @@ pub(crate) const BULK_LATENCY_EXPECTED: Duration = Duration::from_millis(1_200);
 
 /// The node's knowledge of lost shards, for a batch that fails fast.
 pub(crate) trait OutageMonitor: Sync {
-    /// Returns whether any shard is known to be lost.
-    fn has_any_outage(&self) -> bool;
+    /// Returns once any shard is known to be lost.
+    fn wait_for_any_outage(&self) -> BoxFuture<'_, ()>;
 
     /// Returns once a batch must stop waiting for the payee's shard of one of these events. The error names that shard.
     /// `batch_event_count` is the size of the whole batch, which a retry submits again.
@@ -139,17 +139,14 @@ async fn wait_until_aborted(
     round: AppliedRound<'_>,
 ) -> ServeError {
     let deadline = *deadline.get_or_insert_with(|| Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT);
-    let is_outage_known = outages.is_some_and(OutageMonitor::has_any_outage);
-    if priority == Priority::Bulk && !is_outage_known {
-        tokio::time::sleep(BULK_LATENCY_EXPECTED).await;
-    }
-    let first_poll_at = Instant::now() + LEADERSHIP_POLL_INTERVAL;
+    let expected_latency = if priority == Priority::Bulk { BULK_LATENCY_EXPECTED } else { Duration::ZERO };
+    let first_poll_at = Instant::now() + expected_latency + LEADERSHIP_POLL_INTERVAL;
     let interruption = wait_for_leader_change_or_timeout(proposer, first_poll_at, deadline);
     let Some(outages) = outages else { return interruption.await };
-    if !is_outage_known {
-        tokio::time::sleep_until(first_poll_at).await;
-    }
-    let rejection = outages.wait_for_rejection(proposer, round.waiting_events(), round.events.len());
+    let rejection = async {
+        outages.wait_for_any_outage().await;
+        outages.wait_for_rejection(proposer, round.waiting_events(), round.events.len()).await
+    };
     tokio::select! {
         biased;
         error = interruption => error,

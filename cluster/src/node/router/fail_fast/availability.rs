@@ -11,11 +11,7 @@ use crate::node::router::gather::require_all_shard_results;
 use crate::node::router::{PEER_TIMEOUT, ShardRouter};
 use fen_raft::GroupId;
 use std::collections::BTreeSet;
-use std::time::Duration;
 use tokio::time::{Instant, sleep, timeout_at};
-
-/// How long a response shows that a shard is available: until the next probe can have failed.
-const RESPONSE_LIFETIME: Duration = PROBE_INTERVAL_AFTER_RESPONSE.saturating_add(PEER_TIMEOUT);
 
 impl FailFastLimiter {
     /// Waits until a shard has responded, has an outage, or the deadline passes. Returns whether it has responded.
@@ -45,10 +41,11 @@ impl FailFastLimiter {
         }
     }
 
+    /// A response shows that a shard is available until the next probe can have failed.
     fn has_recent_response(&self, group: GroupId) -> bool {
+        let lifetime = self.leader_check_delay(PROBE_INTERVAL_AFTER_RESPONSE) + PEER_TIMEOUT;
         self.lock_probes().get(&group).is_some_and(|probes| {
-            probes.failures.is_none()
-                && probes.last_response_at.is_some_and(|at| at.elapsed() < RESPONSE_LIFETIME)
+            probes.failures.is_none() && probes.last_response_at.is_some_and(|at| at.elapsed() < lifetime)
         })
     }
 }
@@ -79,6 +76,7 @@ mod tests {
     use crate::node::router::fail_fast::FAILOVER_TIMEOUT_MIN;
     use futures_util::future;
     use std::cell::Cell;
+    use std::time::Duration;
 
     const GROUP: GroupId = GroupId(1);
     const TIMEOUT: Duration = Duration::from_secs(10);

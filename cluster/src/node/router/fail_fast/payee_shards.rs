@@ -2,7 +2,10 @@
 //!
 //! Only that leader knows which events wait for which payees' shard. The batch counts towards the leader's limit on the requests
 //! that wait for a lost shard. Its transfers stay in flight, and the cross-shard driver completes them without a waiting caller.
+//!
+//! A batch probes no shard until that shard has an outage. The driver's slow steps detect it.
 
+use super::{FailFastLimiter, PROBE_INTERVAL};
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::node::router::closed_payees::find_reservation;
@@ -17,8 +20,62 @@ use fen_book::{AccountId, Transfer};
 use fen_raft::GroupId;
 use futures_util::future::{BoxFuture, select_all};
 use std::collections::BTreeSet;
+use std::time::Duration;
+use tokio::time::sleep;
+
+/// The time by which a cross-shard step may take longer than other requests, because a congested target gathers credits.
+const STEP_EXTRA_LATENCY: Duration = Duration::from_millis(250);
+
+impl FailFastLimiter {
+    /// Runs a request that is never rejected, and probes its shard while it is slow.
+    pub(super) async fn run_step<T, F: Future<Output = bool>>(
+        &self,
+        group: GroupId,
+        step: impl Future<Output = Result<T, ServeError>>,
+        probe: impl Fn() -> F,
+    ) -> Result<T, ServeError> {
+        let probes = async {
+            sleep(self.leader_check_delay(PROBE_INTERVAL + STEP_EXTRA_LATENCY)).await;
+            loop {
+                self.probe_if_due(group, &probe).await;
+                self.wait_until_next_check(group).await;
+            }
+        };
+        let response = tokio::select! {
+            biased;
+            result = step => result,
+            never = probes => never,
+        }?;
+        self.record_response(group);
+        Ok(response)
+    }
+
+    /// Like [`FailFastLimiter::wait_for_rejection`], but sends no probe before the shard has an outage.
+    pub(super) async fn wait_for_payee_shard_rejection<F: Future<Output = bool>>(
+        &self,
+        group: GroupId,
+        probe: impl Fn() -> F,
+    ) -> ServeError {
+        loop {
+            let confirmed = self.outage_confirmed.notified();
+            if self.has_outage(group) {
+                return self.wait_for_rejection(group, probe).await;
+            }
+            confirmed.await;
+        }
+    }
+}
 
 impl ShardRouter {
+    /// Runs a cross-shard step on its payees' shard, and detects an outage of that shard.
+    pub(crate) async fn run_step_with_probes<T>(
+        &self,
+        group: GroupId,
+        step: impl Future<Output = Result<T, ServeError>>,
+    ) -> Result<T, ServeError> {
+        self.fail_fast_limiter().run_step(group, step, || self.has_reachable_leader(group)).await
+    }
+
     /// Serves a batch with cross-shard transfers on its payers' leader.
     pub(crate) async fn serve_cross_shard_batch(
         &self,
@@ -39,8 +96,8 @@ impl ShardRouter {
 }
 
 impl OutageMonitor for ShardRouter {
-    fn has_any_outage(&self) -> bool {
-        self.fail_fast_limiter().has_any_outage()
+    fn wait_for_any_outage(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.fail_fast_limiter().wait_for_any_outage())
     }
 
     fn wait_for_rejection<'a>(
@@ -55,7 +112,9 @@ impl OutageMonitor for ShardRouter {
             let payees = read.await.unwrap_or_default();
             let mut rejections = Vec::new();
             for shard in self.payee_shards(&payees) {
-                rejections.push(Box::pin(self.wait_for_fail_fast_rejection(shard)));
+                let probe = move || self.has_reachable_leader(shard);
+                rejections
+                    .push(Box::pin(self.fail_fast_limiter().wait_for_payee_shard_rejection(shard, probe)));
             }
             if rejections.is_empty() {
                 return std::future::pending().await;

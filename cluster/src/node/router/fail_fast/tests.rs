@@ -38,6 +38,14 @@ impl Shard {
         (limiter.run_request(self.group, request, || self.probe()).await, started.elapsed())
     }
 
+    async fn step(&self, limiter: &FailFastLimiter) {
+        let step = async {
+            sleep_until(self.has_leader_at.max(Instant::now()) + self.query_time).await;
+            Ok(())
+        };
+        limiter.run_step(self.group, step, || self.probe()).await.unwrap();
+    }
+
     async fn count_successes(&self, limiter: &FailFastLimiter) -> usize {
         let results = join_all((0..REQUEST_COUNT).map(|_| self.request(limiter))).await;
         results.iter().filter(|(result, _)| result.is_ok()).count()
@@ -136,4 +144,36 @@ async fn large_batches_are_rejected_at_a_limited_rate_and_delay_no_small_ones() 
     assert!(delays[0] < PROBE_INTERVAL, "{delays:?}");
     assert!(delays[2] >= REJECTION_DELAY_PER_EVENT * 24_000, "{delays:?}");
     assert_eq!(delays[3], Duration::ZERO);
+}
+
+#[tokio::test(start_paused = true)]
+async fn batches_probe_only_the_payees_shard_whose_step_is_slow() {
+    let limiter = &FailFastLimiter::default();
+    let lost = &Shard::new(1, REQUEST_TIMEOUT / 2, Duration::ZERO);
+    let healthy = &Shard::new(2, Duration::ZERO, PROBE_INTERVAL);
+    let batch = || async {
+        limiter.wait_for_any_outage().await;
+        tokio::select! {
+            error = limiter.wait_for_payee_shard_rejection(healthy.group, || healthy.probe()) => error,
+            error = limiter.wait_for_payee_shard_rejection(lost.group, || lost.probe()) => error,
+        }
+    };
+    let batches = join_all((0..REQUEST_COUNT).map(|_| timeout(REQUEST_TIMEOUT, batch())));
+    let (results, _) = tokio::join!(batches, join_all([lost, healthy].map(|shard| shard.step(limiter))));
+    let rejected_shards: Vec<_> = results.iter().flatten().map(|error| error.code().shard()).collect();
+    assert_eq!(rejected_shards, [Some(1); REQUEST_COUNT - WAITING_REQUESTS_MAX]);
+    assert_eq!(healthy.probe_count.get(), 0);
+    assert!(!limiter.has_any_outage());
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_election_timeouts_delay_probes_but_an_outage_is_still_detected() {
+    let limiter = FailFastLimiter::default();
+    limiter.set_election_timeout_ms_max(2_000);
+    let slow = Shard::new(1, Duration::ZERO, PROBE_INTERVAL * 3);
+    assert_eq!(slow.count_successes(&limiter).await, REQUEST_COUNT);
+    slow.step(&limiter).await;
+    assert_eq!(slow.probe_count.get(), 0);
+    let lost = Shard::new(2, REQUEST_TIMEOUT * 9 / 10, Duration::ZERO);
+    assert_eq!(lost.count_successes(&limiter).await, WAITING_REQUESTS_MAX);
 }
