@@ -4,12 +4,11 @@ use crate::client::{Client, ClientFuture};
 use crate::error::ClientError;
 use crate::services::new_cluster_client;
 use crate::{MESSAGE_BYTES_MAX, wire};
-use fen_access::request::AccessControlRequest;
 use fen_book::{AccountId, TransferId};
 
-/// Returns whether a command grants or revokes a role.
+/// Returns whether a command grants or revokes a role. It reads only the command's name, which is its single key.
 fn changes_roles(command: &str) -> bool {
-    matches!(serde_json::from_str(command), Ok(AccessControlRequest::GrantOrRevokeRole(_)))
+    command.trim_start().strip_prefix('{').is_some_and(|rest| rest.trim_start().starts_with("\"order\""))
 }
 
 impl Client {
