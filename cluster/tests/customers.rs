@@ -331,7 +331,8 @@ async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
     // Each of these calls has a new id, so no comparison of times rejects it.
     let guarded_results = async || {
         let changes = |file: &dyn CustomerFile| {
-            [ErasureGuard::NewCustomer, ErasureGuard::ExistingRecord].map(|guard| {
+            let digest = details_with_field(1, DetailField::Name, "Bea").1.fields_digest();
+            [ErasureGuard::NewCustomer, ErasureGuard::ExistingRecord { digest }].map(|guard| {
                 let result =
                     file.change_unless_erased(vec![details_with_field(1, DetailField::Name, "Bea")], guard);
                 result.map(drop).map_err(|error| error.cause() == Some(&fen_api::ErrorCause::Conflict))
@@ -351,7 +352,7 @@ async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
     set_name("Cleo").await;
     assert_eq!(send(1, ERASE, erase).await, 200);
     assert_eq!(name().await.as_deref(), Some("Cleo"));
-    assert_eq!(guarded_results().await, [Err(true), Ok(())]);
+    assert_eq!(guarded_results().await, [Err(true); 2]);
     assert_eq!(send(0, RENAME, RequestId { issued_at_ns: u64::MAX, ..erase }).await, 400);
     assert_eq!(post_with_id(&cluster, 0, RENAME, "7").await.0, 400);
 

@@ -14,8 +14,8 @@ use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField
 use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
 
-/// The hidden field that is not empty if the details form was prefilled from the customer's record.
-const HAS_RECORD_FIELD: &str = "has_record";
+/// The hidden field with the digest of the details that prefilled the form. It is empty if the customer had no record.
+const DETAILS_DIGEST_FIELD: &str = "details_digest";
 
 /// Returns the label of a field.
 pub(super) fn field_label(strings: &People, field: DetailField) -> &'static str {
@@ -66,7 +66,8 @@ async fn save_customer_details(
     customer: u64,
     details: CustomerDetails,
 ) -> Result<&'static str, Error> {
-    let guard = (!posted.field_text(HAS_RECORD_FIELD).is_empty()).then_some(ErasureGuard::ExistingRecord);
+    let digest = posted.field_text(DETAILS_DIGEST_FIELD).parse().ok();
+    let guard = digest.map(|digest| ErasureGuard::ExistingRecord { digest });
     let request = CustomerRequest::Change(vec![(customer, details)]);
     let reply = customer_changes::submit_with_guard(posted, request, guard).await?;
     let is_lagging = matches!(reply, Some(CustomerReply::Done { missing }) if !missing.is_empty());
@@ -107,10 +108,10 @@ fn render_details_form(
     input: FormInput<'_>,
 ) -> Markup {
     let strings = &session.messages().customer_pages;
-    let has_record = if details.get(DetailField::Name).is_empty() { "" } else { "yes" };
+    let digest = if details.is_empty() { String::new() } else { details.fields_digest().to_string() };
     let body = html! {
         (render_request_id_field(session))
-        input type="hidden" name=(HAS_RECORD_FIELD) value=(input.submitted_or_initial_value(HAS_RECORD_FIELD, has_record));
+        input type="hidden" name=(DETAILS_DIGEST_FIELD) value=(input.submitted_or_initial_value(DETAILS_DIGEST_FIELD, &digest));
         (render_detail_fields(strings, details, input))
         button { (strings.save) }
     };

@@ -30,7 +30,7 @@ pub(crate) enum RejectionReason {
     MissingRecord = 2,
     /// The record's key was not restored.
     MissingKey = 3,
-    /// The customer was erased after the request's id was issued.
+    /// The customer was erased after the request's id was issued, or the request's erasure guard rejects it.
     ErasedSince = 4,
 }
 

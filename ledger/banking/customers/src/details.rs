@@ -1,6 +1,7 @@
 //! The personal data stored for a customer: text values keyed by field name.
 
 use fen_tabular::normalize_preserving_case;
+use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -94,6 +95,18 @@ impl CustomerDetails {
     pub fn with(mut self, field: DetailField, text: &str) -> Self {
         self.0.insert(field.name().to_owned(), sanitize(text));
         self
+    }
+
+    /// Returns a hash of the values of [`DetailField::ALL`]. Contact notes do not affect it.
+    pub fn fields_digest(&self) -> u64 {
+        let mut context = Context::new(&SHA256);
+        for field in DetailField::ALL {
+            context.update(self.get(field).as_bytes());
+            // This byte never occurs in UTF-8.
+            context.update(&[0xff]);
+        }
+        let digest = context.finish();
+        digest.as_ref().first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))
     }
 
     /// Returns whether no field is set.

@@ -115,8 +115,12 @@ pub enum ClusterCustomerRequest {
 pub enum ErasureGuard {
     /// The caller has created the customer, so every erasure is later than the caller's details.
     NewCustomer,
-    /// The caller has read the customer's record, so an erasure that is in effect is later than that read.
-    ExistingRecord,
+    /// The caller has read the customer's record, which must still have the same details. This also rejects the change
+    /// after an edit, because a local file does not record that a customer was erased and entered again.
+    ExistingRecord {
+        /// The [`CustomerDetails::fields_digest`] of the details that the caller has read.
+        digest: u64,
+    },
 }
 
 /// The result of a search that may be incomplete.

@@ -224,7 +224,10 @@ impl CustomerFile for CustomerStore {
         let conflicting = match guard {
             // A live entry does not show whether it has replaced a tombstone.
             ErasureGuard::NewCustomer => entries.first(),
-            ErasureGuard::ExistingRecord => entries.iter().find(|entry| entry.is_erased()),
+            // A tombstone opens as empty details.
+            ErasureGuard::ExistingRecord { digest } => entries
+                .iter()
+                .find(|&entry| !entry.clone().open().is_ok_and(|details| details.fields_digest() == digest)),
         };
         if let Some(entry) = conflicting {
             // A copy of a stored change, as after a double click, has no effect.
@@ -401,16 +404,18 @@ mod tests {
         let changes = |text: &str| vec![(7, CustomerDetails::default().with(DetailField::Name, text))];
         let register =
             |text: &str| store.change_unless_erased(changes(text), ErasureGuard::NewCustomer).is_ok();
-        let edit =
-            |text: &str| store.change_unless_erased(changes(text), ErasureGuard::ExistingRecord).is_ok();
+        let edit = |shown: &str, text: &str| {
+            let digest = changes(shown)[0].1.fields_digest();
+            store.change_unless_erased(changes(text), ErasureGuard::ExistingRecord { digest }).is_ok()
+        };
         assert_eq!([register("Anna"), register("Anna"), register("Bea")], [true, true, false]);
 
         store.execute(CustomerRequest::Erase(7)).unwrap();
-        assert_eq!([register("Anna"), edit("Anna")], [false; 2]);
+        assert_eq!([register("Anna"), edit("Anna", "Anna")], [false; 2]);
         assert_eq!(name(&store, 7), None);
 
         store.execute(CustomerRequest::Change(changes("Cleo"))).unwrap();
-        assert_eq!([register("Anna"), edit("Dora")], [false, true]);
+        assert_eq!([register("Anna"), edit("Anna", "Anna"), edit("Cleo", "Dora")], [false, false, true]);
         assert_eq!(name(&store, 7).as_deref(), Some("Dora"));
     }
 

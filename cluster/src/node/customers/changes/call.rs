@@ -83,9 +83,9 @@ impl ChangeCall {
                 "the key of customer {customer} was not restored: run fen customer restore, or erase the customer and \
                  enter the details again"
             )),
-            RejectionReason::ErasedSince => {
-                ServeError::conflict(format!("customer {customer} was erased after this request was started"))
-            }
+            RejectionReason::ErasedSince => ServeError::conflict(format!(
+                "customer {customer} was changed or erased after this request was started"
+            )),
         }
     }
 }

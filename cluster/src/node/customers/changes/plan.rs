@@ -132,11 +132,24 @@ fn was_erased_since(records: &CustomerRecords, customer: u64, issued_at_ns: u64,
     issued_at_ns < earliest_ns && earliest_ns <= now_ns
 }
 
-/// Returns whether a guard finds an erasure of a customer. The command expects the record's version, so this holds at its commit.
-fn guard_finds_erasure(records: &CustomerRecords, customer: u64, guard: ErasureGuard) -> bool {
-    records.get(CustomerRecordId::for_customer_details(customer)).is_some_and(|record| match guard {
-        ErasureGuard::NewCustomer => record.last_erasure_version != 0,
-        ErasureGuard::ExistingRecord => record.is_erased(),
+/// Returns whether a guard rejects a change of a customer, whose live record is `existing` if its key exists. The command expects
+/// the record's version, so this holds at its commit.
+fn is_rejected_by_guard(
+    records: &CustomerRecords,
+    customer: u64,
+    existing: Option<&SealedEntry>,
+    guard: Option<ErasureGuard>,
+) -> io::Result<bool> {
+    let Some(guard) = guard else { return Ok(false) };
+    Ok(match (guard, existing) {
+        (ErasureGuard::NewCustomer, _) => records.last_erasure_version(customer) != 0,
+        (ErasureGuard::ExistingRecord { digest }, Some(entry)) => {
+            entry.clone().open()?.fields_digest() != digest
+        }
+        (ErasureGuard::ExistingRecord { .. }, None) => {
+            records.last_erasure_version(customer) != 0
+                && records.live_record(CustomerRecordId::for_customer_details(customer)).is_none()
+        }
     })
 }
 
@@ -207,7 +220,7 @@ pub(super) fn plan_change(
             continue;
         }
         let is_erased_since = was_erased_since(records, id.customer_id, part.issued_at_ns, now_ns)
-            || part.guard.is_some_and(|guard| guard_finds_erasure(records, id.customer_id, guard));
+            || is_rejected_by_guard(records, id.customer_id, entries.get(&id), part.guard)?;
         let reason = if is_erased_since {
             Some(RejectionReason::ErasedSince)
         } else if let Some(fields) = changed_fields(&part.request, index) {

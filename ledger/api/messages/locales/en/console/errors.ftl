@@ -20,5 +20,5 @@ console-errors-no-id = The form has no id, so it could be executed twice. Reload
 console-errors-stale-form = This page was loaded before the node last started, so it is unknown whether the form was already submitted.
 console-errors-expired-form = This page was loaded more than an hour ago, so it is unknown whether the form was already submitted.
 console-errors-edited-form = This form was already submitted with different input, so the new input was not applied.
-console-errors-customer-conflict = The customer's record does not allow this change. It may have been erased since this page was loaded.
+console-errors-customer-conflict = The customer's record does not allow this change. It may have been changed or erased since this page was loaded.
 console-errors-rejected-with-status = Rejected by the ledger: { $status }.

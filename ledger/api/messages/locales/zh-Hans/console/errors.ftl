@@ -20,5 +20,5 @@ console-errors-no-id = 表单没有编号，可能会重复执行：请重新加
 console-errors-stale-form = 此页面早于节点上次启动，无法确定该表单是否已经提交过。
 console-errors-expired-form = 此页面已加载超过一小时，无法确定该表单是否已经提交过。
 console-errors-edited-form = 该表单此前已用不同的内容提交过，本次填写的内容未生效。
-console-errors-customer-conflict = 客户记录的当前状态不允许此更改。该记录可能已在此页面加载后被删除。
+console-errors-customer-conflict = 客户记录的当前状态不允许此更改。该记录可能已在此页面加载后被修改或删除。
 console-errors-rejected-with-status = 账务系统拒绝了此操作：{ $status }。
