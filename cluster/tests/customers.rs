@@ -349,7 +349,13 @@ async fn replayed_requests_undo_neither_a_later_change_nor_an_erasure() {
     assert_eq!(send(2, RENAME, delayed).await, 400);
     assert_eq!(guarded_results().await, [Err(true); 2]);
     assert_eq!(name().await, None);
-    set_name("Cleo").await;
+    let submit_blank_form_twice = |file: &dyn CustomerFile| {
+        let guard = ErasureGuard::ExistingRecord { digest: CustomerDetails::default().fields_digest() };
+        ["Cleo", "Dora"].map(|name| {
+            file.change_unless_erased(vec![details_with_field(1, DetailField::Name, name)], guard).is_ok()
+        })
+    };
+    assert_eq!(with_customer_file(&cluster, 1, submit_blank_form_twice).await, [true, false]);
     assert_eq!(send(1, ERASE, erase).await, 200);
     assert_eq!(name().await.as_deref(), Some("Cleo"));
     assert_eq!(guarded_results().await, [Err(true); 2]);

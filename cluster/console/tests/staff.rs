@@ -491,7 +491,9 @@ async fn customer_names_are_displayed_until_erased() {
     let erased = submit_and_follow(&mut teller, &page, erase, &[]).await;
     assert_shows(&erased, &["Erased the name and contact details of customer 1001."]);
     assert_eq!(teller.submit(&page, action, &details).await.status, 409, "this form precedes the erasure");
+    let blank = teller.open("/console/customers/1001").await;
     submit_and_follow(&mut teller, &erased, action, &[("name", "Zhao Lin")]).await;
+    assert_eq!(teller.submit(&blank, action, &details).await.status, 409, "this form shows no details");
     assert_eq!(teller.submit(&page, action, &details).await.status, 409, "the customer has a new record");
     assert_shows(&teller.open("/console/search?q=WEI").await, &["No results."]);
     assert!(!teller.open("/console/accounts/1002").await.visible_text().contains("王伟"));

@@ -14,7 +14,7 @@ use fen_customers::{CustomerDetails, CustomerReply, CustomerRequest, DetailField
 use fen_workflows::customer::{self, UnsettledObligation};
 use maud::{Markup, html};
 
-/// The hidden field with the digest of the details that prefilled the form. It is empty if the customer had no record.
+/// The hidden field with the digest of the details that prefilled the form. A form of release 0.3.0 lacks it.
 const DETAILS_DIGEST_FIELD: &str = "details_digest";
 
 /// Returns the label of a field.
@@ -108,7 +108,7 @@ fn render_details_form(
     input: FormInput<'_>,
 ) -> Markup {
     let strings = &session.messages().customer_pages;
-    let digest = if details.is_empty() { String::new() } else { details.fields_digest().to_string() };
+    let digest = details.fields_digest().to_string();
     let body = html! {
         (render_request_id_field(session))
         input type="hidden" name=(DETAILS_DIGEST_FIELD) value=(input.submitted_or_initial_value(DETAILS_DIGEST_FIELD, &digest));

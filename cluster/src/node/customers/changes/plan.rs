@@ -146,8 +146,9 @@ fn is_rejected_by_guard(
         (ErasureGuard::ExistingRecord { digest }, Some(entry)) => {
             entry.clone().open()?.fields_digest() != digest
         }
-        (ErasureGuard::ExistingRecord { .. }, None) => {
-            records.last_erasure_version(customer) != 0
+        // A live record without a key is rejected for that reason instead.
+        (ErasureGuard::ExistingRecord { digest }, None) => {
+            digest != CustomerDetails::default().fields_digest()
                 && records.live_record(CustomerRecordId::for_customer_details(customer)).is_none()
         }
     })
