@@ -20,6 +20,9 @@ use tokio::time::Instant;
 const CLOCK_COMPARE_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for a peer to report its clock.
 const PEER_CLOCK_TIMEOUT: Duration = Duration::from_millis(400);
+/// The limit of that timeout if a long election timeout allows for slow nodes. A missed probe causes further probes, searches for
+/// a relay and reconciler rounds, which would keep a busy cluster overloaded.
+const PEER_CLOCK_TIMEOUT_MAX: Duration = Duration::from_secs(1);
 /// The number of peers that are probed in rotation in each round.
 const ROTATING_PEERS_PER_ROUND: usize = 1;
 /// The directory's voters probe at least this many in each round, and every peer within [`VOTER_ROTATION_ROUNDS`].
@@ -101,12 +104,14 @@ async fn compare_peer_clocks(
         watched.contains(&NodeId(peer)) || clocks.has_missed_probe(peer)
     });
     let has_peers = !peers.is_empty();
+    let timeout =
+        router.fail_fast_limiter().slow_response_timeout(PEER_CLOCK_TIMEOUT).min(PEER_CLOCK_TIMEOUT_MAX);
     let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
     let request = peers.map(|(id, entry)| async {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());
         let request = router.probe_node(NodeId(*id), &entry.peer_address);
         // Do not wait for an unresponsive peer: the others must be sampled every second.
-        let response = tokio::time::timeout(PEER_CLOCK_TIMEOUT, request).await.ok().and_then(Result::ok);
+        let response = tokio::time::timeout(timeout, request).await.ok().and_then(Result::ok);
         clocks.record_probe(*id, response.is_some());
         let (response, disk) = response?;
         disk_reports.record(*id, disk);
@@ -124,6 +129,8 @@ pub(crate) async fn monitor_clock_skew(router: ShardRouter, disk_reports: PeerDi
     // Nodes start at different positions of the rotation, so that they do not all probe the same peer at once.
     let mut round = usize::try_from(router.node().0).unwrap_or(0);
     loop {
+        // A longer timeout must not slow the rounds, or an unresponsive peer would let the samples of the others expire.
+        let next_round_at_latest = Instant::now() + PEER_CLOCK_TIMEOUT + CLOCK_COMPARE_INTERVAL;
         compare_peer_clocks(&clocks, &router, &disk_reports, round).await;
         round = round.wrapping_add(1);
         let mut is_skewed = false;
@@ -146,7 +153,7 @@ pub(crate) async fn monitor_clock_skew(router: ShardRouter, disk_reports: PeerDi
             }
             was_skewed = is_skewed;
         }
-        tokio::time::sleep(CLOCK_COMPARE_INTERVAL).await;
+        tokio::time::sleep_until(next_round_at_latest.min(Instant::now() + CLOCK_COMPARE_INTERVAL)).await;
     }
 }
 

@@ -40,6 +40,8 @@ const OUTAGE_LIFETIME: Duration = Duration::from_secs(3);
 const ELECTION_TIMEOUTS_PER_FAILOVER: u32 = 3;
 /// The least time allowed for a failover, because a busy node takes longer than its election timeouts suggest.
 const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
+/// The most time allowed for a slow node's response. A request that first tries a frozen node must still meet its deadline.
+const SLOW_RESPONSE_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The most events in an applied batch that is rejected without delay.
 const SMALL_BATCH_EVENTS_MAX: usize = 256;
 /// The delay for each event of a larger batch. It limits the retries that a node's rejections cause to 8 MB of log per second.
@@ -110,6 +112,12 @@ impl FailFastLimiter {
     /// Returns how long to wait for a shard before checking its leader: `delay_min`, or half the election timeout if that is longer.
     pub(super) fn leader_check_delay(&self, delay_min: Duration) -> Duration {
         delay_min.max(self.election_timeout_max() / 2)
+    }
+
+    /// Returns how long to wait for a node that may only be slow: `timeout_min`, or up to [`SLOW_RESPONSE_TIMEOUT_MAX`] if the
+    /// election timeout is long.
+    pub(crate) fn slow_response_timeout(&self, timeout_min: Duration) -> Duration {
+        timeout_min.max(self.leader_check_delay(Duration::ZERO).min(SLOW_RESPONSE_TIMEOUT_MAX))
     }
 
     fn election_timeout_max(&self) -> Duration {

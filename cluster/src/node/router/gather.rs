@@ -85,11 +85,12 @@ impl RecentShardOutages {
         }
     }
 
-    /// Returns how long to wait for a shard before checking its quorum. The wait stays short from an outage until the
-    /// shard's next response, because a shard that has recovered passes the check.
-    fn quorum_check_delay(&self, group: GroupId) -> Duration {
+    /// Returns how long to wait for a shard before checking its quorum, which is normally `usual`. The wait stays short from an
+    /// outage until the shard's next response, because a shard that has recovered passes the check.
+    fn quorum_check_delay(&self, group: GroupId, usual: Duration) -> Duration {
         let was_down = self.lock_outages().contains_key(&(group, ShardOutageKind::Down));
-        if was_down { SLOW_SHARD_RESPONSE_GRACE } else { self.grace_period(group) }
+        let is_suspected = was_down || self.has_recent_outage(group, ShardOutageKind::Slow);
+        if is_suspected { SLOW_SHARD_RESPONSE_GRACE } else { usual }
     }
 }
 
@@ -181,7 +182,9 @@ impl ShardRouter {
     /// prompt response costs no probe.
     pub(crate) fn wait_until_shard_is_down(&self, group: GroupId) -> BoxFuture<'_, ()> {
         let is_down = async move {
-            tokio::time::sleep(self.recent_shard_outages.quorum_check_delay(group)).await;
+            // A check costs several times as much as the read.
+            let usual_delay = self.fail_fast_limiter().slow_response_timeout(SHARD_RESPONSE_GRACE);
+            tokio::time::sleep(self.recent_shard_outages.quorum_check_delay(group, usual_delay)).await;
             while !self.recent_shard_outages.has_recent_outage(group, ShardOutageKind::Down)
                 && self.has_quorum(group).await
             {
@@ -238,11 +241,11 @@ mod tests {
         let (outages, group) = (RecentShardOutages::default(), GroupId(1));
         outages.record_outage(group, ShardOutageKind::Down);
         tokio::time::advance(SLOW_SHARD_RECORD_TTL * 2).await;
-        assert_eq!(outages.quorum_check_delay(group), SLOW_SHARD_RESPONSE_GRACE);
+        assert_eq!(outages.quorum_check_delay(group, PROBE_TIMEOUT), SLOW_SHARD_RESPONSE_GRACE);
         // A shard whose mark has expired is omitted only after a new check.
         assert!(!outages.has_recent_outage(group, ShardOutageKind::Down));
         assert_eq!(outages.grace_period(group), SHARD_RESPONSE_GRACE);
         outages.record_response(group);
-        assert_eq!(outages.quorum_check_delay(group), SHARD_RESPONSE_GRACE);
+        assert_eq!(outages.quorum_check_delay(group, PROBE_TIMEOUT), PROBE_TIMEOUT);
     }
 }

@@ -35,7 +35,8 @@ impl ShardRouter {
         let is_command =
             matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..));
         if replica.is_none() && !is_command {
-            return self.send_to_node(target, group, request).await;
+            let timeout = self.fail_fast_limiter().slow_response_timeout(peer_timeout(request));
+            return self.request_node_with_timeout(target, group, request, timeout).await;
         }
         let no_response_expected = async {
             let Some((term, proposer)) = replica else {

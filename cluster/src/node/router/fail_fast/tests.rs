@@ -177,3 +177,13 @@ async fn long_election_timeouts_delay_probes_but_an_outage_is_still_detected() {
     let lost = Shard::new(2, REQUEST_TIMEOUT * 9 / 10, Duration::ZERO);
     assert_eq!(lost.count_successes(&limiter).await, WAITING_REQUESTS_MAX);
 }
+
+#[test]
+fn long_election_timeouts_extend_response_timeouts_up_to_a_limit() {
+    for (election_timeout_ms, expected_ms) in [(130, 200), (1_500, 750), (60_000, 2_000)] {
+        let limiter = FailFastLimiter::default();
+        limiter.set_election_timeout_ms_max(election_timeout_ms);
+        assert_eq!(limiter.slow_response_timeout(Duration::from_millis(200)).as_millis(), expected_ms);
+        assert_eq!(limiter.slow_response_timeout(REQUEST_TIMEOUT), REQUEST_TIMEOUT);
+    }
+}
