@@ -215,12 +215,13 @@ impl CrossShardDriver {
         for (key, transfers) in
             self.term_state.streams(priority).take_due_requests(Instant::now(), self.proposer.now())
         {
-            let sender = self.step_sender.clone();
+            let (sender, hint) =
+                (self.step_sender.clone(), self.term_state.streams(priority).bulk_round_hint(key));
             self.term_state.tasks.spawn(async move {
                 DriverTaskResult::TargetShardResponded(
                     priority,
                     key,
-                    delay_failure(sender.send(key, &transfers).await).await,
+                    delay_failure(sender.send(key, &transfers, hint).await).await,
                 )
             });
         }

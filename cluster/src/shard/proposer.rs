@@ -7,6 +7,7 @@
 mod archive_check;
 mod backlog;
 mod batcher;
+mod bulk_credits;
 mod check;
 mod expected_commands;
 mod queue;

@@ -14,7 +14,9 @@ use crate::node::router::ShardRouter;
 use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::PeerRequest;
 use crate::shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
-use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX, kind};
+use crate::shard::cross_shard_transfer::steps::{
+    self, BulkRoundHint, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX, kind,
+};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
@@ -66,8 +68,8 @@ impl TargetShardResponses {
 #[derive(Clone, Copy)]
 enum StepDestination<'a> {
     SourceShard,
-    /// The shard of these transfers' payees.
-    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer]),
+    /// The shard of these transfers' payees, and the hint for a batch of their credits.
+    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer], Option<BulkRoundHint>),
 }
 
 /// Submits the steps of one source shard.
@@ -89,9 +91,10 @@ impl CrossShardStepSender {
         &self,
         key: CrossShardStreamKey,
         transfers: &[CrossShardTransfer],
+        hint: Option<BulkRoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
         // Pinned here, so that the step's large future is not moved into each enclosing one.
-        let step = pin!(self.run_target_step(key, transfers));
+        let step = pin!(self.run_target_step(key, transfers, hint));
         self.router.run_step_with_probes(key.payee_shard, step).await
     }
 
@@ -99,8 +102,10 @@ impl CrossShardStepSender {
         &self,
         key: CrossShardStreamKey,
         transfers: &[CrossShardTransfer],
+        hint: Option<BulkRoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
-        let target = StepDestination::TargetShard(key, transfers);
+        let target =
+            StepDestination::TargetShard(key, transfers, hint.filter(|_| key.awaits_target_decision));
         let mut responses = TargetShardResponses::default();
         if !key.awaits_target_decision {
             responses.posted_or_voided_ids = Box::pin(self.resolve_legs(target, transfers)).await?;
@@ -184,13 +189,13 @@ impl CrossShardStepSender {
     fn destination_group(&self, destination: StepDestination<'_>) -> GroupId {
         match destination {
             StepDestination::SourceShard => GroupId(self.source_shard),
-            StepDestination::TargetShard(key, _) => key.payee_shard,
+            StepDestination::TargetShard(key, ..) => key.payee_shard,
         }
     }
 
     /// Returns whether a transfer now belongs to another stream.
     fn has_any_transfer_changed_stream(&self, destination: StepDestination<'_>) -> bool {
-        let StepDestination::TargetShard(key, transfers) = destination else { return false };
+        let StepDestination::TargetShard(key, transfers, _) = destination else { return false };
         let directory = self.router.directory();
         transfers
             .iter()
@@ -275,7 +280,13 @@ impl CrossShardStepSender {
         let is_known_to_fail = directory.has_skipped_commands(group)
             && steps.iter().any(|step| directory.is_known_to_fail(group, &single(step)));
         if !is_known_to_fail {
-            let batch = encode_step_command(destination, command_kind, steps);
+            let mut batch = encode_step_command(destination, command_kind, steps);
+            // A failing command is recognised by its bytes, which must then be the same in every round.
+            if let StepDestination::TargetShard(.., Some(hint)) = destination
+                && !directory.has_skipped_commands(group)
+            {
+                batch.body = hint.attach(batch.body);
+            }
             if let Some(response) = self.submit_with_retry(destination, &batch).await? {
                 return Ok((response, Vec::new()));
             }
@@ -380,7 +391,7 @@ fn encode_step_command<T: IntoBytes + Immutable>(
 ) -> PackedCommand {
     let body = match destination {
         StepDestination::SourceShard => Bytes::copy_from_slice(steps.as_bytes()),
-        StepDestination::TargetShard(key, _) => steps::encode_step(key.source_and_target_shards, steps),
+        StepDestination::TargetShard(key, ..) => steps::encode_step(key.source_and_target_shards, steps),
     };
     PackedCommand { kind, body }
 }

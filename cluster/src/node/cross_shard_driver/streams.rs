@@ -16,7 +16,7 @@
 //! half a second. Latency is thus traded for capacity only when capacity is short.
 //!
 //! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, even with few shards,
-//! and their large requests are sent at once.
+//! and their large requests are sent at once. Their small ones may wait on the target for the rest of the round.
 //!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
@@ -25,7 +25,7 @@ use super::congestion::QueueingDelayEstimator;
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
 use crate::peer_request::Priority;
-use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
+use crate::shard::cross_shard_transfer::steps::{BulkRoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::home;
 use fen_raft::GroupId;
@@ -52,7 +52,7 @@ const CONGESTION_PAUSE_MS_MAX: u64 = 512;
 const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
 /// The fraction of the pacing interval for which a round's first credit waits on its target for the others.
 const PACING_INTERVAL_PER_CREDIT_DELAY: u64 = 8;
-/// The longest such wait. Sources must not mistake it for congestion.
+/// The longest such wait with normal priority. Sources must not mistake it for congestion.
 const PACED_CREDIT_DELAY_MS_MAX: u64 = 4;
 /// The time for which a shard expects paced rounds from others after it has sent one itself.
 const PACED_TRAFFIC_LIFETIME: Duration = Duration::from_secs(1);
@@ -183,6 +183,14 @@ impl CrossShardStreams {
             .filter(|(started_at, _)| now.saturating_duration_since(*started_at) <= PACED_TRAFFIC_LIFETIME);
         let interval_ms = recent.map_or(0, |(_, count)| count.saturating_sub(1) * self.pacing_ms);
         (interval_ms / PACING_INTERVAL_PER_CREDIT_DELAY).min(PACED_CREDIT_DELAY_MS_MAX)
+    }
+
+    /// Returns the hint for a stream's request in flight, if it is one of several in a bulk round.
+    pub(super) fn bulk_round_hint(&self, key: CrossShardStreamKey) -> Option<BulkRoundHint> {
+        let request_count = u16::try_from(self.in_flight_requests.get(&key)?.request_count).ok()?;
+        let delay_ms_max = u16::try_from(self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY).ok()?;
+        (self.priority == Priority::Bulk && request_count > 1)
+            .then_some(BulkRoundHint { delay_ms_max, request_count })
     }
 
     /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.

@@ -9,7 +9,8 @@
 //! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
 //!
 //! The credits of a paced round arrive a few milliseconds apart, and much further apart from congested shards. An entry
-//! batch that holds only credits therefore waits for further ones. Any other command ends that wait.
+//! batch that holds only credits therefore waits for further ones. Any other command ends that wait. Credits with bulk priority wait
+//! longer, but only among themselves (`bulk_credits.rs`).
 //!
 //! An entry batch with announced ids or settings is proposed only in the term in which they were announced or admitted.
 //! Otherwise all its commands return `NotLeader`, and the router retries them. Such batches are proposed in queue order; others
@@ -19,6 +20,7 @@
 //! other shards. It must not be logged after the site has recorded the time of its last write, because the site that
 //! takes over replays nothing later.
 
+use super::bulk_credits::{BulkCredits, BulkRoundProgress};
 use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
 use super::{QueuedCommand, ResponseWaiter, backlog, disk_full_error};
@@ -66,6 +68,7 @@ pub(super) async fn run_batcher(
     // Locked while a small entry batch is in flight. It holds the time that the previous one took to commit.
     let small_slot = Arc::new(Mutex::new(Duration::ZERO));
     let (mut carried_over, mut predictor): (Option<QueuedCommand>, _) = (None, ExpectedCommands::default());
+    let mut bulk_round = BulkRoundProgress::default();
     loop {
         let first = match carried_over.take() {
             Some(queued) => queued,
@@ -109,11 +112,12 @@ pub(super) async fn run_batcher(
             };
             let expected = predictor.predict(start);
             let credit_delay = hints.credit_batching_delay();
-            carried_over = if builder.has_only_credits && !credit_delay.is_zero() {
-                builder.fill_with_credits(&mut queue, first_queued_at + credit_delay).await
-            } else {
-                builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await
-            };
+            carried_over =
+                if builder.has_only_credits && (!credit_delay.is_zero() || builder.bulk_credits.is_some()) {
+                    builder.fill_with_credits(&mut queue, first_queued_at + credit_delay, &bulk_round).await
+                } else {
+                    builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await
+                };
             predictor.record_sent(
                 start,
                 expected,
@@ -125,6 +129,9 @@ pub(super) async fn run_batcher(
             carried_over = builder.fill_from_queue(&mut queue);
             None
         };
+        if let Some(credits) = builder.bulk_credits {
+            bulk_round.record_proposed(credits);
+        }
         let (required_term, has_writes) = (builder.required_term, builder.has_writes);
         let (body, waiters) = builder.finish(clock.next_log_time());
         if let Some(error) = hints.fence_error().filter(|_| has_writes) {
@@ -157,6 +164,8 @@ struct BatchBuilder {
     has_only_large_commands: bool,
     /// Whether all commands are incoming legs of cross-shard transfers.
     has_only_credits: bool,
+    /// Those incoming legs that have bulk priority.
+    bulk_credits: Option<BulkCredits>,
     /// Whether any command is not a clock pulse.
     has_writes: bool,
     /// The caller of the last command.
@@ -175,6 +184,7 @@ impl BatchBuilder {
             command_bytes: 0,
             has_only_large_commands: true,
             has_only_credits: true,
+            bulk_credits: None,
             has_writes: false,
             last_caller: None,
             required_term: None,
@@ -191,7 +201,11 @@ impl BatchBuilder {
         self.command_bytes += queued.command.body.len();
         self.has_only_large_commands &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
             && !steps::kind::is_from_another_shard(queued.command.kind);
-        self.has_only_credits &= queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET;
+        let is_credit = queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET;
+        self.has_only_credits &= is_credit;
+        if is_credit && let Some(hint) = steps::BulkRoundHint::read(&queued.command.body) {
+            self.bulk_credits = Some(BulkCredits::add(self.bulk_credits, hint, queued.queued_at));
+        }
         self.has_writes |= queued.command.kind != kind::PULSE;
         let announced_in = queued.waiter.id_announcement.as_ref().map(IdAnnouncementGuard::term);
         for term in announced_in.into_iter().chain(queued.required_term) {
@@ -265,13 +279,19 @@ impl BatchBuilder {
         }
     }
 
-    /// Drains the queue until the deadline, or until the batch is full or has a command other than a credit.
+    /// Drains the queue until the deadline, or until the batch is full or has a command other than a credit. While all
+    /// credits have bulk priority, `bulk_round` sets the deadline instead.
     async fn fill_with_credits(
         &mut self,
         queue: &mut CommandQueues<QueuedCommand>,
         deadline: Instant,
+        bulk_round: &BulkRoundProgress,
     ) -> Option<QueuedCommand> {
-        self.fill_until(queue, |batch| batch.has_only_credits.then_some(deadline)).await
+        let deadline = |batch: &Self| match batch.bulk_credits {
+            Some(credits) if credits.count() == batch.client_command_count => bulk_round.deadline(credits),
+            Some(_) | None => batch.has_only_credits.then_some(deadline),
+        };
+        self.fill_until(queue, deadline).await
     }
 
     /// Drains the queue until the expected number of clients has arrived, the batch is large enough, or
@@ -425,7 +445,13 @@ mod tests {
             CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
         let (mut builder, started) =
             (BatchBuilder::from_first_command(first, EntryBatchPacker::default()), Instant::now());
-        builder.fill_with_credits(&mut queue, started + Duration::from_millis(100)).await;
+        builder
+            .fill_with_credits(
+                &mut queue,
+                started + Duration::from_millis(100),
+                &BulkRoundProgress::default(),
+            )
+            .await;
         (builder.client_command_count, started.elapsed().as_millis())
     }
 
@@ -434,6 +460,36 @@ mod tests {
         let credit = steps::kind::APPLY_LEG_ON_TARGET;
         assert_eq!(fill_credit_batch(&[credit; 3]).await, (3, 100));
         assert_eq!(fill_credit_batch(&[kind::LOANS, credit]).await, (2, 40));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn bulk_credits_wait_for_their_round_but_delay_no_normal_credit() {
+        let hint = steps::BulkRoundHint { delay_ms_max: 100, request_count: 3 };
+        let credit = |is_bulk: bool| {
+            let (mut queued, caller) = queued_command(steps::kind::APPLY_LEG_ON_TARGET, 0);
+            let body = steps::encode_step((1, 2), &[fen_book::Transfer::default()]);
+            queued.command.body = if is_bulk { hint.attach(body) } else { body };
+            (queued, caller)
+        };
+        for (later, expected) in [(&[true][..], (2, 100)), (&[true; 3], (3, 60)), (&[false, true], (2, 30))] {
+            let ((_client_sender, clients), (sender, steps)) = (mpsc::channel(1), mpsc::channel(4));
+            let (first, caller) = credit(true);
+            let mut callers = vec![caller];
+            for (position, is_bulk) in (1..).zip(later) {
+                let (sender, (queued, caller)) = (sender.clone(), credit(*is_bulk));
+                callers.push(caller);
+                tokio::spawn(async move {
+                    tokio::time::sleep(Duration::from_millis(30 * position)).await;
+                    drop(sender.send(queued).await);
+                });
+            }
+            let mut queue =
+                CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
+            let (mut builder, started) =
+                (BatchBuilder::from_first_command(first, EntryBatchPacker::default()), Instant::now());
+            builder.fill_with_credits(&mut queue, started, &BulkRoundProgress::default()).await;
+            assert_eq!((builder.client_command_count, started.elapsed().as_millis()), expected, "{later:?}");
+        }
     }
 
     /// Starts a shard with one replica, and waits until that replica has committed an entry as the leader.
