@@ -20,8 +20,16 @@ use fen_raft::GroupId;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The interval between checks. The shards are queried only until a day-end is found to be complete.
-const PAYMENT_POLL_INTERVAL: Duration = Duration::from_secs(2);
+/// The shortest interval between checks. The shards are queried only until a day-end is found to be complete.
+const PAYMENT_POLL_INTERVAL_MIN: Duration = Duration::from_secs(2);
+/// A check queries every shard, so the interval grows by this much for each, up to the longest duration of a call.
+const PAYMENT_POLL_INTERVAL_PER_SHARD: Duration = Duration::from_millis(500);
+
+fn poll_interval(shard_count: usize) -> Duration {
+    let interval =
+        PAYMENT_POLL_INTERVAL_PER_SHARD.saturating_mul(u32::try_from(shard_count).unwrap_or(u32::MAX));
+    interval.clamp(PAYMENT_POLL_INTERVAL_MIN, CALL_TIMEOUT_MAX)
+}
 
 /// The state of the latest day-end on a set of shards.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -58,7 +66,8 @@ impl Gateway {
         let router = &self.node_context.shard_router;
         let (mut completed_day, mut timer) = (None, AbandonmentTimer::default());
         loop {
-            tokio::time::sleep(PAYMENT_POLL_INTERVAL).await;
+            let interval = poll_interval(router.directory().shards.len());
+            tokio::time::sleep(interval).await;
             let directory = router.directory();
             let is_responsible = directory.shards.len() > 1
                 && router.read_only_reason().is_none()
