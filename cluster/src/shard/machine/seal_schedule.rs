@@ -6,6 +6,8 @@
 //! - **Under a CPU quota**, as in a container, sealing is spread over the delay. A low thread priority does not help
 //!   there: a burst uses up the quota, and the kernel then suspends the threads that serve payments too. If the
 //!   load rises, pauses are skipped so that sealing keeps pace with the next chunk and needs no burst at the end.
+//!   A pause that ends late shows that the process was suspended, so payments are probably waiting. The step is then
+//!   postponed until a pause ends on time, and later pauses are shortened by as much.
 //! - **Otherwise** the chunk waits for one thread that all shards of the process share. That thread reuses its buffers,
 //!   whereas the allocator would fault in and keep a set for each shard's thread.
 //!
@@ -14,7 +16,7 @@
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, select};
 use fen_book::CHUNK_RECORDS;
 use std::sync::LazyLock;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The name of every thread that seals chunks. Benchmarks use it to attribute CPU time.
 pub const SEALER_THREAD_NAME: &str = "fen-seal";
@@ -26,6 +28,14 @@ const DELAY_MAX: Duration = Duration::from_secs(20);
 pub(super) const TYPICAL_SEAL_CPU_TIME: Duration = Duration::from_millis(50);
 /// Sealing should end before the next chunk has this many records.
 const NEXT_CHUNK_RECORDS_AT_END: u128 = CHUNK_RECORDS as u128 * 3 / 4;
+/// A pause that ends this much too late was extended by the CPU quota.
+const SUSPENSION_MIN: Duration = Duration::from_millis(3);
+/// The pause after a suspension. A suspension ends with the quota's period, which is normally 100 ms, so this one ends in the middle of the next.
+const PAUSE_AFTER_SUSPENSION: Duration = Duration::from_millis(50);
+/// The shortest pause while postponed steps are made up. It detects the next suspension.
+const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
+/// Steps are postponed by at most the chunk's delay divided by this number.
+const DELAY_PER_POSTPONEMENT: u32 = 8;
 
 /// The approximate size of the buffers for sealing one chunk.
 const SEAL_BUFFER_BYTES: usize = 16 << 20;
@@ -71,6 +81,8 @@ pub(super) fn run_on_shared_thread<T: Send + 'static>(
 pub(super) struct SealingThrottle {
     delay: Duration,
     delay_left: Duration,
+    /// The time by which steps were postponed and that shorter pauses have not made up yet.
+    postponed: Duration,
     expected_cpu_time: Duration,
     used_cpu_time: Duration,
 }
@@ -80,7 +92,13 @@ impl SealingThrottle {
     pub(super) fn spread_over(delay: Duration, previous_cpu_time: Duration) -> Self {
         // The margin leaves pauses for the last steps if this chunk takes a little longer.
         let expected_cpu_time = (previous_cpu_time * 9 / 8).max(Duration::from_millis(1));
-        Self { delay, delay_left: delay, expected_cpu_time, used_cpu_time: Duration::ZERO }
+        Self {
+            delay,
+            delay_left: delay,
+            postponed: Duration::ZERO,
+            expected_cpu_time,
+            used_cpu_time: Duration::ZERO,
+        }
     }
 
     /// Returns the CPU time of all steps so far.
@@ -102,6 +120,22 @@ impl SealingThrottle {
         pause
     }
 
+    /// Returns what remains of a pause after postponed time is made up.
+    fn shorten_pause(&mut self, pause: Duration) -> Duration {
+        let made_up = pause.saturating_sub(CATCH_UP_PAUSE).min(self.postponed);
+        self.postponed = self.postponed.saturating_sub(made_up);
+        pause.saturating_sub(made_up)
+    }
+
+    /// Returns a further pause, if the last one ended this much too late and the step may still be postponed.
+    fn postpone_if_suspended(&mut self, lateness: Duration) -> Option<Duration> {
+        if lateness < SUSPENSION_MIN || self.postponed >= self.delay / DELAY_PER_POSTPONEMENT {
+            return None;
+        }
+        self.postponed += lateness + PAUSE_AFTER_SUSPENSION;
+        Some(PAUSE_AFTER_SUSPENSION)
+    }
+
     /// Pauses after a step. A message on `hurry`, or the loss of its sender, ends all pauses for this chunk.
     pub(super) fn pause(
         &mut self,
@@ -111,8 +145,15 @@ impl SealingThrottle {
     ) {
         let has_delay_left = !self.delay_left.is_zero();
         let pause = self.next_pause(step_cpu_time, next_chunk_record_count);
-        if has_delay_left && hurry.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
-            self.delay_left = Duration::ZERO;
+        let mut next = has_delay_left.then(|| self.shorten_pause(pause));
+        while let Some(pause) = next {
+            let ends_at = Instant::now() + pause;
+            if hurry.recv_deadline(ends_at) != Err(RecvTimeoutError::Timeout) {
+                self.delay_left = Duration::ZERO;
+                return;
+            }
+            // Without a pause, sealing is behind the next chunk.
+            next = if pause.is_zero() { None } else { self.postpone_if_suspended(ends_at.elapsed()) };
         }
     }
 }
@@ -146,6 +187,17 @@ mod tests {
             pauses_ms(&[9; 8], CHUNK_RECORDS * eighths / 8).into_iter().take_while(|ms| *ms == 0).count()
         };
         assert_eq!([0, 3, 6, 8].map(skipped_pause_count), [0, 3, 7, 8]);
+    }
+
+    #[test]
+    fn suspensions_postpone_steps_within_a_limit_and_later_pauses_make_up_the_time() {
+        let mut throttle = SealingThrottle::spread_over(Duration::from_secs(2), TYPICAL_SEAL_CPU_TIME);
+        let further_pauses =
+            [1, 80, 70, 80].map(|ms| throttle.postpone_if_suspended(Duration::from_millis(ms)));
+        assert_eq!(further_pauses.map(|pause| pause.is_some()), [false, true, true, false]);
+        let shortened =
+            [0, 202, 100, 100].map(|ms| throttle.shorten_pause(Duration::from_millis(ms)).as_millis());
+        assert_eq!(shortened, [0, 2, 50, 100]);
     }
 
     #[test]
