@@ -38,6 +38,16 @@ const GROUP_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which an idle group still sends a heartbeat through the library, so that a stalled Raft
 /// instance is detected.
 const IDLE_RAFT_HEARTBEAT_INTERVAL: Duration = Duration::from_secs(1);
+/// That heartbeat goes to every replica, so a group with many, which is the cluster directory, waits one interval for each
+/// this many.
+const REPLICAS_PER_IDLE_INTERVAL: usize = 8;
+/// The limit on those intervals. A learner that restarts learns of the leader from this heartbeat.
+const IDLE_INTERVALS_MAX: u32 = 4;
+
+fn idle_raft_heartbeat_interval(replica_count: usize) -> Duration {
+    let intervals = u32::try_from(replica_count / REPLICAS_PER_IDLE_INTERVAL).unwrap_or(u32::MAX);
+    IDLE_RAFT_HEARTBEAT_INTERVAL * intervals.clamp(1, IDLE_INTERVALS_MAX)
+}
 
 /// A replica's timer and its dependencies.
 pub(crate) struct HeartbeatTimer {
@@ -252,6 +262,7 @@ impl HeartbeatTimer {
         if server.borrow_and_update().state != ServerState::Leader {
             return true;
         }
+        let interval = idle_raft_heartbeat_interval(server.borrow().membership_config.nodes().count());
         self.heartbeat_activity.enter_idle();
         let entry = self.idle_groups.register_group(idle, &self.heartbeat_activity, followers, schedule);
         let is_running = loop {
@@ -263,7 +274,7 @@ impl HeartbeatTimer {
                 changed = server.changed() => break changed.is_ok(),
                 changed = self.disk_stalled.changed() => break changed.is_ok(),
                 () = self.heartbeat_activity.wait_until_woken() => break true,
-                () = tokio::time::sleep(IDLE_RAFT_HEARTBEAT_INTERVAL) => {}
+                () = tokio::time::sleep(interval) => {}
             }
             let since_ack = time_since_quorum_ack(&metrics.borrow_watched());
             if since_ack.is_none_or(|elapsed| elapsed > sent_at.elapsed()) {
