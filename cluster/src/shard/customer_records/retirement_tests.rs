@@ -290,8 +290,9 @@ impl Model {
         let expected: BTreeMap<_, _> = self.0.iter().map(|(id, record)| (*id, record.header())).collect();
         assert_eq!(headers, expected);
         let ids: Vec<CustomerRecordId> = self.0.keys().copied().collect();
+        let stored = records.read_live_records(&ids).unwrap();
         let live = || self.0.iter().filter(|(_, record)| !record.is_erased());
-        assert!(records.read_live_records(&ids).unwrap().iter().eq(live()), "the texts differ");
+        assert!(stored.iter().eq(live()), "the texts differ");
         for payment in 0..PAYMENTS {
             let texts = live().filter(|(id, _)| id.payment_id_low_bits == Some(payment));
             let latest = texts.max_by_key(|(_, record)| record.version).map(|(id, _)| *id);
