@@ -262,7 +262,8 @@ impl HeartbeatTimer {
         if server.borrow_and_update().state != ServerState::Leader {
             return true;
         }
-        let interval = idle_raft_heartbeat_interval(server.borrow().membership_config.nodes().count());
+        let interval =
+            idle_raft_heartbeat_interval(server.borrow_watched().membership_config.nodes().count());
         self.heartbeat_activity.enter_idle();
         let entry = self.idle_groups.register_group(idle, &self.heartbeat_activity, followers, schedule);
         let is_running = loop {
