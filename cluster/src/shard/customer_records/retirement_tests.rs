@@ -248,9 +248,9 @@ fn apply(records: &mut CustomerRecords, version: u64, step: Step) -> bool {
 
 /// The rules for records, without pages or indexes.
 #[derive(Default)]
-struct Model(BTreeMap<CustomerRecordId, EncryptedCustomerRecord>);
+struct ExpectedCustomerRecords(BTreeMap<CustomerRecordId, EncryptedCustomerRecord>);
 
-impl Model {
+impl ExpectedCustomerRecords {
     fn last_erasure_version(&self, id: CustomerRecordId) -> u64 {
         self.0.get(&id).map_or(0, |record| record.last_erasure_version)
     }
@@ -311,7 +311,7 @@ fn assert_same_state(actual: &CustomerRecords, expected: &CustomerRecords) {
 
 /// Runs the steps on a replica that retires its texts and on records that never do, and compares them with the model.
 fn run_on_both(steps: Vec<Step>) {
-    let mut model = Model::default();
+    let mut model = ExpectedCustomerRecords::default();
     let (mut replica, mut reference) = (Replica::open(MemoryDisk::new()), CustomerRecords::default());
     let mut view = (replica.records.clone(), reference.clone());
     // The lengths of the log at the last freeze and at the last durable checkpoint.
