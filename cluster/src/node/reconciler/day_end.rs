@@ -1,4 +1,7 @@
 //! Resumes a shard's day-end once it has stalled, because the shard is new or the day-end's caller has abandoned it.
+//!
+//! **Limits.** Progress is detected by business date, so the reconciler also joins a caller if no shard finishes a day
+//! within [`DAY_END_TIMEOUT`].
 
 use super::ReconcilerRound;
 use crate::directory::{DirectoryChange, ShardEntry};
@@ -13,7 +16,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// How long a shard's day-end may stall before the reconciler resumes it.
+/// How long a day-end may make no progress on any shard before the reconciler resumes it.
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
 /// The timeout for preparing a round's resumed chunks. It includes about 2 s for finding that another shard is down.
 const DAY_END_PREPARATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -26,9 +29,47 @@ type PreparedDayEndChunks = BoxFuture<'static, Result<Vec<PreparedDayEndChunk>, 
 /// The last day that a chunk may close, or `None` if the shard must wait for others.
 type PreparedDayEndChunk = Result<Option<BusinessDate>, ServeError>;
 
-/// Each shard's business date and the time since which it is unchanged, while a day is being closed. The
+/// The business date of each shard that is closing a day, and the time since which no caller has made progress. The
 /// caller that requested the day-end drives it; the reconciler only resumes abandoned work.
-pub(super) type DayEndTimersByShard = BTreeMap<u32, (Option<i32>, Instant)>;
+pub(super) struct DayEndTimersByShard(BTreeMap<u32, (Option<i32>, Instant)>);
+
+impl DayEndTimersByShard {
+    pub(super) fn new() -> Self {
+        Self(BTreeMap::new())
+    }
+
+    /// Records a shard's business date during a day-end through `through`, and returns whether a caller has advanced it.
+    /// That restarts every shard's timer, because a caller drives all shards: the others are slow or wait in lockstep.
+    fn observe(&mut self, group: u32, date: Option<i32>, through: i32, now: Instant) -> bool {
+        let (known_date, _) = self.0.entry(group).or_insert((date, now));
+        let has_progressed = std::mem::replace(known_date, date) != date;
+        if has_progressed {
+            for (_, since) in self.0.values_mut() {
+                *since = now;
+            }
+        }
+        if has_closed(date, through) {
+            self.0.remove(&group);
+        }
+        has_progressed
+    }
+
+    /// Records the business date after a chunk that the reconciler sent. Its own progress does not end the stall, so the
+    /// next chunk follows without a new wait.
+    fn record_resumed_chunk(&mut self, group: u32, date: i32) {
+        if let Some((known_date, _)) = self.0.get_mut(&group) {
+            *known_date = Some(date);
+        }
+    }
+
+    fn is_stalled(&self, group: u32, now: Instant) -> bool {
+        self.0.get(&group).is_some_and(|(_, since)| now.duration_since(*since) >= DAY_END_TIMEOUT)
+    }
+}
+
+fn has_closed(business_date: Option<i32>, day: i32) -> bool {
+    business_date.is_some_and(|date| date > day)
+}
 
 impl ReconcilerRound<'_> {
     /// Checks whether a shard's day-end lags behind the others because it is new or was interrupted, and queues it once it has stalled.
@@ -43,8 +84,14 @@ impl ReconcilerRound<'_> {
                 return;
             }
         };
-        if date.is_some_and(|date| date > through) {
-            self.day_end_timers_by_shard.remove(&shard.group);
+        let now = Instant::now();
+        if self.day_end_timers_by_shard.observe(shard.group, date, through, now) {
+            // The shards that this round has already queued were only slow.
+            for queued in std::mem::take(&mut self.stalled_day_ends) {
+                self.record_running_day_end(queued);
+            }
+        }
+        if has_closed(date, through) {
             return;
         }
         if let Some(closed) = date.map(|date| date.saturating_sub(1))
@@ -55,12 +102,7 @@ impl ReconcilerRound<'_> {
             self.try_change_directory(&DirectoryChange::CloseDay { through: closed }).await;
             return;
         }
-        let now = Instant::now();
-        let progress = self.day_end_timers_by_shard.entry(shard.group).or_insert((date, now));
-        if progress.0 != date {
-            *progress = (date, now);
-        }
-        if progress.1.elapsed() >= DAY_END_TIMEOUT {
+        if self.day_end_timers_by_shard.is_stalled(shard.group, now) {
             self.stalled_day_ends.push(group);
         } else {
             self.record_running_day_end(group);
@@ -111,11 +153,63 @@ impl ReconcilerRound<'_> {
         let Some(through) = chunk? else { return Ok(false) };
         let command = LoanCommand::DayEnd { through, loans_max: 0 }.encode();
         let reply = self.submit_loan_command(group, command).await?;
-        // The reconciler's own progress does not end the stall, so the next chunk follows without a new wait.
-        if let (Some(step), Some(progress)) = (reply.day_end, self.day_end_timers_by_shard.get_mut(&group.0))
-        {
-            progress.0 = Some(step.business_date);
+        if let Some(step) = reply.day_end {
+            self.day_end_timers_by_shard.record_resumed_chunk(group.0, step.business_date);
         }
         Ok(true)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const THROUGH: i32 = 7;
+
+    /// Returns the timers after a round at `start` has found shards 1 and 2 on day 5.
+    fn start_day_end(start: Instant) -> DayEndTimersByShard {
+        let mut timers = DayEndTimersByShard::new();
+        for group in [1, 2] {
+            assert!(!timers.observe(group, Some(5), THROUGH, start));
+            assert!(!timers.is_stalled(group, start));
+        }
+        timers
+    }
+
+    #[test]
+    fn slow_shard_stalls_only_after_the_last_progress_on_any_shard() {
+        for date in [6, THROUGH + 1] {
+            let start = Instant::now();
+            let mut timers = start_day_end(start);
+            let [second_round, third_round] = [1_u32, 2].map(|count| start + DAY_END_TIMEOUT * count);
+            assert!(timers.observe(1, Some(date), THROUGH, second_round));
+            assert!(!timers.observe(2, Some(5), THROUGH, second_round));
+            assert!(!timers.is_stalled(2, second_round));
+
+            assert!(!timers.observe(1, Some(date), THROUGH, third_round));
+            assert!(!timers.observe(2, Some(5), THROUGH, third_round));
+            assert!(timers.is_stalled(2, third_round));
+        }
+    }
+
+    #[test]
+    fn resumed_chunks_do_not_restart_the_timers() {
+        let start = Instant::now();
+        let (mut timers, now) = (start_day_end(start), start + DAY_END_TIMEOUT);
+        for (group, date) in [(1, THROUGH + 1), (2, 6)] {
+            timers.record_resumed_chunk(group, date);
+            assert!(!timers.observe(group, Some(date), THROUGH, now));
+        }
+        assert!(!timers.is_stalled(1, now));
+        assert!(timers.is_stalled(2, now));
+    }
+
+    #[test]
+    fn next_day_end_starts_a_new_timer() {
+        let start = Instant::now();
+        let (mut timers, now) = (start_day_end(start), start + DAY_END_TIMEOUT);
+        assert!(timers.observe(1, Some(THROUGH + 1), THROUGH, start));
+        assert!(!timers.observe(1, Some(THROUGH + 1), THROUGH + 1, now));
+        assert!(!timers.is_stalled(1, now));
     }
 }
