@@ -8,6 +8,7 @@
 //!   load rises, pauses are skipped so that sealing keeps pace with the next chunk and needs no burst at the end.
 //!   A pause that ends late shows that the process was suspended, so payments are probably waiting. The step is then
 //!   postponed until a pause ends on time, and later pauses are shortened by as much.
+//!   A chunk that needs more CPU time than expected continues at twice the speed, for up to a quarter of the delay more.
 //! - **Otherwise** the chunk waits for one thread that all shards of the process share. That thread reuses its buffers,
 //!   whereas the allocator would fault in and keep a set for each shard's thread.
 //!
@@ -28,6 +29,12 @@ const DELAY_MAX: Duration = Duration::from_secs(20);
 pub(super) const TYPICAL_SEAL_CPU_TIME: Duration = Duration::from_millis(50);
 /// Sealing should end before the next chunk has this many records.
 const NEXT_CHUNK_RECORDS_AT_END: u128 = CHUNK_RECORDS as u128 * 3 / 4;
+/// Sealing that exceeds its expected CPU time does not pause once the next chunk has more records than this.
+const NEXT_CHUNK_RECORDS_MAX: usize = CHUNK_RECORDS * 7 / 8;
+/// Steps beyond the expected CPU time may extend the chunk's delay by the delay divided by this number.
+const DELAY_PER_EXTENSION: u32 = 4;
+/// The pauses after those steps are divided by this number.
+const OVERRUN_SPEEDUP: u32 = 2;
 /// A pause that ends this much too late was extended by the CPU quota.
 const SUSPENSION_MIN: Duration = Duration::from_millis(3);
 /// The pause after a suspension. A suspension ends with the quota's period, which is normally 100 ms, so this one ends in the middle of the next.
@@ -88,13 +95,14 @@ pub(super) struct SealingThrottle {
 }
 
 impl SealingThrottle {
-    /// Returns pauses that add up to at most `delay`, given the CPU time that the previous chunk took.
+    /// Returns pauses that add up to at most `delay`, given the CPU time that the previous chunk took. They extend the
+    /// delay only if this chunk takes longer than expected.
     pub(super) fn spread_over(delay: Duration, previous_cpu_time: Duration) -> Self {
         // The margin leaves pauses for the last steps if this chunk takes a little longer.
         let expected_cpu_time = (previous_cpu_time * 9 / 8).max(Duration::from_millis(1));
         Self {
             delay,
-            delay_left: delay,
+            delay_left: delay + delay / DELAY_PER_EXTENSION,
             postponed: Duration::ZERO,
             expected_cpu_time,
             used_cpu_time: Duration::ZERO,
@@ -111,11 +119,12 @@ impl SealingThrottle {
         self.used_cpu_time += step_cpu_time;
         let is_behind = next_chunk_record_count as u128 * self.expected_cpu_time.as_nanos()
             > NEXT_CHUNK_RECORDS_AT_END * self.used_cpu_time.as_nanos();
-        if is_behind {
+        if is_behind || next_chunk_record_count > NEXT_CHUNK_RECORDS_MAX {
             return Duration::ZERO;
         }
-        let pause =
-            self.delay.mul_f64(step_cpu_time.div_duration_f64(self.expected_cpu_time)).min(self.delay_left);
+        let speedup = if self.used_cpu_time > self.expected_cpu_time { OVERRUN_SPEEDUP } else { 1 };
+        let share_of_delay = self.delay.mul_f64(step_cpu_time.div_duration_f64(self.expected_cpu_time));
+        let pause = (share_of_delay / speedup).min(self.delay_left);
         self.delay_left = self.delay_left.saturating_sub(pause);
         pause
     }
@@ -177,8 +186,19 @@ mod tests {
     }
 
     #[test]
-    fn pauses_follow_the_cpu_time_of_each_step_until_the_delay_is_used_up() {
-        assert_eq!(pauses_ms(&[9, 36, 18, 18, 9], 0), [1_125, 4_500, 2_250, 1_125, 0]);
+    fn pauses_follow_the_cpu_time_of_each_step_and_add_up_to_the_delay() {
+        assert_eq!(pauses_ms(&[9, 36, 18, 9], 0), [1_125, 4_500, 2_250, 1_125]);
+    }
+
+    #[test]
+    fn steps_beyond_the_expected_cpu_time_are_paced_until_the_extension_is_used_up() {
+        assert_eq!(pauses_ms(&[72, 18, 36, 9], 0), [9_000, 1_125, 1_125, 0]);
+    }
+
+    #[test]
+    fn the_extension_ends_before_the_next_chunk_is_full() {
+        assert_eq!(pauses_ms(&[72, 18], NEXT_CHUNK_RECORDS_MAX), [0, 1_125]);
+        assert_eq!(pauses_ms(&[72, 18], NEXT_CHUNK_RECORDS_MAX + 1), [0, 0]);
     }
 
     #[test]
