@@ -24,6 +24,7 @@ use crate::node::identity::DataDirectoryIdentity;
 use crate::node::log_archive::LogArchiver;
 use crate::node::payer_texts::{RemittanceTextStore, catch_up};
 use crate::node::router::ShardRouter;
+use crate::node::router::timing::RequestTiming;
 use crate::node::stale_disk::{self, DiskIdentityRecords};
 use crate::node::upgrade::release_too_old_reason;
 use crate::node::{
@@ -112,13 +113,13 @@ impl Node {
         {
             return Err(NodeError::DataDirectory(reason));
         }
-        let router = ShardRouter::new(
+        let router = ShardRouter::with_timing(
             node_id,
             peer_connections.clone(),
             cluster_directory_updates.clone(),
             environment.clock.clone(),
+            RequestTiming::new(config.raft_timing()),
         );
-        router.fail_fast_limiter().set_election_timeout_ms_max(config.raft_timing.election_ms_max);
         let (disk, executor) = (&environment.disk, &environment.executor);
         router.remittance_texts.get_or_init(|| RemittanceTextStore::new(disk.clone(), executor.clone()));
         let snapshot_inbox = SnapshotInbox::new(disk.clone(), Path::new("incoming"), executor.clone())?;

@@ -104,8 +104,7 @@ async fn compare_peer_clocks(
         watched.contains(&NodeId(peer)) || clocks.has_missed_probe(peer)
     });
     let has_peers = !peers.is_empty();
-    let timeout =
-        router.fail_fast_limiter().slow_response_timeout(PEER_CLOCK_TIMEOUT).min(PEER_CLOCK_TIMEOUT_MAX);
+    let timeout = router.timing().slow_response_timeout(PEER_CLOCK_TIMEOUT).min(PEER_CLOCK_TIMEOUT_MAX);
     let peers = directory.nodes.iter().filter(|(id, _)| selected.contains(id));
     let request = peers.map(|(id, entry)| async {
         let (sent_at, local_time) = (Instant::now(), clocks.system_time());

@@ -18,6 +18,7 @@ mod read_authorisation;
 mod relay;
 mod replica_reads;
 mod sites;
+pub(crate) mod timing;
 mod unique_ids;
 
 use super::access::attach_caller;
@@ -47,6 +48,7 @@ use peers::late_commands::delay_setting_after_pause;
 use std::collections::{BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError, RwLock};
 use std::time::Duration;
+use timing::RequestTiming;
 use tokio::sync::watch;
 use tokio::time::Instant;
 use tracing::Instrument as _;
@@ -99,6 +101,7 @@ pub struct RouterState {
     /// This node's two-site state: the fence, replication errors and the standbys' progress.
     site_failover_state: Arc<SiteFailoverState>,
     recent_shard_outages: gather::RecentShardOutages,
+    timing: RequestTiming,
     fail_fast_limiter: fail_fast::FailFastLimiter,
     relays: relay::RelayTable,
     /// Orders the changes of the cluster directory while this node is its leader.
@@ -126,6 +129,17 @@ impl ShardRouter {
         cluster_directory: watch::Receiver<Arc<Directory>>,
         clock: Arc<dyn ProposalClock>,
     ) -> Self {
+        Self::with_timing(node, peer_connections, cluster_directory, clock, RequestTiming::default())
+    }
+
+    /// Like [`ShardRouter::new`], but with timeouts that follow the node's Raft timing.
+    pub(crate) fn with_timing(
+        node: NodeId,
+        peer_connections: LinkPool,
+        cluster_directory: watch::Receiver<Arc<Directory>>,
+        clock: Arc<dyn ProposalClock>,
+        timing: RequestTiming,
+    ) -> Self {
         Self(Arc::new(RouterState {
             node,
             peer_connections,
@@ -140,7 +154,8 @@ impl ShardRouter {
             failed_commands: FailureRegistry::default(),
             site_failover_state: Arc::default(),
             recent_shard_outages: gather::RecentShardOutages::default(),
-            fail_fast_limiter: fail_fast::FailFastLimiter::default(),
+            timing,
+            fail_fast_limiter: fail_fast::FailFastLimiter::new(timing),
             relays: relay::RelayTable::default(),
             directory_setting_order: Arc::default(),
             id_backfill_progress: Arc::default(),
@@ -152,6 +167,11 @@ impl ShardRouter {
     /// Returns this node's id.
     pub(crate) fn node(&self) -> NodeId {
         self.node
+    }
+
+    /// Returns the timeouts that depend on the election timeout.
+    pub(crate) fn timing(&self) -> RequestTiming {
+        self.timing
     }
 
     /// Returns this node's record of the last hour.

@@ -17,12 +17,13 @@
 mod availability;
 mod payee_shards;
 
+use super::timing::RequestTiming;
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
 use crate::shard::caller::Caller;
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, sleep};
@@ -36,12 +37,6 @@ const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 const PROBE_INTERVAL_AFTER_RESPONSE: Duration = Duration::from_secs(1);
 /// How long failed probes are remembered.
 const OUTAGE_LIFETIME: Duration = Duration::from_secs(3);
-/// The length of a failover in election timeouts: the old leader's lease, a split vote and a successful one.
-const ELECTION_TIMEOUTS_PER_FAILOVER: u32 = 3;
-/// The least time allowed for a failover, because a busy node takes longer than its election timeouts suggest.
-const FAILOVER_TIMEOUT_MIN: Duration = Duration::from_secs(1);
-/// The most time allowed for a slow node's response. A request that first tries a frozen node must still meet its deadline.
-const SLOW_RESPONSE_TIMEOUT_MAX: Duration = Duration::from_secs(2);
 /// The most events in an applied batch that is rejected without delay.
 const SMALL_BATCH_EVENTS_MAX: usize = 256;
 /// The delay for each event of a larger batch. It limits the retries that a node's rejections cause to 8 MB of log per second.
@@ -60,7 +55,7 @@ pub(crate) async fn without_fail_fast<T>(work: impl Future<Output = T>) -> T {
 /// A node's knowledge of outages, and its limit on the requests that wait for them. See the module documentation.
 #[derive(Default)]
 pub(crate) struct FailFastLimiter {
-    election_timeout_max: OnceLock<Duration>,
+    timing: RequestTiming,
     /// The shards that have had a slow request.
     probes_by_shard: Mutex<BTreeMap<GroupId, ShardProbes>>,
     /// Notified by each failed probe of a shard that has an outage.
@@ -96,9 +91,8 @@ impl ShardProbes {
 }
 
 impl FailFastLimiter {
-    /// Sets the longest election timeout, when the node starts.
-    pub(crate) fn set_election_timeout_ms_max(&self, timeout_ms: u64) {
-        self.election_timeout_max.get_or_init(|| Duration::from_millis(timeout_ms));
+    pub(super) fn new(timing: RequestTiming) -> Self {
+        Self { timing, ..Self::default() }
     }
 
     pub(crate) fn has_outage(&self, group: GroupId) -> bool {
@@ -107,21 +101,6 @@ impl FailFastLimiter {
 
     pub(crate) fn has_any_outage(&self) -> bool {
         self.lock_probes().values().any(|probes| self.shows_outage(probes))
-    }
-
-    /// Returns how long to wait for a shard before checking its leader: `delay_min`, or half the election timeout if that is longer.
-    pub(super) fn leader_check_delay(&self, delay_min: Duration) -> Duration {
-        delay_min.max(self.election_timeout_max() / 2)
-    }
-
-    /// Returns how long to wait for a node that may only be slow: `timeout_min`, or up to [`SLOW_RESPONSE_TIMEOUT_MAX`] if the
-    /// election timeout is long.
-    pub(crate) fn slow_response_timeout(&self, timeout_min: Duration) -> Duration {
-        timeout_min.max(self.leader_check_delay(Duration::ZERO).min(SLOW_RESPONSE_TIMEOUT_MAX))
-    }
-
-    fn election_timeout_max(&self) -> Duration {
-        self.election_timeout_max.get().copied().unwrap_or_default()
     }
 
     /// Returns once any shard has an outage. It sends no probe and sets no timer.
@@ -178,7 +157,7 @@ impl FailFastLimiter {
 
     /// Waits until a slow request should probe its shard, or look for an outage, again.
     async fn wait_until_next_check(&self, group: GroupId) {
-        let delay = self.leader_check_delay(PROBE_INTERVAL);
+        let delay = self.timing.leader_check_delay(PROBE_INTERVAL);
         let is_suspected = delay > PROBE_INTERVAL
             && self.lock_probes().get(&group).is_some_and(|probes| probes.recent_failures().is_some());
         sleep(if is_suspected { PROBE_INTERVAL } else { delay }).await;
@@ -213,10 +192,7 @@ impl FailFastLimiter {
     }
 
     fn shows_outage(&self, probes: &ShardProbes) -> bool {
-        probes.recent_failures().is_some_and(|(first, last)| {
-            let failover_time = self.election_timeout_max().saturating_mul(ELECTION_TIMEOUTS_PER_FAILOVER);
-            last - first >= failover_time.max(FAILOVER_TIMEOUT_MIN)
-        })
+        probes.recent_failures().is_some_and(|(first, last)| last - first >= self.timing.failover_timeout())
     }
 
     fn has_just_resumed_probing(&self, group: GroupId) -> bool {
@@ -241,7 +217,7 @@ impl FailFastLimiter {
         if let Some(probes) = self.lock_probes().get_mut(&group) {
             let now = Instant::now();
             (probes.last_response_at, probes.failures) = (Some(now), None);
-            probes.next_probe_at = now + self.leader_check_delay(PROBE_INTERVAL_AFTER_RESPONSE);
+            probes.next_probe_at = now + self.timing.leader_check_delay(PROBE_INTERVAL_AFTER_RESPONSE);
         }
     }
 

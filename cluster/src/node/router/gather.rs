@@ -183,7 +183,7 @@ impl ShardRouter {
     pub(crate) fn wait_until_shard_is_down(&self, group: GroupId) -> BoxFuture<'_, ()> {
         let is_down = async move {
             // A check costs several times as much as the read.
-            let usual_delay = self.fail_fast_limiter().slow_response_timeout(SHARD_RESPONSE_GRACE);
+            let usual_delay = self.timing().slow_response_timeout(SHARD_RESPONSE_GRACE);
             tokio::time::sleep(self.recent_shard_outages.quorum_check_delay(group, usual_delay)).await;
             while !self.recent_shard_outages.has_recent_outage(group, ShardOutageKind::Down)
                 && self.has_quorum(group).await

@@ -35,12 +35,12 @@ impl ShardRouter {
         let is_command =
             matches!(request, PeerRequest::SubmitCommand(_) | PeerRequest::SubmitCrossShardBatch(..));
         if replica.is_none() && !is_command {
-            let timeout = self.fail_fast_limiter().slow_response_timeout(peer_timeout(request));
+            let timeout = self.timing().slow_response_timeout(peer_timeout(request));
             return self.request_node_with_timeout(target, group, request, timeout).await;
         }
         let no_response_expected = async {
             let Some((term, proposer)) = replica else {
-                sleep(self.fail_fast_limiter().leader_check_delay(peer_timeout(request))).await;
+                sleep(self.timing().leader_check_delay(peer_timeout(request))).await;
                 return Box::pin(self.wait_until_replicas_lose_leader(target, group)).await;
             };
             if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
@@ -109,7 +109,7 @@ impl ShardRouter {
                 }
                 probed_at = Instant::now();
             }
-            sleep(self.fail_fast_limiter().leader_check_delay(PEER_TIMEOUT)).await;
+            sleep(self.timing().leader_check_delay(PEER_TIMEOUT)).await;
         }
     }
 

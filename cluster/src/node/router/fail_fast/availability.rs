@@ -43,7 +43,7 @@ impl FailFastLimiter {
 
     /// A response shows that a shard is available until the next probe can have failed.
     fn has_recent_response(&self, group: GroupId) -> bool {
-        let lifetime = self.leader_check_delay(PROBE_INTERVAL_AFTER_RESPONSE) + PEER_TIMEOUT;
+        let lifetime = self.timing.leader_check_delay(PROBE_INTERVAL_AFTER_RESPONSE) + PEER_TIMEOUT;
         self.lock_probes().get(&group).is_some_and(|probes| {
             probes.failures.is_none() && probes.last_response_at.is_some_and(|at| at.elapsed() < lifetime)
         })
@@ -73,7 +73,7 @@ impl ShardRouter {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::node::router::fail_fast::FAILOVER_TIMEOUT_MIN;
+    use crate::node::router::timing::FAILOVER_TIMEOUT_MIN;
     use futures_util::future;
     use std::cell::Cell;
     use std::time::Duration;

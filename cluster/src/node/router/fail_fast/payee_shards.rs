@@ -35,7 +35,7 @@ impl FailFastLimiter {
         probe: impl Fn() -> F,
     ) -> Result<T, ServeError> {
         let probes = async {
-            sleep(self.leader_check_delay(PROBE_INTERVAL + STEP_EXTRA_LATENCY)).await;
+            sleep(self.timing.leader_check_delay(PROBE_INTERVAL + STEP_EXTRA_LATENCY)).await;
             loop {
                 self.probe_if_due(group, &probe).await;
                 self.wait_until_next_check(group).await;

@@ -1,4 +1,5 @@
 use super::*;
+use crate::node::router::timing::ELECTION_TIMEOUTS_PER_FAILOVER;
 use futures_util::future::join_all;
 use std::cell::Cell;
 use tokio::time::{sleep_until, timeout};
@@ -71,8 +72,7 @@ async fn few_requests_wait_for_a_lost_shard_and_the_others_fail_at_once() {
 #[tokio::test(start_paused = true)]
 async fn elections_and_slow_queries_fail_no_request() {
     for election_timeout_ms in [300, 1_500] {
-        let limiter = FailFastLimiter::default();
-        limiter.set_election_timeout_ms_max(election_timeout_ms);
+        let limiter = FailFastLimiter::new(RequestTiming::with_election_timeout_ms(election_timeout_ms));
         let election_timeout = Duration::from_millis(election_timeout_ms);
         let shard = Shard::new(1, election_timeout * ELECTION_TIMEOUTS_PER_FAILOVER, REQUEST_TIMEOUT / 2);
         assert_eq!(shard.count_successes(&limiter).await, REQUEST_COUNT);
@@ -168,22 +168,11 @@ async fn batches_probe_only_the_payees_shard_whose_step_is_slow() {
 
 #[tokio::test(start_paused = true)]
 async fn long_election_timeouts_delay_probes_but_an_outage_is_still_detected() {
-    let limiter = FailFastLimiter::default();
-    limiter.set_election_timeout_ms_max(2_000);
+    let limiter = FailFastLimiter::new(RequestTiming::with_election_timeout_ms(2_000));
     let slow = Shard::new(1, Duration::ZERO, PROBE_INTERVAL * 3);
     assert_eq!(slow.count_successes(&limiter).await, REQUEST_COUNT);
     slow.step(&limiter).await;
     assert_eq!(slow.probe_count.get(), 0);
     let lost = Shard::new(2, REQUEST_TIMEOUT * 9 / 10, Duration::ZERO);
     assert_eq!(lost.count_successes(&limiter).await, WAITING_REQUESTS_MAX);
-}
-
-#[test]
-fn long_election_timeouts_extend_response_timeouts_up_to_a_limit() {
-    for (election_timeout_ms, expected_ms) in [(130, 200), (1_500, 750), (60_000, 2_000)] {
-        let limiter = FailFastLimiter::default();
-        limiter.set_election_timeout_ms_max(election_timeout_ms);
-        assert_eq!(limiter.slow_response_timeout(Duration::from_millis(200)).as_millis(), expected_ms);
-        assert_eq!(limiter.slow_response_timeout(REQUEST_TIMEOUT), REQUEST_TIMEOUT);
-    }
 }
