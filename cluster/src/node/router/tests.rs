@@ -5,8 +5,8 @@ use crate::clock::SystemClock;
 use crate::directory::NodeEntry;
 use crate::shard::kind;
 use fen_net::{
-    Acceptor, BoxedStream, ClusterId, Frame, FrameBody, Hello, PeerListener, ResponseQueue, SecurityMode,
-    Session, SessionFactory, Transport, TransportFuture,
+    Acceptor, BoxedStream, ClusterId, Frame, FrameBody, Hello, ListenerHandle, PeerListener, ResponseQueue,
+    SecurityMode, Session, SessionFactory, Transport, TransportFuture,
 };
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use tokio::io::DuplexStream;
@@ -74,15 +74,45 @@ impl Session for ScriptedSession {
     }
 }
 
-/// Sends a command for shard 1 to node 2, a [`ScriptedLeader`], and returns the final error. Attempts without a leader hint go to
-/// `listed_replica`, the shard's only replica in the directory.
-async fn final_error_after(errors: Vec<ServeError>, listed_replica: u64) -> Option<ServeError> {
+/// A leader that sends an empty response to every request after this delay.
+struct SlowLeader(Duration);
+
+struct SlowSession {
+    delay: Duration,
+    responses: ResponseQueue,
+}
+
+impl SessionFactory for SlowLeader {
+    fn open(&self, _hello: &Hello, responses: ResponseQueue) -> Box<dyn Session> {
+        Box::new(SlowSession { delay: self.0, responses })
+    }
+}
+
+impl Session for SlowSession {
+    fn receive(&mut self, frame: Frame) -> BoxFuture<'_, ()> {
+        let (delay, responses) = (self.delay, self.responses.clone());
+        tokio::spawn(async move {
+            tokio::time::sleep(delay).await;
+            let body = FrameBody::from(peer_request::encode_response_for_peer(None, true, &Ok(Bytes::new())));
+            responses.send(Frame { body, ..frame }).await
+        });
+        Box::pin(std::future::ready(()))
+    }
+}
+
+/// Returns the router of node 1, and the listener of node 2, which serves `sessions`. `listed_replica` is the only replica of
+/// shard 1 in the directory.
+async fn connect_to_leader(
+    sessions: Arc<dyn SessionFactory>,
+    listed_replica: u64,
+    timing: RequestTiming,
+) -> (ShardRouter, ListenerHandle) {
     let (cluster, node, leader) = (ClusterId(1), NodeId(1), NodeId(2));
     let (near, far) = tokio::io::duplex(64 << 10);
     let (near, far) = (Pipe::new(Some(near)), Pipe::new(Some(far)));
     let listener =
         PeerListener::bind_with_transport(&far, LEADER_ADDRESS, cluster, leader, SecurityMode::Plaintext);
-    let _listener = listener.await.unwrap().serve(Arc::new(ScriptedLeader(errors))).unwrap();
+    let listener = listener.await.unwrap().serve(sessions).unwrap();
     let mut directory = Directory::default();
     directory.shards.push(serde_json::from_str(r#"{"group": 1, "founders": [2], "holders": [2]}"#).unwrap());
     directory.shards[0].replica_nodes = vec![listed_replica];
@@ -90,11 +120,18 @@ async fn final_error_after(errors: Vec<ServeError>, listed_replica: u64) -> Opti
     directory.nodes.insert(leader.0, entry);
     let (_sender, receiver) = watch::channel(Arc::new(directory));
     let links = LinkPool::with_transport(Arc::new(near), cluster, node, SecurityMode::Plaintext);
-    let router = ShardRouter::new(node, links, receiver, Arc::new(SystemClock));
+    (ShardRouter::with_timing(node, links, receiver, Arc::new(SystemClock), timing), listener)
+}
+
+/// Sends a command for shard 1 to node 2, a [`ScriptedLeader`], and returns the final error. Attempts without a leader hint go to
+/// `listed_replica`, the shard's only replica in the directory.
+async fn final_error_after(errors: Vec<ServeError>, listed_replica: u64) -> Option<ServeError> {
+    let (router, _listener) =
+        connect_to_leader(Arc::new(ScriptedLeader(errors)), listed_replica, RequestTiming::default()).await;
     let command = PackedCommand { kind: kind::CREATE_TRANSFERS, body: vec![1; 128].into() };
     let (request, deadline) =
         (PeerRequest::SubmitCommand(command), Instant::now() + OTHER_SHARD_RETRY_DELAY * 2);
-    router.request_with_leader_hint(Some(leader), GroupId(1), &request, deadline).await.err()
+    router.request_with_leader_hint(Some(NodeId(2)), GroupId(1), &request, deadline).await.err()
 }
 
 /// Returns the shard in the final error, if the [`ScriptedLeader`] is the only replica.
@@ -129,6 +166,24 @@ async fn other_shard_is_named_only_until_a_later_attempt_fails() {
         "the deadline interrupts the retry"
     );
     assert_eq!(unavailable_shard_after(vec![other_shard(), ServeError::NotLeader(None)]).await, Some(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_election_timeout_keeps_a_slow_shard_from_being_considered_down() {
+    for (election_timeout_ms, latency_ms, is_down) in
+        [(130, 1_500, true), (5_000, 1_500, false), (5_000, 2_500, true)]
+    {
+        let leader = Arc::new(SlowLeader(Duration::from_millis(latency_ms)));
+        let timing = RequestTiming::with_election_timeout_ms(election_timeout_ms);
+        let (router, _listener) = connect_to_leader(leader, 2, timing).await;
+        let outage =
+            tokio::time::timeout(Duration::from_secs(10), router.wait_until_shard_is_down(GroupId(1))).await;
+        assert_eq!(
+            outage.is_ok(),
+            is_down,
+            "election timeout {election_timeout_ms} ms, latency {latency_ms} ms"
+        );
+    }
 }
 
 #[tokio::test]
