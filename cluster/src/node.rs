@@ -49,6 +49,7 @@ pub(crate) mod page_scrubber;
 pub(crate) mod payer_texts;
 pub(crate) mod payment_latency;
 mod plan;
+pub(crate) mod poll_interval;
 pub(crate) mod readiness;
 pub(crate) mod reconciler;
 pub(crate) mod repair;

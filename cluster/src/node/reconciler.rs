@@ -20,6 +20,7 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::disk_reports::{DiskReport, PeerDiskReports};
 use crate::node::plan::{BalancerView, ReconcilerPlan};
+use crate::node::poll_interval::ShardPollInterval;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
@@ -46,12 +47,12 @@ use tokio::time::Instant;
 const RECONCILE_BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// While all pending steps are waiting, for example for a copy or a node, the interval is the idle one divided by this number.
 const RECONCILE_WAITING_INTERVAL_DIVISOR: u32 = 10;
-/// The shortest interval between rounds while no work is pending.
-const RECONCILE_IDLE_INTERVAL_MIN: Duration = Duration::from_secs(1);
-/// A round queries every shard, so the idle interval grows by this much for each. The cost per second is then
-/// independent of the cluster's size, up to the longest interval.
-const RECONCILE_IDLE_INTERVAL_PER_SHARD: Duration = Duration::from_millis(250);
-const RECONCILE_IDLE_INTERVAL_MAX: Duration = Duration::from_secs(10);
+/// The interval between rounds while no work is pending.
+const RECONCILE_IDLE_INTERVAL: ShardPollInterval = ShardPollInterval {
+    per_shard: Duration::from_millis(250),
+    min: Duration::from_secs(1),
+    max: Duration::from_secs(10),
+};
 /// The timeout for one step of a group.
 const STEP_TIMEOUT: Duration = Duration::from_secs(3);
 
@@ -142,8 +143,8 @@ async fn wait_while_idle(
     changes: &mut watch::Receiver<Arc<Directory>>,
 ) -> Option<()> {
     let directory = router.directory();
-    let due_at = Instant::now() + idle_interval(directory.shards.len());
-    while !wait_for_change(changes, RECONCILE_IDLE_INTERVAL_MIN).await? {
+    let due_at = Instant::now() + RECONCILE_IDLE_INTERVAL.for_shards(directory.shards.len());
+    while !wait_for_change(changes, RECONCILE_IDLE_INTERVAL.min).await? {
         let needs_refresh = {
             let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
             plan.was_read_by_status_request || plan.compared_cluster_directory.is_none()
@@ -154,12 +155,6 @@ async fn wait_while_idle(
         }
     }
     Some(())
-}
-
-fn idle_interval(shards: usize) -> Duration {
-    let interval =
-        RECONCILE_IDLE_INTERVAL_PER_SHARD.saturating_mul(u32::try_from(shards).unwrap_or(u32::MAX));
-    interval.clamp(RECONCILE_IDLE_INTERVAL_MIN, RECONCILE_IDLE_INTERVAL_MAX)
 }
 
 struct ReconcilerRound<'a> {
@@ -273,7 +268,7 @@ impl ReconcilerRound<'_> {
         let interval = if self.has_advanced || blocks_customers {
             RECONCILE_BUSY_INTERVAL
         } else {
-            idle_interval(directory.shards.len()) / RECONCILE_WAITING_INTERVAL_DIVISOR
+            RECONCILE_IDLE_INTERVAL.for_shards(directory.shards.len()) / RECONCILE_WAITING_INTERVAL_DIVISOR
         };
         (self.pending_steps.len() > self.running_day_ends).then_some(interval)
     }

@@ -13,6 +13,7 @@
 use super::{decode_payments, retain_day_end_payments, retain_ordered_through};
 use crate::error::ServeError;
 use crate::gateway::{CALL_TIMEOUT_MAX, CallContext, Gateway};
+use crate::node::poll_interval::ShardPollInterval;
 use crate::peer_request::ShardQuery;
 use crate::shard::reads::decode_business_date;
 use fen_book::{Transfer, TransferId};
@@ -20,16 +21,12 @@ use fen_raft::GroupId;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The shortest interval between checks. The shards are queried only until a day-end is found to be complete.
-const PAYMENT_POLL_INTERVAL_MIN: Duration = Duration::from_secs(2);
-/// A check queries every shard, so the interval grows by this much for each, up to the longest duration of a call.
-const PAYMENT_POLL_INTERVAL_PER_SHARD: Duration = Duration::from_millis(500);
-
-fn poll_interval(shard_count: usize) -> Duration {
-    let interval =
-        PAYMENT_POLL_INTERVAL_PER_SHARD.saturating_mul(u32::try_from(shard_count).unwrap_or(u32::MAX));
-    interval.clamp(PAYMENT_POLL_INTERVAL_MIN, CALL_TIMEOUT_MAX)
-}
+/// The interval between checks. The shards are queried only until a day-end is found to be complete.
+const PAYMENT_POLL_INTERVAL: ShardPollInterval = ShardPollInterval {
+    per_shard: Duration::from_millis(500),
+    min: Duration::from_secs(2),
+    max: CALL_TIMEOUT_MAX,
+};
 
 /// The state of the latest day-end on a set of shards.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -66,7 +63,7 @@ impl Gateway {
         let router = &self.node_context.shard_router;
         let (mut completed_day, mut timer) = (None, AbandonmentTimer::default());
         loop {
-            let interval = poll_interval(router.directory().shards.len());
+            let interval = PAYMENT_POLL_INTERVAL.for_shards(router.directory().shards.len());
             tokio::time::sleep(interval).await;
             let directory = router.directory();
             let is_responsible = directory.shards.len() > 1
