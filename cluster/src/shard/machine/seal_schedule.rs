@@ -9,6 +9,7 @@
 //!   A pause that ends late shows that the process was suspended, so payments are probably waiting. The step is then
 //!   postponed until a pause ends on time, and later pauses are shortened by as much.
 //!   A chunk that needs more CPU time than expected continues at twice the speed, for up to a quarter of the delay more.
+//!   Shards with equal loads fill their chunks together, so they start at different times.
 //! - **Otherwise** the chunk waits for one thread that all shards of the process share. That thread reuses its buffers,
 //!   whereas the allocator would fault in and keep a set for each shard's thread.
 //!
@@ -17,6 +18,7 @@
 use crossbeam_channel::{Receiver, RecvTimeoutError, Sender, bounded, select};
 use fen_book::CHUNK_RECORDS;
 use std::sync::LazyLock;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 /// The name of every thread that seals chunks. Benchmarks use it to attribute CPU time.
@@ -43,6 +45,10 @@ const PAUSE_AFTER_SUSPENSION: Duration = Duration::from_millis(50);
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
 /// Steps are postponed by at most the chunk's delay divided by this number.
 const DELAY_PER_POSTPONEMENT: u32 = 8;
+
+/// The number of different start times, and the delay divided by the time between them.
+const START_TIMES: u32 = 4;
+const DELAY_PER_START_INTERVAL: u32 = 32;
 
 /// The approximate size of the buffers for sealing one chunk.
 const SEAL_BUFFER_BYTES: usize = 16 << 20;
@@ -109,6 +115,20 @@ impl SealingThrottle {
         }
     }
 
+    /// Waits before the first step, which is one of the largest, so that it does not coincide with those of other shards.
+    pub(super) fn wait_for_start(&mut self, hurry: &Receiver<()>) {
+        static CHUNKS_STARTED: AtomicU32 = AtomicU32::new(0);
+        let pause = self.start_pause(CHUNKS_STARTED.fetch_add(1, Ordering::Relaxed));
+        self.sleep(pause, hurry);
+    }
+
+    /// Returns the pause before this process's chunk with this number. Later pauses make up the time.
+    fn start_pause(&mut self, chunks_started: u32) -> Duration {
+        let pause = self.delay / DELAY_PER_START_INTERVAL * (chunks_started % START_TIMES);
+        self.postponed += pause;
+        pause
+    }
+
     /// Returns the CPU time of all steps so far.
     pub(super) fn used_cpu_time(&self) -> Duration {
         self.used_cpu_time
@@ -154,7 +174,14 @@ impl SealingThrottle {
     ) {
         let has_delay_left = !self.delay_left.is_zero();
         let pause = self.next_pause(step_cpu_time, next_chunk_record_count);
-        let mut next = has_delay_left.then(|| self.shorten_pause(pause));
+        if has_delay_left {
+            let pause = self.shorten_pause(pause);
+            self.sleep(pause, hurry);
+        }
+    }
+
+    fn sleep(&mut self, pause: Duration, hurry: &Receiver<()>) {
+        let mut next = Some(pause);
         while let Some(pause) = next {
             let ends_at = Instant::now() + pause;
             if hurry.recv_deadline(ends_at) != Err(RecvTimeoutError::Timeout) {
@@ -218,6 +245,19 @@ mod tests {
         let shortened =
             [0, 202, 100, 100].map(|ms| throttle.shorten_pause(Duration::from_millis(ms)).as_millis());
         assert_eq!(shortened, [0, 2, 50, 100]);
+    }
+
+    #[test]
+    fn consecutive_chunks_start_at_different_times_and_make_up_the_wait() {
+        let start_and_next_pause_ms = |chunks_started| {
+            let mut throttle = SealingThrottle::spread_over(Duration::from_secs(16), TYPICAL_SEAL_CPU_TIME);
+            [throttle.start_pause(chunks_started), throttle.shorten_pause(Duration::from_secs(2))]
+                .map(|pause| pause.as_millis())
+        };
+        assert_eq!(
+            [0, 1, 3, 4].map(start_and_next_pause_ms),
+            [[0, 2_000], [500, 1_500], [1_500, 500], [0, 2_000]]
+        );
     }
 
     #[test]

@@ -40,6 +40,8 @@ enum SealError {
 pub(super) struct JournalChunkSealer {
     /// Ends the delay of the chunk that is being sealed.
     end_delay_signal: Sender<()>,
+    /// Discards a signal that no chunk has consumed.
+    end_delay_receiver: Receiver<()>,
     /// The time at which the last chunk was full. `None` in a simulation, where sealing must not be delayed.
     last_chunk_filled_at: Option<Instant>,
     /// The number of records in the chunk that is being filled, by which sealing is paced.
@@ -73,7 +75,8 @@ impl JournalChunkSealer {
         let mut merger =
             start_index_merger(executor, journal.clone(), first_uncheckpointed_chunk.clone(), done.clone())?;
         let (notify_sender, notify_receiver): (Sender<u32>, Receiver<u32>) = bounded(1);
-        let (end_delay_signal, hurry_receiver) = bounded(1);
+        let (end_delay_signal, end_delay_receiver) = bounded(1);
+        let hurry_receiver = end_delay_receiver.clone();
         let open_chunk_record_count = Arc::new(AtomicUsize::new(0));
         let next_chunk_record_count = open_chunk_record_count.clone();
         let mut last_seal_cpu_time = TYPICAL_SEAL_CPU_TIME;
@@ -102,6 +105,7 @@ impl JournalChunkSealer {
         Ok((
             Self {
                 end_delay_signal,
+                end_delay_receiver,
                 last_chunk_filled_at: executor.may_block_on_workers().then(Instant::now),
                 open_chunk_record_count,
                 sealing_worker,
@@ -125,6 +129,9 @@ impl JournalChunkSealer {
     pub(super) fn seal(&mut self, chunk: Arc<Chunk>) -> io::Result<()> {
         let fill_time =
             self.last_chunk_filled_at.as_mut().map(|at| std::mem::replace(at, Instant::now()).elapsed());
+        if self.in_flight_chunk_count == 0 {
+            let _meant_for_an_earlier_chunk = self.end_delay_receiver.try_recv();
+        }
         self.hurry();
         // Only a chunk with none ahead of it is delayed, so one request to hurry is enough.
         let delay = fill_time.filter(|_| self.in_flight_chunk_count == 0).map(allowed_seal_delay);
@@ -227,6 +234,7 @@ fn seal_within(
     if has_cpu_quota() {
         let (mut throttle, stopwatch) =
             (SealingThrottle::spread_over(delay, *last_seal_cpu_time), ThreadCpuStopwatch::start());
+        throttle.wait_for_start(hurry);
         seal(journal, chunk, &mut || {
             throttle.pause(stopwatch.lap(), hurry, next_chunk_record_count.load(Ordering::Relaxed));
         })?;
@@ -244,7 +252,9 @@ fn seal_within(
 fn seal(journal: &Journal, chunk: &Chunk, pause: &mut dyn FnMut()) -> Result<(), JournalError> {
     // After a restart the log is replayed from the checkpoint, so the chunk may be sealed already.
     if journal.sealed_chunk_count() <= chunk.number {
-        journal.seal_with_pauses(chunk, &touched_ids(chunk), pause)?;
+        let account_ids = touched_ids(chunk);
+        pause();
+        journal.seal_with_pauses(chunk, &account_ids, pause)?;
     }
     Ok(())
 }
