@@ -71,7 +71,7 @@ struct CrossShardDriverTermState {
     last_scan_at: Option<Instant>,
     /// The highest-numbered shard with which this one has completed or abandoned a split, as of the last scan.
     highest_split_partner_shard: u32,
-    /// Whether the shard's behaviour version allowed decisions for ranges at the last scan.
+    /// Whether the shard's behaviour version allowed decisions for ranges and round hints at the last scan.
     allows_range_decisions: bool,
     normal_priority_streams: CrossShardStreams,
     bulk_priority_streams: CrossShardStreams,
@@ -113,16 +113,15 @@ impl CrossShardDriver {
             if !is_active || leader_term != self.term_state.leader_term {
                 self.term_state = CrossShardDriverTermState::new(leader_term, self.config);
             }
-            let now = Instant::now();
-            self.proposer.set_credit_batching_delay_ms(
-                self.term_state.normal_priority_streams.credit_batching_delay_ms(now),
-            );
             if !is_active {
                 continue;
             }
             self.record_due_responses();
-            let is_paused =
-                self.term_state.normal_priority_streams.paused_until().is_some_and(|until| until > now);
+            let is_paused = self
+                .term_state
+                .normal_priority_streams
+                .paused_until()
+                .is_some_and(|until| until > Instant::now());
             if !is_paused && self.queue_due_transfers().await.is_err() {
                 return;
             }
@@ -215,8 +214,10 @@ impl CrossShardDriver {
         for (key, transfers) in
             self.term_state.streams(priority).take_due_requests(Instant::now(), self.proposer.now())
         {
-            let (sender, hint) =
-                (self.step_sender.clone(), self.term_state.streams(priority).bulk_round_hint(key));
+            // Nodes before that behaviour version do not expect a hint.
+            let hint = self.term_state.streams(priority).round_hint(key);
+            let hint = hint.filter(|_| self.term_state.allows_range_decisions);
+            let sender = self.step_sender.clone();
             self.term_state.tasks.spawn(async move {
                 DriverTaskResult::TargetShardResponded(
                     priority,

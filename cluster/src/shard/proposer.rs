@@ -7,10 +7,10 @@
 mod archive_check;
 mod backlog;
 mod batcher;
-mod bulk_credits;
 mod check;
 mod expected_commands;
 mod queue;
+mod waiting_credits;
 
 use crate::clock::ProposalClock;
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
@@ -244,11 +244,6 @@ impl Proposer {
     /// Returns whether the shard had payment texts when its checkpoint was completed or opened.
     pub(crate) fn has_payment_texts(&self) -> bool {
         self.state_machine_hints.has_payment_texts()
-    }
-
-    /// Sets how long credits from one shard wait for those from others, so that they share a log entry.
-    pub(crate) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {
-        self.state_machine_hints.set_credit_batching_delay_ms(delay_ms);
     }
 
     /// Permanently rejects every command except clock pulses, including those that were admitted earlier and are not in an

@@ -3,15 +3,13 @@
 use crate::error::ServeError;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::time::Duration;
 
-/// Values that the state machine publishes after each entry, and the cross-shard driver after each round. A stale value
-/// only delays an expiry, compression or a credit. The router publishes the site's fence, which is never stale.
+/// Values that the state machine publishes after each entry. A stale value only delays an expiry or
+/// compression. The router publishes the site's fence, which is never stale.
 #[derive(Debug, Default)]
 pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     allows_compression: AtomicBool,
-    credit_batching_delay_ms: AtomicU64,
     exceeds_lending_quota: AtomicBool,
     /// Published with each checkpoint instead of each entry.
     has_payment_texts: AtomicBool,
@@ -41,10 +39,6 @@ impl ProposerHints {
         self.has_payment_texts.load(Ordering::Relaxed)
     }
 
-    pub(super) fn set_credit_batching_delay_ms(&self, delay_ms: u64) {
-        self.credit_batching_delay_ms.store(delay_ms, Ordering::Relaxed);
-    }
-
     pub(super) fn set_fence_error(&self, error: &ServeError) {
         self.fence_error.get_or_init(|| error.clone());
     }
@@ -52,11 +46,6 @@ impl ProposerHints {
     /// Returns the error for every write, if the site is fenced.
     pub(super) fn fence_error(&self) -> Option<&ServeError> {
         self.fence_error.get()
-    }
-
-    /// Returns how long credits from one shard wait for those from others. It is zero unless rounds are paced.
-    pub(super) fn credit_batching_delay(&self) -> Duration {
-        Duration::from_millis(self.credit_batching_delay_ms.load(Ordering::Relaxed))
     }
 
     /// Returns the time at which the next pending transfer expires, or `u64::MAX` if none will.

@@ -15,7 +15,7 @@ use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::PeerRequest;
 use crate::shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
 use crate::shard::cross_shard_transfer::steps::{
-    self, BulkRoundHint, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX, kind,
+    self, LegDecision, LegEnd, RoundHint, TRANSFERS_PER_STEP_MAX, kind,
 };
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::proposer::Proposer;
@@ -69,7 +69,7 @@ impl TargetShardResponses {
 enum StepDestination<'a> {
     SourceShard,
     /// The shard of these transfers' payees, and the hint for a batch of their credits.
-    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer], Option<BulkRoundHint>),
+    TargetShard(CrossShardStreamKey, &'a [CrossShardTransfer], Option<RoundHint>),
 }
 
 /// Submits the steps of one source shard.
@@ -91,7 +91,7 @@ impl CrossShardStepSender {
         &self,
         key: CrossShardStreamKey,
         transfers: &[CrossShardTransfer],
-        hint: Option<BulkRoundHint>,
+        hint: Option<RoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
         // Pinned here, so that the step's large future is not moved into each enclosing one.
         let step = pin!(self.run_target_step(key, transfers, hint));
@@ -102,7 +102,7 @@ impl CrossShardStepSender {
         &self,
         key: CrossShardStreamKey,
         transfers: &[CrossShardTransfer],
-        hint: Option<BulkRoundHint>,
+        hint: Option<RoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
         let target =
             StepDestination::TargetShard(key, transfers, hint.filter(|_| key.awaits_target_decision));

@@ -6,7 +6,7 @@
 //! then has the same bound for any number of shards.
 //!
 //! Such rounds start on a multiple of their interval by the wall clock. The requests of all source shards thus
-//! reach a target together. It waits briefly after the first, so that they share one log entry. Clock skew only makes
+//! reach a target together. A hint in each request lets the target wait briefly for the others, so that they share one log entry. Clock skew only makes
 //! this less effective.
 //!
 //! A lone stream and large requests cause no pause. A stream whose previous request is still in flight misses the round. With
@@ -16,7 +16,7 @@
 //! half a second. Latency is thus traded for capacity only when capacity is short.
 //!
 //! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, even with few shards,
-//! and their large requests are sent at once. Their small ones may wait on the target for the rest of the round.
+//! and their large requests are sent at once. Their small ones may wait longer on the target.
 //!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
@@ -25,7 +25,7 @@ use super::congestion::QueueingDelayEstimator;
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
 use crate::peer_request::Priority;
-use crate::shard::cross_shard_transfer::steps::{BulkRoundHint, TRANSFERS_PER_STEP_MAX};
+use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::home;
 use fen_raft::GroupId;
@@ -54,8 +54,6 @@ const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
 const PACING_INTERVAL_PER_CREDIT_DELAY: u64 = 8;
 /// The longest such wait with normal priority. Sources must not mistake it for congestion.
 const PACED_CREDIT_DELAY_MS_MAX: u64 = 4;
-/// The time for which a shard expects paced rounds from others after it has sent one itself.
-const PACED_TRAFFIC_LIFETIME: Duration = Duration::from_secs(1);
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -109,10 +107,17 @@ pub(super) struct CrossShardStreams {
     /// The streams that missed the last round because their previous request was still in flight.
     late_streams: BTreeSet<CrossShardStreamKey>,
     rounds_started: u64,
-    /// The number of requests in the last round whose response time was recorded.
-    last_round_request_count: u64,
-    /// The start and the number of requests of the last round that followed a pause.
-    last_paced_round: Option<(Instant, u64)>,
+}
+
+/// The reason why a round starts.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum RoundTrigger {
+    /// A pause has ended, as it has on other shards.
+    EndOfPause,
+    /// The requests need no pacing.
+    Unpaced,
+    /// The requests missed an earlier round. Their targets are slow, and say nothing about the others.
+    LateResponse,
 }
 
 /// The requests that were sent together.
@@ -121,8 +126,9 @@ struct CrossShardRequestRound {
     number: u64,
     started_at: Instant,
     request_count: usize,
-    /// Whether the requests missed an earlier round. Their targets are slow, and say nothing about the others.
-    is_late: bool,
+    trigger: RoundTrigger,
+    /// The longest time for which the requests wait on their targets for those of other shards.
+    credit_delay_ms: u64,
     /// The longest time for which a response is delayed, so that it is batched with the other responses of its round.
     response_batching_delay: Duration,
 }
@@ -144,8 +150,6 @@ impl CrossShardStreams {
             in_flight_requests,
             late_streams,
             rounds_started: 0,
-            last_round_request_count: 0,
-            last_paced_round: None,
         }
     }
 
@@ -166,31 +170,29 @@ impl CrossShardStreams {
         delay_ms.saturating_mul(PAUSE_PER_QUEUEING_DELAY).min(pause_ms_max).min(CONGESTION_PAUSE_MS_MAX)
     }
 
-    /// Returns how long credits from other shards should wait for each other on this one. Other shards measure that wait as
-    /// queueing delay, so under congestion it is only half of the delay. Otherwise congestion would sustain itself.
-    pub(super) fn credit_batching_delay_ms(&self, now: Instant) -> u64 {
-        let delay_ms = self.congestion.queueing_delay_ms(now);
-        let congested_ms =
-            (delay_ms / 2).min(self.congestion_pause_ms(self.last_round_request_count, now) / 4);
-        congested_ms.max(self.paced_credit_delay_ms(now))
+    /// Returns how long the credits of a round may wait on their targets. That wait is measured as queueing delay, so under
+    /// congestion it is only half of the delay. Otherwise congestion would sustain itself.
+    fn credit_delay_ms(&self, request_count: u64, trigger: RoundTrigger, now: Instant) -> u64 {
+        match (self.priority, trigger) {
+            (Priority::Bulk, _) => self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY,
+            (Priority::Normal, RoundTrigger::Unpaced | RoundTrigger::LateResponse) => 0,
+            (Priority::Normal, RoundTrigger::EndOfPause) => {
+                let paced_ms =
+                    request_count.saturating_sub(1) * self.pacing_ms / PACING_INTERVAL_PER_CREDIT_DELAY;
+                let interval_ms =
+                    aligned_interval_ms(self.congestion_pause_ms(request_count, now)).unwrap_or(0);
+                let congested_ms = (self.congestion.queueing_delay_ms(now) / 2).min(interval_ms / 4);
+                congested_ms.max(paced_ms.min(PACED_CREDIT_DELAY_MS_MAX))
+            }
+        }
     }
 
-    /// Returns the time in which the credits of one paced round are expected to arrive. A shard cannot see the pacing of
-    /// others, so it assumes that their traffic is like its own.
-    fn paced_credit_delay_ms(&self, now: Instant) -> u64 {
-        let recent = self
-            .last_paced_round
-            .filter(|(started_at, _)| now.saturating_duration_since(*started_at) <= PACED_TRAFFIC_LIFETIME);
-        let interval_ms = recent.map_or(0, |(_, count)| count.saturating_sub(1) * self.pacing_ms);
-        (interval_ms / PACING_INTERVAL_PER_CREDIT_DELAY).min(PACED_CREDIT_DELAY_MS_MAX)
-    }
-
-    /// Returns the hint for a stream's request in flight, if it is one of several in a bulk round.
-    pub(super) fn bulk_round_hint(&self, key: CrossShardStreamKey) -> Option<BulkRoundHint> {
-        let request_count = u16::try_from(self.in_flight_requests.get(&key)?.request_count).ok()?;
-        let delay_ms_max = u16::try_from(self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY).ok()?;
-        (self.priority == Priority::Bulk && request_count > 1)
-            .then_some(BulkRoundHint { delay_ms_max, request_count })
+    /// Returns the hint for a stream's request in flight, if it may wait for others on its target.
+    pub(super) fn round_hint(&self, key: CrossShardStreamKey) -> Option<RoundHint> {
+        let round = self.in_flight_requests.get(&key)?;
+        let request_count = u16::try_from(round.request_count).ok()?;
+        let delay_ms_max = u16::try_from(round.credit_delay_ms).ok()?;
+        (request_count > 1 && delay_ms_max > 0).then_some(RoundHint { delay_ms_max, request_count })
     }
 
     /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.
@@ -208,13 +210,15 @@ impl CrossShardStreams {
                 let busy =
                     self.waiting_transfers.keys().filter(|key| self.in_flight_requests.contains_key(*key));
                 self.late_streams = busy.copied().collect();
-                let requests = self.start_round(1, now);
-                if has_paused {
-                    self.last_paced_round = Some((now, requests.len() as u64));
-                }
-                requests
+                self.start_round(
+                    1,
+                    if has_paused { RoundTrigger::EndOfPause } else { RoundTrigger::Unpaced },
+                    now,
+                )
             }
-            (false, Priority::Bulk) => self.start_round(SMALL_BULK_REQUEST_TRANSFERS, now),
+            (false, Priority::Bulk) => {
+                self.start_round(SMALL_BULK_REQUEST_TRANSFERS, RoundTrigger::Unpaced, now)
+            }
             (false, Priority::Normal) => self.send_late_requests(now),
         }
     }
@@ -232,12 +236,12 @@ impl CrossShardStreams {
     }
 
     /// Returns a request for each stream that has at least `transfers_min` waiting transfers and no request in flight.
-    fn start_round(&mut self, transfers_min: usize, now: Instant) -> Vec<StepRequest> {
+    fn start_round(&mut self, transfers_min: usize, trigger: RoundTrigger, now: Instant) -> Vec<StepRequest> {
         let idle = self.waiting_transfers.iter_mut().filter(|(key, queue)| {
             queue.len() >= transfers_min && !self.in_flight_requests.contains_key(*key)
         });
         let requests = idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
-        self.register_round(requests, false, now)
+        self.register_round(requests, trigger, now)
     }
 
     /// Returns a request for each stream that missed the last round and whose response has arrived since.
@@ -248,14 +252,14 @@ impl CrossShardStreams {
         let idle = self.late_streams.extract_if(.., |key| !self.in_flight_requests.contains_key(key));
         let request = |key| Some((key, take_transfers_for_request(self.waiting_transfers.get_mut(&key)?)));
         let requests = idle.filter_map(request).collect();
-        self.register_round(requests, true, now)
+        self.register_round(requests, RoundTrigger::LateResponse, now)
     }
 
     /// Records that these requests are in flight, and returns them.
     fn register_round(
         &mut self,
         requests: Vec<StepRequest>,
-        is_late: bool,
+        trigger: RoundTrigger,
         now: Instant,
     ) -> Vec<StepRequest> {
         self.waiting_transfers.retain(|_, queue| !queue.is_empty());
@@ -268,7 +272,8 @@ impl CrossShardStreams {
             number: self.rounds_started,
             started_at: now,
             request_count: requests.len(),
-            is_late,
+            trigger,
+            credit_delay_ms: self.credit_delay_ms(requests.len() as u64, trigger, now),
             response_batching_delay: Duration::from_millis(delay_ms),
         };
         self.in_flight_requests.extend(requests.iter().map(|(key, _)| (*key, round)));
@@ -282,9 +287,9 @@ impl CrossShardStreams {
         let outstanding =
             self.in_flight_requests.values().filter(|other| other.number == round.number).count();
         // A lone request may be for a slow shard, and says nothing about the others.
-        if round.request_count > 1 && !round.is_late && outstanding == round.request_count / 2 {
+        let is_representative = round.request_count > 1 && round.trigger != RoundTrigger::LateResponse;
+        if is_representative && outstanding == round.request_count / 2 {
             self.congestion.record_round(round.started_at, now);
-            self.last_round_request_count = round.request_count as u64;
         }
         if outstanding == 0 { Duration::ZERO } else { round.response_batching_delay }
     }
@@ -307,10 +312,14 @@ impl CrossShardStreams {
             further => (further * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max()),
         };
         let interval_ms = interval_ms.max(self.congestion_pause_ms(all_count, now));
-        // Intervals are powers of two, so that those of shards under different loads end together.
-        let interval_ns = 1_000_000_u64 << interval_ms.checked_ilog2()?;
+        let interval_ns = aligned_interval_ms(interval_ms)? * 1_000_000;
         Some(Duration::from_nanos(interval_ns - wall_clock_ns % interval_ns))
     }
+}
+
+/// Rounds a pause down to a power of two, so that the intervals of shards under different loads end together. Returns `None` for zero.
+fn aligned_interval_ms(pause_ms: u64) -> Option<u64> {
+    Some(1 << pause_ms.checked_ilog2()?)
 }
 
 /// Removes the transfers of one request from a queue. They are not copied if they all fit.

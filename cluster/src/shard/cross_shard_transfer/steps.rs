@@ -6,7 +6,7 @@
 //!          the payee's account. One that the ledger initiated has [`LEDGER_INITIATED_FLAG`] in every step.
 //!          The reversal of a posted reservation identifies that reservation: see [`with_reversed_reservation`]
 //!          response: a 16-byte result for each, with a [`EventDisposition`] in byte 10
-//! in       16 bytes: source and target shard u32, a [`BulkRoundHint`] or zeros; then the transfers as the source reserved them,
+//! in       16 bytes: source and target shard u32, a [`RoundHint`] or zeros; then the transfers as the source reserved them,
 //!          marked [`TransferFlags::TO_OTHER_SHARD`] if they have one record on each side. The pair identifies
 //!          the clearing account and may differ from the sender and receiver: see `books/split_command.rs`
 //!          response: a [`LegDecision`] for each
@@ -319,17 +319,17 @@ pub fn encode_step<T: IntoBytes + Immutable>((source, target): (u32, u32), steps
     bytes.freeze()
 }
 
-/// Describes the round of a bulk `in` step, so that the target's leader can log the credits of many sources in one entry. It is
+/// Describes the round of an `in` step, so that the target's leader can log the credits of many sources in one entry. It is
 /// stored as two `u16` after the shards in the step's header. No state machine reads it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct BulkRoundHint {
+pub struct RoundHint {
     /// How long the step may wait for others.
     pub delay_ms_max: u16,
     /// The number of requests in the source's round. If all shards have similar traffic, the target receives as many.
     pub request_count: u16,
 }
 
-impl BulkRoundHint {
+impl RoundHint {
     const HEADER_OFFSET: usize = 8;
 
     /// Returns the hint in a step's header, if it has one.

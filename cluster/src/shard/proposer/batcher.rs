@@ -9,8 +9,7 @@
 //! the previous commit took. That time grows when the CPUs are saturated, which is when larger entries matter.
 //!
 //! The credits of a paced round arrive a few milliseconds apart, and much further apart from congested shards. An entry
-//! batch that holds only credits therefore waits for further ones. Any other command ends that wait. Credits with bulk priority wait
-//! longer, but only among themselves (`bulk_credits.rs`).
+//! batch that holds only such credits therefore waits for further ones (`waiting_credits.rs`). Any other command ends that wait.
 //!
 //! An entry batch with announced ids or settings is proposed only in the term in which they were announced or admitted.
 //! Otherwise all its commands return `NotLeader`, and the router retries them. Such batches are proposed in queue order; others
@@ -20,9 +19,9 @@
 //! other shards. It must not be logged after the site has recorded the time of its last write, because the site that
 //! takes over replays nothing later.
 
-use super::bulk_credits::{BulkCredits, BulkRoundProgress};
 use super::expected_commands::{BatchStart, ExpectedCommands};
 use super::queue::CommandQueues;
+use super::waiting_credits::{CreditRoundProgress, WaitingCredits};
 use super::{QueuedCommand, ResponseWaiter, backlog, disk_full_error};
 use crate::clock::ProposalClock;
 use crate::entry_batch::{self, EntryBatchPacker, PackedCommand};
@@ -68,7 +67,7 @@ pub(super) async fn run_batcher(
     // Locked while a small entry batch is in flight. It holds the time that the previous one took to commit.
     let small_slot = Arc::new(Mutex::new(Duration::ZERO));
     let (mut carried_over, mut predictor): (Option<QueuedCommand>, _) = (None, ExpectedCommands::default());
-    let mut bulk_round = BulkRoundProgress::default();
+    let mut credit_round = CreditRoundProgress::default();
     loop {
         let first = match carried_over.take() {
             Some(queued) => queued,
@@ -100,7 +99,6 @@ pub(super) async fn run_batcher(
             continue;
         }
         let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
-        let first_queued_at = first.queued_at;
         let mut builder = BatchBuilder::from_first_command(first, packer);
         let mut small_permit = if builder.is_small() {
             let was_idle = small_slot.try_lock().is_ok();
@@ -111,13 +109,11 @@ pub(super) async fn run_batcher(
                 is_large: builder.has_only_large_commands,
             };
             let expected = predictor.predict(start);
-            let credit_delay = hints.credit_batching_delay();
-            carried_over =
-                if builder.has_only_credits && (!credit_delay.is_zero() || builder.bulk_credits.is_some()) {
-                    builder.fill_with_credits(&mut queue, first_queued_at + credit_delay, &bulk_round).await
-                } else {
-                    builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await
-                };
+            carried_over = if builder.has_only_waiting_credits() {
+                builder.fill_with_credits(&mut queue, &credit_round).await
+            } else {
+                builder.fill_until_batch_ready(&mut queue, expected, *last_commit).await
+            };
             predictor.record_sent(
                 start,
                 expected,
@@ -129,8 +125,8 @@ pub(super) async fn run_batcher(
             carried_over = builder.fill_from_queue(&mut queue);
             None
         };
-        if let Some(credits) = builder.bulk_credits {
-            bulk_round.record_proposed(credits);
+        if let Some(credits) = builder.waiting_credits {
+            credit_round.record_proposed(credits);
         }
         let (required_term, has_writes) = (builder.required_term, builder.has_writes);
         let (body, waiters) = builder.finish(clock.next_log_time());
@@ -162,10 +158,8 @@ struct BatchBuilder {
     command_bytes: usize,
     /// Whether all commands are clients' and have at least [`BATCH_JOB_COMMAND_BYTES`].
     has_only_large_commands: bool,
-    /// Whether all commands are incoming legs of cross-shard transfers.
-    has_only_credits: bool,
-    /// Those incoming legs that have bulk priority.
-    bulk_credits: Option<BulkCredits>,
+    /// The incoming legs of cross-shard transfers whose sources let them wait.
+    waiting_credits: Option<WaitingCredits>,
     /// Whether any command is not a clock pulse.
     has_writes: bool,
     /// The caller of the last command.
@@ -183,8 +177,7 @@ impl BatchBuilder {
             client_command_count: 0,
             command_bytes: 0,
             has_only_large_commands: true,
-            has_only_credits: true,
-            bulk_credits: None,
+            waiting_credits: None,
             has_writes: false,
             last_caller: None,
             required_term: None,
@@ -201,10 +194,10 @@ impl BatchBuilder {
         self.command_bytes += queued.command.body.len();
         self.has_only_large_commands &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
             && !steps::kind::is_from_another_shard(queued.command.kind);
-        let is_credit = queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET;
-        self.has_only_credits &= is_credit;
-        if is_credit && let Some(hint) = steps::BulkRoundHint::read(&queued.command.body) {
-            self.bulk_credits = Some(BulkCredits::add(self.bulk_credits, hint, queued.queued_at));
+        if queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET
+            && let Some(hint) = steps::RoundHint::read(&queued.command.body)
+        {
+            self.waiting_credits = Some(WaitingCredits::add(self.waiting_credits, hint, queued.queued_at));
         }
         self.has_writes |= queued.command.kind != kind::PULSE;
         let announced_in = queued.waiter.id_announcement.as_ref().map(IdAnnouncementGuard::term);
@@ -244,6 +237,10 @@ impl BatchBuilder {
         self.command_bytes < SMALL_BATCH_BYTES
     }
 
+    fn has_only_waiting_credits(&self) -> bool {
+        self.waiting_credits.is_some_and(|credits| credits.count() == self.client_command_count)
+    }
+
     fn is_worth_filling(&self) -> bool {
         self.command_bytes
             < if self.has_only_large_commands { BATCH_JOB_ENTRY_BYTES } else { SMALL_BATCH_BYTES }
@@ -279,17 +276,15 @@ impl BatchBuilder {
         }
     }
 
-    /// Drains the queue until the deadline, or until the batch is full or has a command other than a credit. While all
-    /// credits have bulk priority, `bulk_round` sets the deadline instead.
+    /// Drains the queue until the credits' round is complete or their wait ends, or until the batch is full or has a command that
+    /// must not wait.
     async fn fill_with_credits(
         &mut self,
         queue: &mut CommandQueues<QueuedCommand>,
-        deadline: Instant,
-        bulk_round: &BulkRoundProgress,
+        round: &CreditRoundProgress,
     ) -> Option<QueuedCommand> {
-        let deadline = |batch: &Self| match batch.bulk_credits {
-            Some(credits) if credits.count() == batch.client_command_count => bulk_round.deadline(credits),
-            Some(_) | None => batch.has_only_credits.then_some(deadline),
+        let deadline = |batch: &Self| {
+            round.deadline(batch.waiting_credits.filter(|_| batch.has_only_waiting_credits())?)
         };
         self.fill_until(queue, deadline).await
     }
@@ -427,17 +422,27 @@ mod tests {
         assert_eq!(fill_batch(8_192, BATCH_JOB_ENTRY_BYTES, 20).await, (2, 5));
     }
 
-    /// Starts a batch with a credit that may wait for 100 ms, while commands of these kinds arrive 40 ms apart. Returns the
-    /// batch's number of commands and how long it waited, in milliseconds.
-    async fn fill_credit_batch(later_kinds: &[u16]) -> (usize, u128) {
+    /// Returns a credit of a round of five that may wait for this long, or one without a hint for zero.
+    fn queued_credit(delay_ms_max: u16) -> (QueuedCommand, oneshot::Receiver<Result<Bytes, ServeError>>) {
+        let (mut queued, caller) = queued_command(steps::kind::APPLY_LEG_ON_TARGET, 0);
+        let body = steps::encode_step((1, 2), &[fen_book::Transfer::default()]);
+        queued.command.body = steps::RoundHint { delay_ms_max, request_count: 5 }.attach(body);
+        (queued, caller)
+    }
+
+    /// Starts a batch with a credit that may wait for 100 ms, while these commands arrive 20 ms apart. Returns the batch's
+    /// number of commands and how long it waited, in milliseconds.
+    async fn fill_credit_batch(
+        later_commands: impl IntoIterator<Item = (QueuedCommand, oneshot::Receiver<Result<Bytes, ServeError>>)>,
+    ) -> (usize, u128) {
         let ((_client_sender, clients), (sender, steps)) = (mpsc::channel(1), mpsc::channel(4));
-        let (first, caller) = queued_command(steps::kind::APPLY_LEG_ON_TARGET, 128);
+        let (first, caller) = queued_credit(100);
         let mut callers = vec![caller];
-        for (position, kind) in (1..).zip(later_kinds) {
-            let (sender, (later, caller)) = (sender.clone(), queued_command(*kind, 128));
+        for (position, (later, caller)) in (1..).zip(later_commands) {
+            let sender = sender.clone();
             callers.push(caller);
             tokio::spawn(async move {
-                tokio::time::sleep(Duration::from_millis(40 * position)).await;
+                tokio::time::sleep(Duration::from_millis(20 * position)).await;
                 drop(sender.send(later).await);
             });
         }
@@ -445,51 +450,21 @@ mod tests {
             CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
         let (mut builder, started) =
             (BatchBuilder::from_first_command(first, EntryBatchPacker::default()), Instant::now());
-        builder
-            .fill_with_credits(
-                &mut queue,
-                started + Duration::from_millis(100),
-                &BulkRoundProgress::default(),
-            )
-            .await;
+        builder.fill_with_credits(&mut queue, &CreditRoundProgress::default()).await;
         (builder.client_command_count, started.elapsed().as_millis())
     }
 
     #[tokio::test(start_paused = true)]
-    async fn credits_wait_for_each_other_but_delay_no_other_command() {
-        let credit = steps::kind::APPLY_LEG_ON_TARGET;
-        assert_eq!(fill_credit_batch(&[credit; 3]).await, (3, 100));
-        assert_eq!(fill_credit_batch(&[kind::LOANS, credit]).await, (2, 40));
+    async fn credits_wait_until_their_round_is_complete_or_their_delay_ends() {
+        assert_eq!(fill_credit_batch([100; 2].map(queued_credit)).await, (3, 100));
+        assert_eq!(fill_credit_batch([100; 5].map(queued_credit)).await, (5, 80));
     }
 
     #[tokio::test(start_paused = true)]
-    async fn bulk_credits_wait_for_their_round_but_delay_no_normal_credit() {
-        let hint = steps::BulkRoundHint { delay_ms_max: 100, request_count: 3 };
-        let credit = |is_bulk: bool| {
-            let (mut queued, caller) = queued_command(steps::kind::APPLY_LEG_ON_TARGET, 0);
-            let body = steps::encode_step((1, 2), &[fen_book::Transfer::default()]);
-            queued.command.body = if is_bulk { hint.attach(body) } else { body };
-            (queued, caller)
-        };
-        for (later, expected) in [(&[true][..], (2, 100)), (&[true; 3], (3, 60)), (&[false, true], (2, 30))] {
-            let ((_client_sender, clients), (sender, steps)) = (mpsc::channel(1), mpsc::channel(4));
-            let (first, caller) = credit(true);
-            let mut callers = vec![caller];
-            for (position, is_bulk) in (1..).zip(later) {
-                let (sender, (queued, caller)) = (sender.clone(), credit(*is_bulk));
-                callers.push(caller);
-                tokio::spawn(async move {
-                    tokio::time::sleep(Duration::from_millis(30 * position)).await;
-                    drop(sender.send(queued).await);
-                });
-            }
-            let mut queue =
-                CommandQueues::new(clients, steps, |queued: &QueuedCommand| queued.command.body.len());
-            let (mut builder, started) =
-                (BatchBuilder::from_first_command(first, EntryBatchPacker::default()), Instant::now());
-            builder.fill_with_credits(&mut queue, started, &BulkRoundProgress::default()).await;
-            assert_eq!((builder.client_command_count, started.elapsed().as_millis()), expected, "{later:?}");
-        }
+    async fn waiting_credits_delay_no_other_command_and_no_more_urgent_credit() {
+        assert_eq!(fill_credit_batch([queued_command(kind::LOANS, 128), queued_credit(100)]).await, (2, 20));
+        assert_eq!(fill_credit_batch([0, 100].map(queued_credit)).await, (2, 20));
+        assert_eq!(fill_credit_batch([30, 100].map(queued_credit)).await, (2, 30));
     }
 
     /// Starts a shard with one replica, and waits until that replica has committed an entry as the leader.

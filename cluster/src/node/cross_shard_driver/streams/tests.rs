@@ -30,7 +30,7 @@ fn simulate_request_count(shards: u32) -> usize {
         if now >= paused_until {
             paused_until =
                 now + streams.time_to_interval_end(Instant::now(), now_ms * 1_000_000).unwrap_or_default();
-            let round = streams.start_round(1, Instant::now());
+            let round = streams.start_round(1, RoundTrigger::Unpaced, Instant::now());
             requests += round.len();
             for (key, _) in round {
                 streams.finish(key, Instant::now());
@@ -88,7 +88,12 @@ fn responses_of_an_unpaced_round_wait_for_its_last() {
         (0..512).for_each(|_| push(&mut streams, target));
     }
     assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
-    assert!(streams.start_round(1, Instant::now()).iter().all(|(_, transfers)| transfers.len() == 512));
+    assert!(
+        streams
+            .start_round(1, RoundTrigger::Unpaced, Instant::now())
+            .iter()
+            .all(|(_, transfers)| transfers.len() == 512)
+    );
     assert_eq!(
         [2, 3].map(|target| streams.finish(sample_stream_key(target), Instant::now()).as_millis()),
         [12, 0]
@@ -104,7 +109,7 @@ fn run_slow_rounds(
     let (mut streams, mut now) = (CrossShardStreams::new(Priority::Normal, config), Instant::now());
     for delay_ms in [0, delay_ms, delay_ms, delay_ms] {
         (2..=24).for_each(|target| push(&mut streams, target));
-        streams.start_round(1, now);
+        streams.start_round(1, RoundTrigger::Unpaced, now);
         for target in 2..=24 {
             now += Duration::from_millis(if target == 25 - slow_shards { delay_ms } else { 0 });
             streams.finish(sample_stream_key(target), now);
@@ -133,10 +138,13 @@ fn waiting_for_credits_does_not_sustain_congestion() {
     // The only queueing delay that is left after an overload is the targets' wait for credits.
     let next_delay_ms = |delay_ms: &u64| {
         let (streams, now) = run_slow_rounds(CrossShardConfig::default(), 23, *delay_ms);
-        Some(streams.credit_batching_delay_ms(now))
+        Some(streams.credit_delay_ms(23, RoundTrigger::EndOfPause, now))
     };
     let delays: Vec<u64> = std::iter::successors(Some(5_000), next_delay_ms).take(8).collect();
-    assert_eq!(delays, [5_000, 128, 64, 32, 16, 8, 4, 0]);
+    assert_eq!(delays, [5_000, 128, 64, 32, 16, 8, 4, 4]);
+    // The shortest wait is not congestion.
+    let (streams, now) = run_slow_rounds(CrossShardConfig::default(), 23, 4);
+    assert_eq!(streams.congestion_pause_ms(23, now), 0);
 }
 
 #[test]
@@ -174,29 +182,35 @@ fn unresponsive_stream_delays_only_its_first_round() {
     let mut streams = default_streams(Priority::Normal);
     push(&mut streams, 2);
     push(&mut streams, 3);
-    assert_eq!(streams.start_round(1, Instant::now()).len(), 2);
+    assert_eq!(streams.start_round(1, RoundTrigger::Unpaced, Instant::now()).len(), 2);
     assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::from_millis(4));
     push(&mut streams, 2);
     push(&mut streams, 3);
     assert_eq!(streams.time_to_interval_end(Instant::now(), 0), None);
-    let round = streams.start_round(1, Instant::now());
+    let round = streams.start_round(1, RoundTrigger::Unpaced, Instant::now());
     assert_eq!(round.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>(), [3]);
     assert_eq!(streams.finish(sample_stream_key(3), Instant::now()), Duration::ZERO);
     streams.finish(sample_stream_key(2), Instant::now());
-    assert_eq!(streams.start_round(1, Instant::now()).len(), 1, "the waiting transfer was kept");
+    assert_eq!(
+        streams.start_round(1, RoundTrigger::Unpaced, Instant::now()).len(),
+        1,
+        "the waiting transfer was kept"
+    );
 }
 
 #[test]
 fn credits_wait_for_each_other_only_while_rounds_are_paced() {
-    // Returns the wait directly after a round, and after two seconds without one.
-    let delays_ms = |shards: u32| {
+    let delay_ms = |shards: u32, transfers_per_request: usize| {
         let (mut streams, start) = (default_streams(Priority::Normal), Instant::now());
-        (2..=shards).for_each(|target| push(&mut streams, target));
+        for target in 2..=shards {
+            (0..transfers_per_request).for_each(|_| push(&mut streams, target));
+        }
         let mut requests = streams.take_due_requests(start, 0);
         let sent_at = streams.paused_until().unwrap_or(start);
         requests.extend(streams.take_due_requests(sent_at, 0));
         assert_eq!(requests.len(), shards as usize - 1);
-        [0, 2].map(|seconds| streams.credit_batching_delay_ms(sent_at + Duration::from_secs(seconds)))
+        streams.round_hint(sample_stream_key(2)).map(|hint| hint.delay_ms_max)
     };
-    assert_eq!([2, 3, 8, 24, 200].map(delays_ms), [[0, 0], [0, 0], [1, 0], [4, 0], [4, 0]]);
+    assert_eq!([2, 3, 8, 24, 200].map(|shards| delay_ms(shards, 1)), [None, None, Some(1), Some(4), Some(4)]);
+    assert_eq!(delay_ms(24, SMALL_REQUEST_TRANSFERS), None);
 }

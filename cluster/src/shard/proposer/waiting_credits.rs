@@ -1,9 +1,9 @@
-//! Decides how long the credits of bulk transfers wait for those from other shards.
+//! Decides how long the credits of a paced round wait for those from other shards.
 //!
-//! All source shards send their bulk requests at the same instant, but busy nodes deliver them over a longer time than a commit takes.
+//! All source shards send their paced requests at the same instant, but busy nodes deliver them over a longer time than a commit takes.
 //! Each would then need a log entry of its own. They wait until the round is complete instead, or for as long as their sources allow.
 
-use crate::shard::cross_shard_transfer::steps::BulkRoundHint;
+use crate::shard::cross_shard_transfer::steps::RoundHint;
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -12,9 +12,9 @@ const DELAY_MAX: Duration = Duration::from_millis(128);
 /// A credit belongs to the next round if it arrives this many delays after the current round's first.
 const DELAYS_PER_ROUND: u32 = 3;
 
-/// The bulk credits in an entry batch.
+/// The credits in an entry batch that may wait for others.
 #[derive(Clone, Copy)]
-pub(super) struct BulkCredits {
+pub(super) struct WaitingCredits {
     first_queued_at: Instant,
     delay_max: Duration,
     /// The number of commands in the entry batch, and in the whole round.
@@ -22,9 +22,9 @@ pub(super) struct BulkCredits {
     expected_count: usize,
 }
 
-impl BulkCredits {
+impl WaitingCredits {
     /// Returns `credits` with one more command.
-    pub(super) fn add(credits: Option<Self>, hint: BulkRoundHint, queued_at: Instant) -> Self {
+    pub(super) fn add(credits: Option<Self>, hint: RoundHint, queued_at: Instant) -> Self {
         let none = Self { first_queued_at: queued_at, delay_max: DELAY_MAX, count: 0, expected_count: 0 };
         let credits = credits.unwrap_or(none);
         Self {
@@ -42,29 +42,29 @@ impl BulkCredits {
 
 /// The credits of the current round that earlier entry batches have taken.
 #[derive(Default)]
-pub(super) struct BulkRoundProgress {
-    ends_at: Option<Instant>,
+pub(super) struct CreditRoundProgress {
+    started_at: Option<Instant>,
     proposed_count: usize,
 }
 
-impl BulkRoundProgress {
+impl CreditRoundProgress {
     /// Returns the time until which these credits wait for others, or `None` if they complete their round.
-    pub(super) fn deadline(&self, credits: BulkCredits) -> Option<Instant> {
+    pub(super) fn deadline(&self, credits: WaitingCredits) -> Option<Instant> {
         let earlier_count = if self.includes(credits) { self.proposed_count } else { 0 };
         (earlier_count + credits.count < credits.expected_count)
             .then(|| credits.first_queued_at + credits.delay_max)
     }
 
-    pub(super) fn record_proposed(&mut self, credits: BulkCredits) {
+    pub(super) fn record_proposed(&mut self, credits: WaitingCredits) {
         if !self.includes(credits) {
-            let ends_at = credits.first_queued_at + credits.delay_max * DELAYS_PER_ROUND;
-            *self = Self { ends_at: Some(ends_at), proposed_count: 0 };
+            *self = Self { started_at: Some(credits.first_queued_at), proposed_count: 0 };
         }
         self.proposed_count += credits.count;
     }
 
-    fn includes(&self, credits: BulkCredits) -> bool {
-        self.ends_at.is_some_and(|ends_at| credits.first_queued_at < ends_at)
+    fn includes(&self, credits: WaitingCredits) -> bool {
+        self.started_at
+            .is_some_and(|start| credits.first_queued_at < start + credits.delay_max * DELAYS_PER_ROUND)
     }
 }
 
@@ -75,14 +75,14 @@ mod tests {
     const DELAY: Duration = Duration::from_millis(100);
 
     /// Returns `count` credits of a round of five.
-    fn credits(count: usize, queued_at: Instant) -> BulkCredits {
-        let hint = BulkRoundHint { delay_ms_max: 100, request_count: 5 };
-        (0..count).fold(None, |credits, _| Some(BulkCredits::add(credits, hint, queued_at))).unwrap()
+    fn credits(count: usize, queued_at: Instant) -> WaitingCredits {
+        let hint = RoundHint { delay_ms_max: 100, request_count: 5 };
+        (0..count).fold(None, |credits, _| Some(WaitingCredits::add(credits, hint, queued_at))).unwrap()
     }
 
     #[test]
     fn late_credits_wait_only_for_the_rest_of_their_round() {
-        let (mut round, start) = (BulkRoundProgress::default(), Instant::now());
+        let (mut round, start) = (CreditRoundProgress::default(), Instant::now());
         assert_eq!(round.deadline(credits(3, start)), Some(start + DELAY));
         assert_eq!(round.deadline(credits(5, start)), None);
         round.record_proposed(credits(3, start));
@@ -91,5 +91,14 @@ mod tests {
         assert_eq!(round.deadline(credits(1, late)), Some(late + DELAY));
         assert_eq!(round.deadline(credits(2, late)), None);
         assert_eq!(round.deadline(credits(2, next_round)), Some(next_round + DELAY));
+    }
+
+    #[test]
+    fn a_complete_bulk_round_does_not_count_towards_a_shorter_round() {
+        let (mut round, start) = (CreditRoundProgress::default(), Instant::now());
+        round.record_proposed(credits(5, start));
+        let normal =
+            WaitingCredits::add(None, RoundHint { delay_ms_max: 4, request_count: 5 }, start + DELAY);
+        assert_eq!(round.deadline(normal), Some(start + DELAY + Duration::from_millis(4)));
     }
 }
