@@ -43,7 +43,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-/// The interval between rounds while work is pending. A directory change starts the next one immediately.
+/// The interval between rounds while work is pending. A directory change starts a round immediately.
 const RECONCILE_BUSY_INTERVAL: Duration = Duration::from_millis(100);
 /// While all pending steps are waiting, for example for a copy or a node, the interval is the idle one divided by this number.
 const RECONCILE_WAITING_INTERVAL_DIVISOR: u32 = 10;
@@ -144,31 +144,17 @@ async fn wait_while_idle(
 ) -> Option<()> {
     let directory = router.directory();
     let due_at = Instant::now() + RECONCILE_IDLE_INTERVAL.for_shards(directory.shards.len());
-    loop {
-        let has_changed = wait_for_change(changes, RECONCILE_IDLE_INTERVAL.min).await?;
-        let latest = changes.borrow().clone();
+    while !wait_for_change(changes, RECONCILE_IDLE_INTERVAL.min).await? {
         let needs_refresh = {
             let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
-            let is_outdated =
-                |compared: &Directory| has_changed && !differs_only_in_closed_day(compared, &latest);
-            plan.was_read_by_status_request
-                || plan.compared_cluster_directory.as_deref().is_none_or(is_outdated)
+            plan.was_read_by_status_request || plan.compared_cluster_directory.is_none()
         };
         let has_unresponsive_node = directory.nodes.keys().any(|node| router.clocks().is_unresponsive(*node));
         if needs_refresh || has_unresponsive_node || Instant::now() >= due_at {
-            return Some(());
+            break;
         }
     }
-}
-
-/// Returns whether the directory has only recorded a day-end. That needs no round, because its caller drives it.
-fn differs_only_in_closed_day(compared: &Directory, latest: &Directory) -> bool {
-    if compared.last_closed_day == latest.last_closed_day {
-        return false;
-    }
-    let mut expected = compared.clone();
-    expected.last_closed_day = latest.last_closed_day;
-    expected == *latest
+    Some(())
 }
 
 struct ReconcilerRound<'a> {
@@ -614,20 +600,4 @@ fn sorted_ids(ids: &[u64]) -> Vec<u64> {
     let mut ids = ids.to_vec();
     ids.sort_unstable();
     ids
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn day_end_skips_a_round_only_without_other_changes() {
-        let compared = Directory::default();
-        let mut latest = compared.clone();
-        assert!(!differs_only_in_closed_day(&compared, &latest));
-        latest.last_closed_day = Some(7);
-        assert!(differs_only_in_closed_day(&compared, &latest));
-        latest.departing_nodes.insert(1);
-        assert!(!differs_only_in_closed_day(&compared, &latest));
-    }
 }
