@@ -214,7 +214,7 @@ impl CrossShardDriver {
         for (key, transfers) in
             self.term_state.streams(priority).take_due_requests(Instant::now(), self.proposer.now())
         {
-            // Nodes before that behaviour version do not expect a hint.
+            // Nodes before behaviour version 6 do not expect a hint.
             let hint = self.term_state.streams(priority).round_hint(key);
             let hint = hint.filter(|_| self.term_state.allows_range_decisions);
             let sender = self.step_sender.clone();

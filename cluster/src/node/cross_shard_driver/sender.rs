@@ -290,6 +290,10 @@ impl CrossShardStepSender {
             if let Some(response) = self.submit_with_retry(destination, &batch).await? {
                 return Ok((response, Vec::new()));
             }
+            // Without its hint, the same step would be a new command, and would halt the shard again.
+            if steps.len() == 1 {
+                return Ok((Bytes::new(), vec![0]));
+            }
         }
         let (mut responses, mut failing) = (BytesMut::new(), Vec::new());
         for (index, step) in steps.iter().enumerate() {

@@ -1,7 +1,7 @@
 //! Resumes a shard's day-end once it has stalled, because the shard is new or the day-end's caller has abandoned it.
 //!
 //! **Limits.** Progress is detected by business date, so the reconciler also joins a caller if no shard finishes a day
-//! within [`DAY_END_TIMEOUT`].
+//! within [`DAY_END_TIMEOUT`]. A resumed chunk that times out but is applied counts as a caller's progress, and delays the next by a round.
 
 use super::ReconcilerRound;
 use crate::directory::{DirectoryChange, ShardEntry};
@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 /// How long a day-end may make no progress on any shard before the reconciler resumes it.
 const DAY_END_TIMEOUT: Duration = Duration::from_secs(3);
-/// The timeout for preparing a round's resumed chunks. It includes about 2 s for finding that another shard is down.
+/// The timeout for preparing a round's resumed chunks. It includes 2 to 4 s, depending on the election timeout, for finding that another shard is down.
 const DAY_END_PREPARATION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Makes the cross-shard payments that must precede some shards' next chunks of a day-end through a given day, within a

@@ -43,7 +43,8 @@ impl WaitingCredits {
 /// The credits of the current round that earlier entry batches have taken.
 #[derive(Default)]
 pub(super) struct CreditRoundProgress {
-    started_at: Option<Instant>,
+    /// The first credits of the round.
+    first_credits: Option<WaitingCredits>,
     proposed_count: usize,
 }
 
@@ -57,14 +58,16 @@ impl CreditRoundProgress {
 
     pub(super) fn record_proposed(&mut self, credits: WaitingCredits) {
         if !self.includes(credits) {
-            *self = Self { started_at: Some(credits.first_queued_at), proposed_count: 0 };
+            *self = Self { first_credits: Some(credits), proposed_count: 0 };
         }
         self.proposed_count += credits.count;
     }
 
     fn includes(&self, credits: WaitingCredits) -> bool {
-        self.started_at
-            .is_some_and(|start| credits.first_queued_at < start + credits.delay_max * DELAYS_PER_ROUND)
+        self.first_credits.is_some_and(|first| {
+            let round_length = first.delay_max.min(credits.delay_max) * DELAYS_PER_ROUND;
+            credits.first_queued_at < first.first_queued_at + round_length
+        })
     }
 }
 
@@ -94,11 +97,13 @@ mod tests {
     }
 
     #[test]
-    fn a_complete_bulk_round_does_not_count_towards_a_shorter_round() {
+    fn bulk_and_normal_rounds_do_not_count_towards_each_other() {
         let (mut round, start) = (CreditRoundProgress::default(), Instant::now());
         round.record_proposed(credits(5, start));
         let normal =
             WaitingCredits::add(None, RoundHint { delay_ms_max: 4, request_count: 5 }, start + DELAY);
         assert_eq!(round.deadline(normal), Some(start + DELAY + Duration::from_millis(4)));
+        round.record_proposed(normal);
+        assert_eq!(round.deadline(credits(4, start + DELAY * 2)), Some(start + DELAY * 3));
     }
 }
