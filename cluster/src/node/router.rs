@@ -56,7 +56,7 @@ use tracing::Instrument as _;
 /// How long to wait for leadership to move to a replica with free disk space, if enough replicas have some.
 const DISK_FULL_FAILOVER_TIMEOUT: Duration = Duration::from_secs(6);
 /// Timeout for a request to a peer, after which another one is tried. For commands, see `leader_wait.rs`.
-const PEER_TIMEOUT: Duration = Duration::from_secs(1);
+pub(super) const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 /// The same for a batch with bulk priority, which may wait for two paced rounds.
 const BULK_PEER_TIMEOUT: Duration = Duration::from_secs(4);
 /// The delay before a command is sent again after its leader found another shard unavailable. Each attempt may be logged.
@@ -418,9 +418,9 @@ impl ShardRouter {
         }
     }
 
-    /// Returns whether a node is reachable and reports that it hosts the shard.
-    pub(crate) async fn hosts_shard(&self, node: NodeId, group: GroupId) -> bool {
-        self.send_to_node(node, group, &PeerRequest::HostsShard).await.is_ok()
+    /// Returns whether a node reports within `timeout` that it hosts the shard.
+    pub(crate) async fn hosts_shard(&self, node: NodeId, group: GroupId, timeout: Duration) -> bool {
+        self.request_node_with_timeout(node, group, &PeerRequest::HostsShard, timeout).await.is_ok()
     }
 
     /// Submits a command to a replica on this node, unless the site is read-only. It is never forwarded.

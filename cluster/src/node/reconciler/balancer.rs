@@ -19,6 +19,7 @@ use crate::directory::placement::{
 use crate::directory::{BalancerChange, DirectoryChange};
 use crate::node::disk_reports::DiskReport;
 use crate::node::plan::BalancerView;
+use crate::node::router::PEER_TIMEOUT;
 use crate::peer_request::MembershipRequest;
 use fen_api::wire;
 use fen_net::NodeId;
@@ -166,7 +167,8 @@ impl ReconcilerRound<'_> {
                 self.balancer_timers.report(target).is_some_and(|disk| disk.failed_groups.contains(&group));
             // A target that is down is replaced like any other lost replica.
             if self.balancer_timers.is_down(target)
-                || (!has_failed && self.router.hosts_shard(NodeId(target), GroupId(group)).await)
+                || (!has_failed
+                    && self.router.hosts_shard(NodeId(target), GroupId(group), PEER_TIMEOUT).await)
             {
                 self.balancer_timers.own_moves.insert(group, (planned, Instant::now()));
             } else if since.elapsed() >= timeout {

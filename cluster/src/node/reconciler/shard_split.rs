@@ -17,6 +17,7 @@ use super::ReconcilerRound;
 use crate::directory::{DirectoryChange, ShardSplit, SplitChange, SplitOutcome};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
+use crate::node::router::PEER_TIMEOUT;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::split_command::{SplitCommand, kind};
 use bytes::Bytes;
@@ -64,7 +65,7 @@ impl ReconcilerRound<'_> {
                     let remedy = if is_unwritable { "make it writable" } else { "restart it" };
                     return Ok(format!("{outage}: {remedy}, or run fen cluster cancel-split"));
                 }
-                if !self.router.hosts_shard(NodeId(*node), child_id).await {
+                if !self.router.hosts_shard(NodeId(*node), child_id, PEER_TIMEOUT).await {
                     return Ok(format!("node {node} is receiving a copy of shard {parent}"));
                 }
             }

@@ -216,15 +216,15 @@ impl ShardRouter {
     async fn has_quorum(&self, group: GroupId) -> bool {
         let directory = self.directory();
         let holders = directory.shard_entry(group).map_or(&[][..], |shard| &shard.replica_nodes);
-        let (request, timeout) = (PeerRequest::HostsShard, self.timing().slow_response_timeout(PEER_TIMEOUT));
+        let timeout = self.timing().slow_response_timeout(PEER_TIMEOUT);
         let mut probes = Vec::with_capacity(holders.len());
         for holder in holders {
             // The probe of a frozen node would take a full timeout.
             if !self.clocks().is_frozen(*holder) {
-                probes.push(self.request_node_with_timeout(NodeId(*holder), group, &request, timeout));
+                probes.push(self.hosts_shard(NodeId(*holder), group, timeout));
             }
         }
-        let running = join_all(probes).await.into_iter().flatten().count();
+        let running = join_all(probes).await.into_iter().filter(|is_running| *is_running).count();
         running * 2 >= holders.len()
             && self
                 .request_from_leader(group, &PeerRequest::ReadIndex, Instant::now() + PROBE_TIMEOUT)
