@@ -101,7 +101,6 @@ pub struct RouterState {
     /// This node's two-site state: the fence, replication errors and the standbys' progress.
     site_failover_state: Arc<SiteFailoverState>,
     recent_shard_outages: gather::RecentShardOutages,
-    timing: RequestTiming,
     fail_fast_limiter: fail_fast::FailFastLimiter,
     relays: relay::RelayTable,
     /// Orders the changes of the cluster directory while this node is its leader.
@@ -154,7 +153,6 @@ impl ShardRouter {
             failed_commands: FailureRegistry::default(),
             site_failover_state: Arc::default(),
             recent_shard_outages: gather::RecentShardOutages::default(),
-            timing,
             fail_fast_limiter: fail_fast::FailFastLimiter::new(timing),
             relays: relay::RelayTable::default(),
             directory_setting_order: Arc::default(),
@@ -171,7 +169,7 @@ impl ShardRouter {
 
     /// Returns the timeouts that depend on the election timeout.
     pub(crate) fn timing(&self) -> RequestTiming {
-        self.timing
+        self.fail_fast_limiter.timing()
     }
 
     /// Returns this node's record of the last hour.

@@ -95,6 +95,10 @@ impl FailFastLimiter {
         Self { timing, ..Self::default() }
     }
 
+    pub(super) fn timing(&self) -> RequestTiming {
+        self.timing
+    }
+
     pub(crate) fn has_outage(&self, group: GroupId) -> bool {
         self.outage_permits(group).is_some()
     }
