@@ -412,11 +412,7 @@ impl Gateway {
     ) -> Result<wire::PaymentFileList, ServeError> {
         let list = self.list_files(query, call).await?;
         // While a day is being closed, the shards that are still behind determine the business date.
-        let business_date = match self.day_end_status_of_live_shards(call).await?.business_date {
-            Some(date) => Some(date),
-            // Some shards may have received the first date already.
-            None => self.earliest_business_date(call).await?,
-        };
+        let business_date = self.business_date_of_live_shards(call).await?;
         Ok(wire::PaymentFileList { business_date: business_date.map(BusinessDate::get), ..list })
     }
 

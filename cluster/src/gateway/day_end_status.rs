@@ -42,8 +42,18 @@ impl DayEndStatusCache {
         entry.as_ref().filter(|(cached, _)| Arc::ptr_eq(cached, directory)).map(|(_, status)| *status)
     }
 
-    fn insert(&self, directory: Arc<Directory>, status: DayEndStatus) {
-        *self.0.agreed_status.lock().unwrap_or_else(PoisonError::into_inner) = Some((directory, status));
+    /// Merges the shards' statuses, and caches the result if all shards report the same date.
+    fn merge_and_record(
+        &self,
+        directory: Arc<Directory>,
+        statuses: &[DayEndStatus],
+    ) -> Result<DayEndStatus, ServeError> {
+        let merged = merge_statuses(statuses)?;
+        let current = statuses.iter().filter(|status| status.business_date == merged.business_date);
+        if directory.shards.len() > 1 && current.count() == directory.shards.len() {
+            *self.0.agreed_status.lock().unwrap_or_else(PoisonError::into_inner) = Some((directory, merged));
+        }
+        Ok(merged)
     }
 
     pub(super) fn has_business_date(&self, group: GroupId) -> bool {
@@ -68,8 +78,7 @@ impl Gateway {
     ) -> Result<DayEndStatus, ServeError> {
         let directory = self.node_context.shard_router.directory();
         if let Some(cached) = self.day_end_status_cache.get(&directory)
-            && let Some(status) = self.day_end_status_of_one_shard(call).await?
-            && status.business_date == cached.business_date
+            && self.one_shard_confirms_date(cached.business_date, call).await?
         {
             return Ok(cached);
         }
@@ -78,19 +87,35 @@ impl Gateway {
         if directory.last_closed_day.is_some() {
             omit_undated_shards(&mut statuses);
         }
-        let merged = merge_statuses(&statuses)?;
-        let current = statuses.iter().filter(|status| status.business_date == merged.business_date);
-        if directory.shards.len() > 1 && current.count() == directory.shards.len() {
-            self.day_end_status_cache.insert(directory, merged);
-        }
-        Ok(merged)
+        self.day_end_status_cache.merge_and_record(directory, &statuses)
     }
 
-    /// Reads the status of a shard that this node leads, or else of the first. Returns `None` if that shard is down.
-    async fn day_end_status_of_one_shard(
+    /// Returns the earliest business date of the shards that are not down, or `None` if none has one. Unlike the day-end
+    /// status, it includes a first date that only some shards have and that this node's directory does not record.
+    pub(super) async fn business_date_of_live_shards(
         &self,
         call: &CallContext,
-    ) -> Result<Option<DayEndStatus>, ServeError> {
+    ) -> Result<Option<BusinessDate>, ServeError> {
+        let directory = self.node_context.shard_router.directory();
+        // One shard cannot confirm that no other has received the first date.
+        if let Some(cached) = self.day_end_status_cache.get(&directory)
+            && cached.business_date.is_some()
+            && self.one_shard_confirms_date(cached.business_date, call).await?
+        {
+            return Ok(cached.business_date);
+        }
+        let mut statuses =
+            decode_statuses(self.query_reachable_shards(&ShardQuery::DayEndStatus, call).await?)?;
+        omit_undated_shards(&mut statuses);
+        Ok(self.day_end_status_cache.merge_and_record(directory, &statuses)?.business_date)
+    }
+
+    /// Returns whether a shard that this node leads, or else the first, reports `date`. Returns `false` if that shard is down.
+    async fn one_shard_confirms_date(
+        &self,
+        date: Option<BusinessDate>,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
         let router = &self.node_context.shard_router;
         let led = router.proposers().into_iter().find(|proposer| proposer.group().status().is_leader);
         let led = led.map(|proposer| proposer.group().id());
@@ -99,7 +124,8 @@ impl Gateway {
             |group: &GroupId| router.directory().shards.iter().any(|shard| shard.group == group.0);
         let group = led.filter(is_serving).unwrap_or(GroupId(1));
         let read = self.read_shard(group, &ShardQuery::DayEndStatus, call).boxed();
-        router.read_unless_shard_down((group, read)).await.transpose()?.map(decode_status).transpose()
+        let Some(response) = router.read_unless_shard_down((group, read)).await else { return Ok(false) };
+        Ok(decode_status(response?)?.business_date == date)
     }
 }
 
