@@ -7,6 +7,7 @@
 
 use super::leaders::KnownLeaders;
 use super::streams::CrossShardStreamKey;
+use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::join::join_all;
@@ -275,34 +276,10 @@ impl CrossShardStepSender {
         command_kind: u16,
         steps: &[T],
     ) -> Result<(Bytes, Vec<usize>), ServeError> {
-        let single = |step: &T| encode_step_command(destination, command_kind, std::slice::from_ref(step));
         let (group, directory) = (self.destination_group(destination), self.router.directory());
-        let is_known_to_fail = directory.has_skipped_commands(group)
-            && steps.iter().any(|step| directory.is_known_to_fail(group, &single(step)));
-        if !is_known_to_fail {
-            let mut batch = encode_step_command(destination, command_kind, steps);
-            // A failing command is recognised by its bytes, which must then be the same in every round.
-            if let StepDestination::TargetShard(.., Some(hint)) = destination
-                && !directory.has_skipped_commands(group)
-            {
-                batch.body = hint.attach(batch.body);
-            }
-            if let Some(response) = self.submit_with_retry(destination, &batch).await? {
-                return Ok((response, Vec::new()));
-            }
-            // Without its hint, the same step would be a new command, and would halt the shard again.
-            if steps.len() == 1 {
-                return Ok((Bytes::new(), vec![0]));
-            }
-        }
-        let (mut responses, mut failing) = (BytesMut::new(), Vec::new());
-        for (index, step) in steps.iter().enumerate() {
-            match self.submit_with_retry(destination, &single(step)).await? {
-                Some(response) => responses.extend_from_slice(&response),
-                None => failing.push(index),
-            }
-        }
-        Ok((responses.freeze(), failing))
+        let submit =
+            move |command: PackedCommand| async move { self.submit_with_retry(destination, &command).await };
+        submit_isolating_failures(&directory, (group, destination), command_kind, steps, submit).await
     }
 
     /// Sends the incoming legs to the target shard and returns its decisions.
@@ -387,6 +364,46 @@ impl CrossShardStepSender {
     }
 }
 
+/// Chooses the commands of [`CrossShardStepSender::run_step`]. `submit` returns `None` for one that fails deterministically.
+async fn submit_isolating_failures<
+    T: IntoBytes + Immutable,
+    F: Future<Output = Result<Option<Bytes>, ServeError>>,
+>(
+    directory: &Directory,
+    (group, destination): (GroupId, StepDestination<'_>),
+    command_kind: u16,
+    steps: &[T],
+    submit: impl Fn(PackedCommand) -> F,
+) -> Result<(Bytes, Vec<usize>), ServeError> {
+    let single = |step: &T| encode_step_command(destination, command_kind, std::slice::from_ref(step));
+    let is_known_to_fail = directory.has_skipped_commands(group)
+        && steps.iter().any(|step| directory.is_known_to_fail(group, &single(step)));
+    if !is_known_to_fail {
+        let mut batch = encode_step_command(destination, command_kind, steps);
+        // A failing command is recognised by its bytes, which must then be the same in every round.
+        if let StepDestination::TargetShard(.., Some(hint)) = destination
+            && !directory.has_skipped_commands(group)
+        {
+            batch.body = hint.attach(batch.body);
+        }
+        if let Some(response) = submit(batch).await? {
+            return Ok((response, Vec::new()));
+        }
+        // Without its hint, the same step would be a new command, and would halt the shard again.
+        if steps.len() == 1 {
+            return Ok((Bytes::new(), vec![0]));
+        }
+    }
+    let (mut responses, mut failing) = (BytesMut::new(), Vec::new());
+    for (index, step) in steps.iter().enumerate() {
+        match submit(single(step)).await? {
+            Some(response) => responses.extend_from_slice(&response),
+            None => failing.push(index),
+        }
+    }
+    Ok((responses.freeze(), failing))
+}
+
 /// Encodes a step command. A command for the target shard also names the pair of shards whose clearing account it uses.
 fn encode_step_command<T: IntoBytes + Immutable>(
     destination: StepDestination<'_>,
@@ -398,4 +415,47 @@ fn encode_step_command<T: IntoBytes + Immutable>(
         StepDestination::TargetShard(key, ..) => steps::encode_step(key.source_and_target_shards, steps),
     };
     PackedCommand { kind, body }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::cell::RefCell;
+
+    const HINT: RoundHint = RoundHint { delay_ms_max: 4, request_count: 5 };
+
+    /// Sends payments with [`HINT`] to a shard that fails on every command. Returns the hint of each command that was sent,
+    /// and the indexes of the failing payments.
+    async fn send_failing_payments(payments: &[Transfer]) -> (Vec<Option<RoundHint>>, Vec<usize>) {
+        let directory = Directory::default();
+        let open: Vec<_> =
+            payments.iter().map(|payment| CrossShardTransfer::new_reserved(*payment, 2)).collect();
+        let key = CrossShardStreamKey::for_transfer(&open[0], 1, &directory);
+        let target = (key.payee_shard, StepDestination::TargetShard(key, &open, Some(HINT)));
+        let sent_hints = RefCell::new(Vec::new());
+        let submit = |command: PackedCommand| {
+            sent_hints.borrow_mut().push(RoundHint::read(&command.body));
+            std::future::ready(Ok(None))
+        };
+        let (responses, failing) =
+            submit_isolating_failures(&directory, target, kind::APPLY_LEG_ON_TARGET, payments, submit)
+                .await
+                .unwrap();
+        assert!(responses.is_empty());
+        (sent_hints.into_inner(), failing)
+    }
+
+    #[tokio::test]
+    async fn lone_failing_payment_is_not_sent_again_without_its_hint() {
+        let (sent_hints, failing) = send_failing_payments(&[Transfer::default()]).await;
+        assert_eq!(sent_hints, [Some(HINT)]);
+        assert_eq!(failing, [0]);
+    }
+
+    #[tokio::test]
+    async fn payments_of_a_failing_batch_are_sent_individually_without_a_hint() {
+        let (sent_hints, failing) = send_failing_payments(&[Transfer::default(); 2]).await;
+        assert_eq!(sent_hints, [Some(HINT), None, None]);
+        assert_eq!(failing, [0, 1]);
+    }
 }
