@@ -258,3 +258,38 @@ fn seal(journal: &Journal, chunk: &Chunk, pause: &mut dyn FnMut()) -> Result<(),
     }
     Ok(())
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_store::disk::MemoryDisk;
+    use std::path::Path;
+
+    fn empty_chunk(number: u32) -> Arc<Chunk> {
+        let (records, touches, slots, part_posts) = Default::default();
+        Arc::new(Chunk { number, records, touches, slots, part_posts })
+    }
+
+    #[test]
+    fn a_stale_request_to_hurry_does_not_end_the_delay_of_the_next_chunk() {
+        let journal = Arc::new(Journal::open(Arc::new(MemoryDisk::new()), Path::new("journal")).unwrap());
+        let (mut sealer, _notifications) =
+            JournalChunkSealer::start(&Executor::Threads, journal, 0, DiskSpace::default()).unwrap();
+        // The test replaces the worker, so it decides when a chunk is sealed, and no request is consumed.
+        let (result_sender, result_receiver) = unbounded();
+        sealer.sealing_worker = BackgroundWorker::Inline(Box::new(|_job| {}));
+        sealer.result_receiver = result_receiver;
+
+        sealer.seal(empty_chunk(0)).unwrap();
+        sealer.hurry();
+        result_sender.send(Ok(0)).unwrap();
+        assert_eq!(sealer.poll_sealed_chunk().unwrap(), Some(0));
+        assert!(!sealer.end_delay_receiver.is_empty(), "chunk 0 did not consume the request");
+
+        sealer.seal(empty_chunk(1)).unwrap();
+        assert!(sealer.end_delay_receiver.is_empty(), "the request for chunk 0 must not hurry chunk 1");
+
+        sealer.seal(empty_chunk(2)).unwrap();
+        assert!(!sealer.end_delay_receiver.is_empty(), "chunk 2 waits for chunk 1 and must hurry it");
+    }
+}
