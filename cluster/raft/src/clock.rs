@@ -9,6 +9,7 @@
 //!
 //! Learners hold no elections, so they need no ticks and get no coalesced heartbeats. Every node is a learner of the
 //! cluster directory, whose leader would otherwise exchange messages with all nodes at the heartbeat rate.
+//! It also omits most of the library's heartbeats to them ([`crate::learner_pacing`]).
 //!
 //! **Invariants.** Ticks resume before the earliest time at which the library would start an election, so no
 //! election is later than with continuous ticks, unless the replica is blocked on its disk. The library makes that

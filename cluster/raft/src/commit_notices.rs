@@ -8,9 +8,7 @@
 //! After a large entry it waits for [`LARGE_ENTRY_NOTIFICATION_DELAY`], because the batch job that sent it usually
 //! sends more. Heartbeats carry the commit index too, so the follower rarely waits that long.
 //!
-//! Every node is a replica of the cluster directory, most as learners, which no commit waits for. After deferrable
-//! entries, a stream to such a learner pauses for [`DIRECTORY_LEARNER_PAUSE`], so that the next ones share a request.
-//! Otherwise the leader would send each entry to each node separately. A pause can delay any entry, on learners only.
+//! The cluster directory's learners receive deferrable entries and their commits later still ([`crate::learner_pacing`]).
 //!
 //! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
 //! interval. The commit of every other entry is announced within those delays. A stream that has carried no entry loses no
@@ -25,9 +23,6 @@ const COMMIT_NOTIFICATION_DELAY: Duration = Duration::from_millis(2);
 /// The same after an entry of a shard with at least [`LARGE_ENTRY_BYTES`].
 const LARGE_ENTRY_NOTIFICATION_DELAY: Duration = Duration::from_millis(100);
 const LARGE_ENTRY_BYTES: usize = 4 << 10;
-
-/// See the module documentation.
-pub(crate) const DIRECTORY_LEARNER_PAUSE: Duration = Duration::from_millis(200);
 
 /// Returns whether followers may learn of an entry's commit with the next heartbeat.
 pub type DeferCommitNotificationFn = fn(&EntryBatch) -> bool;
@@ -62,6 +57,10 @@ impl CommitNotificationState {
             self.last_urgent_entry_index = index.checked_sub(1);
         }
         self.last_sent_entry_index = Some(index);
+    }
+
+    pub(crate) fn last_sent_entry_index(&self) -> Option<u64> {
+        self.last_sent_entry_index
     }
 
     pub(crate) fn has_sent_entries(&self) -> bool {

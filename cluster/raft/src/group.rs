@@ -87,6 +87,13 @@ impl<M: StateMachine> ReplicationGroup<M> {
         self.replica.read_index()
     }
 
+    /// Like [`Self::read_index`], for a read of state that deferrable entries do not change
+    /// ([`StateMachine::commit_deferral_predicate`]). In the cluster directory, the index can exclude such entries,
+    /// which learners receive seconds later.
+    pub fn urgent_read_index(&self) -> ReplicaFuture<'_, u64> {
+        self.replica.urgent_read_index()
+    }
+
     /// Runs a read on this node's state machine, which may be arbitrarily stale.
     pub fn read_local<T: Send + 'static>(
         &self,

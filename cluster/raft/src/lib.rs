@@ -37,6 +37,7 @@ mod executor;
 mod group;
 mod idle;
 mod inbox;
+mod learner_pacing;
 mod lease;
 mod log;
 mod log_commands;

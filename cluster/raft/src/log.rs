@@ -2,6 +2,7 @@
 
 use crate::codec;
 use crate::executor::{Executor, JobSender};
+use crate::learner_pacing::LearnerPacing;
 use crate::log_commands::{CompletionNotifier, LogCommand};
 use crate::tail::{EntryContent, SharedLogTail};
 use crate::types::{GroupId, LogId, LogPosition, RaftEntry, RaftTypes, Vote};
@@ -33,6 +34,8 @@ pub(crate) struct GroupLog {
     wal_reader: WalReader,
     executor: Executor,
     disk_stalled: Arc<watch::Sender<bool>>,
+    /// Set only for the cluster directory.
+    pub(crate) learner_pacing: Option<LearnerPacing>,
 }
 
 impl GroupLog {
@@ -50,6 +53,7 @@ impl GroupLog {
             wal_reader,
             executor,
             disk_stalled: Arc::new(watch::channel(false).0),
+            learner_pacing: None,
         }
     }
 
@@ -308,6 +312,11 @@ impl RaftLogStorage<RaftTypes> for GroupLog {
     {
         let entries: Vec<RaftEntry> = entries.into_iter().collect();
         self.in_memory_tail.append(&entries);
+        if let Some(pacing) = &self.learner_pacing {
+            for entry in &entries {
+                pacing.record_append(entry);
+            }
+        }
         let (tail, done) = (self.in_memory_tail.clone(), CompletionNotifier::RaftFlushCallback(callback));
         self.send(LogCommand::AppendEntries { group: self.group, entries, tail, completion: done })
     }

@@ -3,12 +3,11 @@
 
 use crate::adapter::RaftSnapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
-use crate::commit_notices::{
-    CommitNotificationState, DIRECTORY_LEARNER_PAUSE, DeferCommitNotificationFn, commit_notification_delay,
-};
+use crate::commit_notices::{CommitNotificationState, DeferCommitNotificationFn, commit_notification_delay};
 use crate::executor::Executor;
 use crate::idle::HeartbeatActivity;
 use crate::inbox;
+use crate::learner_pacing::{LastHeartbeat, LearnerPacing};
 use crate::state_machine::StateSnapshotContent;
 use crate::tail::SharedLogTail;
 use crate::task;
@@ -81,6 +80,7 @@ pub(crate) struct PeerClientFactory {
     pub(crate) heartbeat_activity: HeartbeatActivity,
     pub(crate) can_defer_commit_notice: DeferCommitNotificationFn,
     pub(crate) is_learner: LearnerCheck,
+    pub(crate) learner_pacing: Option<LearnerPacing>,
 }
 
 /// Returns whether a node is not a voter of the group. It is set once Raft has started.
@@ -113,6 +113,7 @@ impl PeerClientFactory {
             control_link: link(StreamKind::Control),
             data_link: link(data_stream),
             sends_only_heartbeats: false,
+            last_heartbeat: LastHeartbeat::default(),
             can_defer_commit_notice: self.can_defer_commit_notice,
             heartbeat_activity: self.heartbeat_activity.clone(),
             executor: self.executor.clone(),
@@ -122,6 +123,7 @@ impl PeerClientFactory {
                 leader_term: self.log_tail.lock_state().vote_term(),
                 log_tail: self.log_tail.clone(),
                 is_learner: self.is_learner.clone(),
+                learner_pacing: self.learner_pacing.clone(),
             },
         }
     }
@@ -134,11 +136,14 @@ struct FollowerContext {
     leader_term: u64,
     log_tail: Arc<SharedLogTail>,
     is_learner: LearnerCheck,
+    learner_pacing: Option<LearnerPacing>,
 }
 
 impl FollowerContext {
-    fn is_learner(&self) -> bool {
-        self.is_learner.get().is_some_and(|is_learner| is_learner(self.node))
+    /// Returns the group's pacing, if it has any and the remote node is a learner.
+    fn pacing_if_learner(&self) -> Option<&LearnerPacing> {
+        let pacing = self.learner_pacing.as_ref()?;
+        self.is_learner.get().is_some_and(|is_learner| is_learner(self.node)).then_some(pacing)
     }
 }
 
@@ -149,6 +154,7 @@ pub(crate) struct PeerClient {
     data_link: Link,
     /// Whether this client sends only heartbeats.
     sends_only_heartbeats: bool,
+    last_heartbeat: LastHeartbeat,
     can_defer_commit_notice: DeferCommitNotificationFn,
     heartbeat_activity: HeartbeatActivity,
     executor: Executor,
@@ -186,8 +192,20 @@ impl PeerClient {
         &self,
         request: AppendEntriesRequest<RaftTypes>,
     ) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
-        let response = self.call(kind::HEARTBEAT, encode_append(request, &self.follower.log_tail)).await?;
-        codec::decode_append_result(response).map_err(|error| io_to_rpc_error(&error))
+        let pacing = self.follower.pacing_if_learner();
+        if pacing.is_some_and(|pacing| pacing.can_omit_heartbeat(&self.last_heartbeat)) {
+            // The library ignores a failed heartbeat. A success would count towards a quorum if the learner has just
+            // become a voter.
+            let reason = AnyError::error("heartbeat omitted: this learner has received one recently");
+            return Err(RPCError::Unreachable(Unreachable::new(&reason)));
+        }
+        let request = with_durable_commit(request, &self.follower.log_tail);
+        // A follower commits only entries that are known to match the leader's.
+        let committed = request.leader_commit.map(|id| id.index).min(request.prev_log_id.map(|id| id.index));
+        let response = self.call(kind::HEARTBEAT, codec::encode_append_request(&request)).await?;
+        let result = codec::decode_append_result(response).map_err(|error| io_to_rpc_error(&error))?;
+        self.last_heartbeat.record(committed.filter(|_| result.is_ok()));
+        Ok(result)
     }
 }
 
@@ -244,13 +262,20 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
     }
 }
 
-/// Encodes a request for a follower. The commit index is capped at what is durable on this node, so the
-/// follower knows that the leader's disk held those entries.
-fn encode_append(mut request: AppendEntriesRequest<RaftTypes>, tail: &SharedLogTail) -> FrameBody {
+/// Caps a request's commit index at what is durable on this node, so the follower knows that the leader's disk held
+/// those entries.
+fn with_durable_commit(
+    mut request: AppendEntriesRequest<RaftTypes>,
+    tail: &SharedLogTail,
+) -> AppendEntriesRequest<RaftTypes> {
     let committed = request.leader_commit.map(LogPosition::from_log_id);
     request.leader_commit =
         committed.and_then(|position| tail.last_durable_through(position)).map(LogPosition::log_id);
-    codec::encode_append_request(&request)
+    request
+}
+
+fn encode_append(request: AppendEntriesRequest<RaftTypes>, tail: &SharedLogTail) -> FrameBody {
+    codec::encode_append_request(&with_durable_commit(request, tail))
 }
 
 struct ResponseStream {
@@ -315,7 +340,11 @@ impl SendTask {
                 for entry in &request.entries {
                     let batch =
                         if let EntryPayload::Normal(batch) = &entry.payload { Some(batch) } else { None };
-                    notices.record_entry(entry.log_id.index, batch.is_some_and(is_deferrable));
+                    let can_defer = match &follower.learner_pacing {
+                        Some(pacing) => !pacing.is_urgent(entry),
+                        None => batch.is_some_and(is_deferrable),
+                    };
+                    notices.record_entry(entry.log_id.index, can_defer);
                     last_entry_bytes = batch.map_or(0, |batch| batch.body.len());
                 }
                 let has_entries = !request.entries.is_empty();
@@ -340,11 +369,10 @@ impl SendTask {
                     ));
                 } else if !send(request).await {
                     return;
-                } else if group == GroupId::DIRECTORY
-                    && notices.allows_pause(committed)
-                    && follower.is_learner()
+                } else if notices.allows_pause(committed)
+                    && let Some(pacing) = follower.pacing_if_learner()
                 {
-                    tokio::time::sleep(DIRECTORY_LEARNER_PAUSE).await;
+                    pacing.pause_stream(notices.last_sent_entry_index()).await;
                 }
             }
         }))

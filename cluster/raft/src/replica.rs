@@ -14,6 +14,7 @@ use crate::context::{GroupContext, RaftTiming};
 use crate::durability_lag::{DurabilityLag, LastSlowDiskTransfer};
 use crate::idle::HeartbeatActivity;
 use crate::inbox::SnapshotInbox;
+use crate::learner_pacing::LearnerPacing;
 use crate::lease::LeaderContact;
 use crate::log::{GroupLog, leader_missing_entries_message};
 use crate::log_compaction::purge_pinning_entries;
@@ -92,7 +93,9 @@ impl Replica {
             let (adapter, state_machine_handle) =
                 StateMachineAdapter::start(executor, &name, machine, replay.clone())
                     .map_err(group_stopped_error)?;
-            let log = context.log_writer.group_log(group_id);
+            let mut log = context.log_writer.group_log(group_id);
+            log.learner_pacing =
+                (group_id == GroupId::DIRECTORY).then(|| LearnerPacing::new(can_defer_commit_notice));
             let (peer_connections, executor, heartbeat_activity) =
                 (context.peer_connections.clone(), executor.clone(), HeartbeatActivity::default());
             let is_learner = crate::network::LearnerCheck::default();
@@ -104,6 +107,7 @@ impl Replica {
                 heartbeat_activity: heartbeat_activity.clone(),
                 can_defer_commit_notice,
                 is_learner: is_learner.clone(),
+                learner_pacing: log.learner_pacing.clone(),
             };
             let config = Arc::new(build_raft_config(context)?);
             let stalled = log.stalled();
@@ -271,6 +275,13 @@ impl Replica {
             // The published status can lag behind acknowledged writes, so it is not enough by itself.
             let applied = self.status().last_applied.map_or(0, |position| position.index);
             Ok(applied.max(confirmed))
+        })
+    }
+
+    pub(crate) fn urgent_read_index(&self) -> ReplicaFuture<'_, u64> {
+        Box::pin(async move {
+            let index = self.read_index().await?;
+            Ok(self.log.learner_pacing.as_ref().map_or(index, |pacing| pacing.cap_read_index(index)))
         })
     }
 

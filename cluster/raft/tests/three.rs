@@ -115,6 +115,7 @@ impl ForwardHandler for RejectingHandler {
 
 struct Node {
     id: NodeId,
+    group_id: GroupId,
     address: String,
     disk: MemoryDisk,
     stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
@@ -134,6 +135,7 @@ impl Node {
         let (disk, stored_snapshot) = (MemoryDisk::new(), Arc::default());
         Self {
             id: NodeId(id),
+            group_id: GROUP,
             address,
             disk,
             stored_snapshot,
@@ -163,10 +165,13 @@ impl Node {
             replay_bytes_max,
             retained_log_entries,
         };
-        let group =
-            ReplicationGroup::start(&context, GROUP, HashingStateMachine::open(&self.stored_snapshot))
-                .await
-                .unwrap();
+        let group = ReplicationGroup::start(
+            &context,
+            self.group_id,
+            HashingStateMachine::open(&self.stored_snapshot),
+        )
+        .await
+        .unwrap();
         groups.add(group.clone());
         let address = self.address.parse().unwrap();
         // The previous listener closes its socket only when its task ends.
@@ -365,6 +370,32 @@ async fn followers_apply_deferrable_entries_under_continuous_load() {
             }
         }
     }
+    assert_converged(&nodes, count).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn directory_learner_receives_all_entries_but_reads_wait_only_for_urgent_ones() {
+    let mut nodes = Vec::new();
+    for id in 1..=2 {
+        let mut node = Node { group_id: GroupId::DIRECTORY, ..Node::new(id).await };
+        node.start().await;
+        nodes.push(node);
+    }
+    let group = nodes[0].group();
+    let members: Members = nodes[..1].iter().map(|node| (node.id, node.peer())).collect();
+    group.bootstrap(&members).await.unwrap();
+    propose(&nodes, b"first").await;
+    group.add_learner(nodes[1].id, nodes[1].peer()).await.unwrap();
+    propose(&nodes, DEFERRABLE_BODY).await;
+    let urgent_count = propose(&nodes, b"urgent").await;
+    let urgent_index = group.read_index().await.unwrap();
+    let count = propose(&nodes, DEFERRABLE_BODY).await;
+    assert_eq!(group.read_index().await.unwrap(), urgent_index + 1);
+    assert_eq!(group.urgent_read_index().await.unwrap(), urgent_index);
+    let has_applied =
+        |status: &fen_raft::GroupStatus| status.last_applied.is_some_and(|at| at.index >= urgent_index);
+    nodes[1].group().wait_for_status(TIMEOUT, has_applied).await.unwrap();
+    assert!(nodes[1].state().await.0 >= urgent_count);
     assert_converged(&nodes, count).await;
 }
 

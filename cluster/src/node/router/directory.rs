@@ -256,7 +256,10 @@ impl ShardRouter {
                 group.transfer_leadership(to).await?;
                 Ok(Bytes::new())
             }
-            PeerRequest::ReadIndex => Ok(Bytes::copy_from_slice(&group.read_index().await?.to_le_bytes())),
+            // Only the leader serves the payment file registry, so the sender need not wait for its entries.
+            PeerRequest::ReadIndex => {
+                Ok(Bytes::copy_from_slice(&group.urgent_read_index().await?.to_le_bytes()))
+            }
             PeerRequest::SubmitCommand(_)
             | PeerRequest::ApplyPrimarySiteEntries(_)
             | PeerRequest::OnBehalfOf(..)

@@ -80,7 +80,7 @@ impl ShardRouter {
     }
 
     /// Waits until this node's replica of a group has applied everything that the leader has committed by
-    /// now.
+    /// now. The cluster directory's replica may still lack the latest entries of the payment file registry.
     pub(crate) async fn await_local_replica(
         &self,
         group: GroupId,
