@@ -135,6 +135,7 @@ impl Node {
             snapshot_inbox,
             raft_groups,
             router,
+            started_at: tokio::time::Instant::now(),
         };
         let (wire, address) = (&*builder.environment.peer_transport, builder.config.peer_address);
         let listener = PeerListener::bind_with_transport(wire, address, cluster, node_id, security)

@@ -78,7 +78,7 @@ fn other_replicas(router: &ShardRouter, group: GroupId) -> Vec<NodeId> {
 /// shard, and repairs any corruption. Reading the whole index at once would use up a CPU quota and stall payments.
 /// After an audit finds a problem, the whole index is checked first, and one full pass runs without pauses and
 /// verifies every hash.
-pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) {
+pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer, node_started_at: Instant) {
     let (group, executor, mut next) = (proposer.group().id(), proposer.executor().clone(), 0);
     let (mut unthrottled, mut pass_started_at) = (0, Instant::now());
     let mut has_reported_archive = false;
@@ -135,13 +135,27 @@ pub(crate) async fn run_shard_scrubber(router: ShardRouter, proposer: Proposer) 
         }
         let has_ended_pass = next > 0 && next >= journal.sealed_chunk_count();
         let rest_of_pass = SCRUB_PASS_MIN.saturating_sub(pass_started_at.elapsed());
-        let shard_interval = SCRUB_INTERVAL * u32::try_from(router.proposers().len()).unwrap_or(1).max(1);
-        let interval = if has_ended_pass { rest_of_pass.max(shard_interval) } else { shard_interval };
-        let pause = tokio::time::timeout(interval, proposer.repair_signal().notified());
+        let pause_min = if has_ended_pass { rest_of_pass } else { Duration::ZERO };
+        let groups: Vec<GroupId> = router.proposers().iter().map(|other| other.group().id()).collect();
+        let turn = next_scrub_turn(group, &groups, node_started_at.elapsed() + pause_min);
+        let pause = tokio::time::timeout_at(node_started_at + turn, proposer.repair_signal().notified());
         if pause.await.is_ok() {
             (next, unthrottled) = (journal.sealed_chunk_count(), journal.sealed_chunk_count());
         }
     }
+}
+
+/// Returns the time of a shard's first turn to scrub that is later than `after`. Both count from the node's start.
+///
+/// The node's shards, given in any order, take turns in the order of their ids. With pauses of a fixed length, shards
+/// that start or are suspended together would stay in phase, and their combined work could use up a CPU quota.
+fn next_scrub_turn(group: GroupId, groups: &[GroupId], after: Duration) -> Duration {
+    let intervals = |count: usize| SCRUB_INTERVAL * u32::try_from(count).unwrap_or(1);
+    let offset = intervals(groups.iter().filter(|other| **other < group).count());
+    let Some(since_first_turn) = after.checked_sub(offset) else { return offset };
+    let period = intervals(groups.len().max(1));
+    let completed_periods = since_first_turn.as_nanos() / period.as_nanos();
+    offset + period * u32::try_from(completed_periods + 1).unwrap_or(u32::MAX)
 }
 
 /// Creates the callback that a shard's state machine uses when its next command needs an unreadable segment: it
@@ -511,5 +525,27 @@ impl SnapshotFetcher<'_> {
         };
         self.executor.run_blocking(install).await.flatten()?;
         self.snapshot_inbox.clear(group).await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shards_take_turns_to_scrub_in_the_order_of_their_ids() {
+        let groups = [7, 1, 4].map(GroupId);
+        let turns_ms = |after_ms| {
+            let after = Duration::from_millis(after_ms);
+            [1, 4, 7].map(|id| next_scrub_turn(GroupId(id), &groups, after).as_millis())
+        };
+        assert_eq!(turns_ms(0), [3_000, 1_000, 2_000]);
+        assert_eq!(turns_ms(1_000), [3_000, 4_000, 2_000]);
+        assert_eq!(turns_ms(20_500), [21_000, 22_000, 23_000]);
+    }
+
+    #[test]
+    fn the_scrubber_of_a_removed_last_shard_still_pauses() {
+        assert_eq!(next_scrub_turn(GroupId(1), &[], Duration::ZERO), SCRUB_INTERVAL);
     }
 }

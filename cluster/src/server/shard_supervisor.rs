@@ -31,6 +31,7 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use write_fence::WriteFence;
 
 /// How long each bootstrap node waits for the one ranked before it.
@@ -66,6 +67,8 @@ pub(super) struct ShardStarter {
     pub(super) snapshot_inbox: SnapshotInbox,
     pub(super) raft_groups: GroupRegistry,
     pub(super) router: ShardRouter,
+    /// The node's start, from which its shards count their turns to scrub.
+    pub(super) started_at: Instant,
 }
 
 impl ShardStarter {
@@ -378,7 +381,7 @@ impl ShardStarter {
             let maintenance = maintain_indexes(self.router.clone(), proposer.clone(), lookup, previous);
             index_tasks.insert(id, task::spawn(maintenance));
         }
-        task::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone()));
+        task::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone(), self.started_at));
         task::spawn(run_page_scrubber(self.router.clone(), proposer.clone()));
         CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
         Ok(ShardStartOutcome::Started)
