@@ -3,6 +3,10 @@
 //! The search raises or lowers the rate until one trial has passed and one has failed, and then bisects. A
 //! trial's throughput is its operations divided by the time until the last response, so a backlog never counts.
 //! A trial starts only when the nodes have finished the deferred work of the previous one.
+//!
+//! One stall can fail a trial, and in the smallest cluster that would inflate the ratio between sizes. That cluster
+//! therefore repeats a failed trial once if its nodes were well below their quota. Larger clusters never do, so
+//! repetitions can only lower the ratio.
 
 use super::counters;
 use super::nodes::ScaleCluster;
@@ -20,7 +24,10 @@ use std::time::Duration;
 const SEARCH_PRECISION_FACTOR: f64 = 1.1;
 /// The lowest rate that the search tries, as a fraction of its first rate.
 const RATE_FRACTION_MIN: f64 = 0.125;
+/// The maximum number of trials, without repetitions.
 const TRIALS_MAX: usize = 14;
+/// The smallest cluster repeats a failed trial if its busiest node used less than this fraction of its CPU quota.
+const REPEAT_QUOTA_FRACTION: f64 = 0.8;
 /// The factor by which the rate changes between trials until one trial has passed and one has failed. A far
 /// higher rate would only measure an overload.
 const RATE_STEP_FACTOR: f64 = 1.5;
@@ -41,7 +48,8 @@ pub(super) fn measure_cpu_capped_rate(
     let quota =
         CpuQuota::apply(&cluster.processes.process_ids(), plan.cpu_quota_percent, plan.cpu_cap_mechanism)?;
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
-    while let Some(rate) = next_trial_rate(plan.first_capped_rate(), &trials) {
+    let repeat_below_cpu_percent = repetition_threshold_percent(plan, cluster.size());
+    while let Some(rate) = next_trial_rate(plan.first_capped_rate(), repeat_below_cpu_percent, &trials) {
         let _turn = turns.wait_for_turn();
         wait_until_nodes_idle(plan, cluster)?;
         let window = counters::measure_duration_and_cpu(cluster, || {
@@ -84,10 +92,27 @@ fn wait_until_nodes_idle(plan: &ScalePlan, cluster: &ScaleCluster) -> LoadResult
     Ok(())
 }
 
+/// Returns the busiest node's CPU usage below which a cluster of this size repeats a failed trial, or `None` if it
+/// never does. A size that runs alone never does, because it may be compared with a smaller one from another run.
+fn repetition_threshold_percent(plan: &ScalePlan, nodes: u16) -> Option<f64> {
+    let is_smallest = matches!(plan.cluster_sizes.as_slice(), [smallest, _, ..] if *smallest == nodes);
+    is_smallest.then_some(f64::from(plan.cpu_quota_percent) * REPEAT_QUOTA_FRACTION)
+}
+
 /// Returns the rate of the next trial, or `None` if the search is over.
-fn next_trial_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
+fn next_trial_rate(first: f64, repeat_below_cpu_percent: Option<f64>, trials: &[CappedTrial]) -> Option<f64> {
+    let trials_by_rate: Vec<&[CappedTrial]> = trials
+        .chunk_by(|one, other| one.commands_per_second.total_cmp(&other.commands_per_second).is_eq())
+        .collect();
+    if let Some([trial]) = trials_by_rate.last().copied()
+        && !trial.passed
+        && repeat_below_cpu_percent.is_some_and(|percent| trial.busiest_node_cpu_percent < percent)
+    {
+        return Some(trial.commands_per_second);
+    }
     let rates = |passed: bool| {
-        trials.iter().filter(move |trial| trial.passed == passed).map(|trial| trial.commands_per_second)
+        let deciding_trials = trials_by_rate.iter().filter_map(|trials| trials.last());
+        deciding_trials.filter(move |trial| trial.passed == passed).map(|trial| trial.commands_per_second)
     };
     let next = match (rates(true).reduce(f64::max), rates(false).reduce(f64::min)) {
         (None, None) => Some(first),
@@ -99,17 +124,18 @@ fn next_trial_rate(first: f64, trials: &[CappedTrial]) -> Option<f64> {
             (failed > passed * SEARCH_PRECISION_FACTOR).then(|| (passed * failed).sqrt())
         }
     };
-    next.filter(|_| trials.len() < TRIALS_MAX)
+    next.filter(|_| trials_by_rate.len() < TRIALS_MAX)
 }
 
 #[cfg(test)]
 mod tests {
+    use super::super::plan::ScaleWorkload;
     use super::*;
 
     /// Returns the highest rate that passes on a system with this capacity.
     fn search_highest_rate(capacity: f64) -> Option<f64> {
         let mut trials = Vec::new();
-        while let Some(rate) = next_trial_rate(4.0, &trials) {
+        while let Some(rate) = next_trial_rate(4.0, None, &trials) {
             trials.push(CappedTrial {
                 commands_per_second: rate,
                 passed: rate <= capacity,
@@ -127,5 +153,53 @@ mod tests {
         }
         assert_eq!(search_highest_rate(0.0), None);
         assert!(search_highest_rate(f64::INFINITY).is_some());
+    }
+
+    /// Searches with a quota of 5 % and returns the rates tried. `passes` gets the number of earlier trials and the rate.
+    fn tried_rates(
+        sizes: &[u16],
+        nodes: u16,
+        busiest_node_cpu_percent: f64,
+        passes: impl Fn(usize, f64) -> bool,
+    ) -> Vec<f64> {
+        let mut plan = ScalePlan::for_workload(ScaleWorkload::Transfers, sizes.to_vec());
+        plan.cpu_quota_percent = 5;
+        let mut trials = Vec::new();
+        while let Some(rate) = next_trial_rate(6.0, repetition_threshold_percent(&plan, nodes), &trials) {
+            trials.push(CappedTrial {
+                commands_per_second: rate,
+                passed: passes(trials.len(), rate),
+                busiest_node_cpu_percent,
+                ..CappedTrial::default()
+            });
+        }
+        trials.iter().map(|trial| trial.commands_per_second).collect()
+    }
+
+    #[test]
+    fn only_the_smallest_cluster_repeats_a_trial_and_only_if_it_failed_below_the_quota() {
+        let after_a_stall = |sizes: &[u16], nodes, cpu_percent| {
+            tried_rates(sizes, nodes, cpu_percent, |index, _| index > 0)[..2].to_vec()
+        };
+        assert_eq!(after_a_stall(&[3, 6, 24], 3, 3.75), vec![6.0, 6.0]);
+        assert_eq!(after_a_stall(&[3, 6, 24], 3, 4.0), vec![6.0, 4.0]);
+        assert_eq!(after_a_stall(&[3, 6, 24], 6, 3.75), vec![6.0, 4.0]);
+        assert_eq!(after_a_stall(&[3, 6, 24], 24, 3.75), vec![6.0, 4.0]);
+        assert_eq!(after_a_stall(&[24], 24, 3.75), vec![6.0, 4.0]);
+    }
+
+    #[test]
+    fn a_passed_repetition_continues_the_search_as_if_the_first_trial_had_passed() {
+        let with_stall = tried_rates(&[3, 24], 3, 3.75, |index, _| index > 0);
+        let without_stall = tried_rates(&[3, 24], 3, 3.75, |_, _| true);
+        assert_eq!(without_stall.len(), TRIALS_MAX);
+        assert_eq!(with_stall[1..].to_vec(), without_stall);
+    }
+
+    #[test]
+    fn a_rate_that_fails_twice_has_failed() {
+        let rates = tried_rates(&[3, 24], 3, 3.75, |_, rate| rate < 5.0);
+        assert_eq!(rates[..3].to_vec(), vec![6.0, 6.0, 4.0]);
+        assert!(rates[3..].iter().all(|rate| *rate < 6.0));
     }
 }

@@ -143,7 +143,7 @@ pub struct CpuCappedRate {
     /// The passed trial with the highest throughput, if any passed.
     #[serde(rename = "best")]
     pub best_trial: Option<CappedTrial>,
-    /// The result of each rate that the search tried, in order.
+    /// Every trial, in order. A repeated rate occurs twice.
     pub trials: Vec<CappedTrial>,
 }
 
