@@ -37,6 +37,7 @@ pub mod log_time;
 pub mod node;
 mod pause_detector;
 pub mod peer_request;
+mod poll_tick;
 mod request_table;
 mod server;
 pub mod shard;

@@ -7,6 +7,7 @@
 //!
 //! **Limits.** A pause that also stops the monotonic clock, as some hypervisors do, is not detected.
 
+use crate::poll_tick::PollTick;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
@@ -44,10 +45,10 @@ impl Default for PauseDetector {
 
 impl PauseDetector {
     /// Watches for pauses until the future is dropped.
-    pub(crate) async fn run(&self) {
+    pub(crate) async fn run(&self, poll_tick: PollTick) {
         loop {
             self.tick();
-            tokio::time::sleep(TICK_INTERVAL).await;
+            poll_tick.sleep_at_most(TICK_INTERVAL).await;
         }
     }
 

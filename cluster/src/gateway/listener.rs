@@ -20,6 +20,7 @@ use crate::gateway::console::{ListenerKind, NodeConsoleHost};
 use crate::gateway::{Gateway, admission, call_operations, metrics_page, rest};
 use crate::node::{NodeContext, readiness};
 use crate::pause_detector::PauseDetector;
+use crate::poll_tick::PollTick;
 use crate::traces;
 use axum::Router;
 use axum::extract::{MatchedPath, Request, State};
@@ -129,7 +130,8 @@ impl GatewayListener {
         let retained_limiter = limiter.clone();
         let runtime = ClientRuntime::start()?;
         let mut tasks = vec![runtime.spawn(acceptor.serve(shutdown.clone()))];
-        tasks.push(task::spawn(detect_pauses(gateway.pause_detector.clone(), shutdown.clone())));
+        let poll_tick = gateway.node_context.shard_router.clocks().poll_tick();
+        tasks.push(task::spawn(detect_pauses(gateway.pause_detector.clone(), poll_tick, shutdown.clone())));
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
         let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
         if let Some(address) = config.client_limits.console_address {
@@ -293,9 +295,9 @@ fn add_default_error_code(mut response: Response) -> Response {
 }
 
 /// Runs the pause detector until the listener is closed.
-async fn detect_pauses(detector: PauseDetector, shutdown: watch::Receiver<()>) {
+async fn detect_pauses(detector: PauseDetector, poll_tick: PollTick, shutdown: watch::Receiver<()>) {
     tokio::select! {
-        () = detector.run() => {}
+        () = detector.run(poll_tick) => {}
         () = wait_for_shutdown(shutdown) => {}
     }
 }

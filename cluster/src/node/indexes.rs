@@ -47,7 +47,7 @@ pub(crate) async fn maintain_indexes(
             }
             last_reported = broken;
         }
-        tokio::time::sleep(std::mem::replace(&mut pause, INDEX_UPDATE_INTERVAL)).await;
+        router.clocks().poll_tick().sleep_at_most(std::mem::replace(&mut pause, INDEX_UPDATE_INTERVAL)).await;
     }
     let executor = proposer.executor().clone();
     drop(proposer);

@@ -42,7 +42,7 @@ pub(crate) async fn log_leader_and_peer_changes(router: ShardRouter) {
                 (Some(_) | None, _) => {}
             }
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        router.clocks().poll_tick().sleep_at_most(POLL_INTERVAL).await;
     }
 }
 

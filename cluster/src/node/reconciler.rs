@@ -110,7 +110,7 @@ pub(crate) async fn run(
             was_read_by_status_request: false,
         };
         let is_running = if let Some(interval) = busy_interval {
-            wait_for_change(&mut changes, interval).await.is_some()
+            wait_for_change(&mut changes, Instant::now() + interval).await.is_some()
         } else {
             wait_while_idle(&router, &plan, &mut changes).await.is_some()
         };
@@ -127,9 +127,9 @@ async fn is_confirmed_leader(router: &ShardRouter) -> bool {
     matches!(tokio::time::timeout(STEP_TIMEOUT, group.read_index()).await, Ok(Ok(_)))
 }
 
-/// Returns whether the cluster directory changes within `timeout`, or `None` if the node stops.
-async fn wait_for_change(changes: &mut watch::Receiver<Arc<Directory>>, timeout: Duration) -> Option<bool> {
-    match tokio::time::timeout(timeout, changes.changed()).await {
+/// Returns whether the cluster directory changes before `deadline`, or `None` if the node stops.
+async fn wait_for_change(changes: &mut watch::Receiver<Arc<Directory>>, deadline: Instant) -> Option<bool> {
+    match tokio::time::timeout_at(deadline, changes.changed()).await {
         Ok(changed) => changed.ok().map(|()| true),
         Err(_elapsed) => Some(false),
     }
@@ -143,14 +143,16 @@ async fn wait_while_idle(
     changes: &mut watch::Receiver<Arc<Directory>>,
 ) -> Option<()> {
     let directory = router.directory();
-    let due_at = Instant::now() + RECONCILE_IDLE_INTERVAL.for_shards(directory.shards.len());
-    while !wait_for_change(changes, RECONCILE_IDLE_INTERVAL.min).await? {
+    let poll_tick = router.clocks().poll_tick();
+    let mut remaining = RECONCILE_IDLE_INTERVAL.for_shards(directory.shards.len());
+    while !wait_for_change(changes, poll_tick.deadline(RECONCILE_IDLE_INTERVAL.min)).await? {
+        remaining = remaining.saturating_sub(RECONCILE_IDLE_INTERVAL.min);
         let needs_refresh = {
             let plan = plan.lock().unwrap_or_else(PoisonError::into_inner);
             plan.was_read_by_status_request || plan.compared_cluster_directory.is_none()
         };
         let has_unresponsive_node = directory.nodes.keys().any(|node| router.clocks().is_unresponsive(*node));
-        if needs_refresh || has_unresponsive_node || Instant::now() >= due_at {
+        if needs_refresh || has_unresponsive_node || remaining.is_zero() {
             break;
         }
     }

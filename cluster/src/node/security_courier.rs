@@ -35,7 +35,7 @@ const MESSAGES_PER_COMMAND_MAX: usize = 256;
 /// Runs until the node stops.
 pub(crate) async fn run_outbox_delivery(router: ShardRouter) {
     loop {
-        tokio::time::sleep(OUTBOX_POLL_INTERVAL).await;
+        router.clocks().poll_tick().sleep_at_most(OUTBOX_POLL_INTERVAL).await;
         let directory = router.directory();
         if directory.shards.len() > 1
             && Behaviour::new(directory.behaviour_version).supports_microfinance()

@@ -16,6 +16,7 @@ use crate::clock::ProposalClock;
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::environment::NodeEnvironment;
 use crate::error::{ErrorDetail, ServeError};
+use crate::poll_tick::PollTick;
 use crate::shard::audit_cache::AuditCache;
 use crate::shard::books::{WRONG_SHARD_RESPONSE, parse_denial};
 use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
@@ -510,12 +511,14 @@ async fn advance_clock_when_idle(
     disk: DiskSpace,
     (retained, audit_cache): (RetainedSnapshot, AuditCache),
 ) {
+    let poll_tick = PollTick::new(clock.poll_tick_origin().unwrap_or_else(Instant::now));
     loop {
-        let time_to_expiry = hints.next_expiry().saturating_sub(clock.now());
-        tokio::time::sleep(
-            Duration::from_nanos(time_to_expiry).clamp(PULSE_INTERVAL_MIN, PULSE_INTERVAL_MAX),
-        )
-        .await;
+        let time_to_expiry = Duration::from_nanos(hints.next_expiry().saturating_sub(clock.now()));
+        if time_to_expiry > PULSE_INTERVAL_MAX {
+            poll_tick.sleep_at_most(PULSE_INTERVAL_MAX).await;
+        } else {
+            tokio::time::sleep(time_to_expiry.max(PULSE_INTERVAL_MIN)).await;
+        }
         retained
             .lock()
             .unwrap_or_else(PoisonError::into_inner)

@@ -24,7 +24,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep_until, timeout, timeout_at};
 
 /// The longest and the shortest time between two rounds.
 const KEY_SYNC_INTERVAL_MAX: Duration = Duration::from_secs(1);
@@ -213,23 +213,27 @@ async fn write_key_files(
 
 /// Runs until the node stops.
 pub(super) async fn run_key_sync(context: &Arc<NodeContext>) {
-    let (mut replicas, mut handed_over_at) = (HashMap::new(), Instant::now());
+    let poll_tick = context.shard_router.clocks().poll_tick();
+    let (mut replicas, mut handover_due_at) =
+        (HashMap::new(), poll_tick.deadline(KEY_HANDOVER_CHECK_INTERVAL));
     let mut last_error = String::new();
     loop {
         let mut result = run_key_sync_round(context, &mut replicas).await;
         context.record_key_archive_errors(replicas.iter().map(|(id, sync)| (*id, &sync.archive_schedule)));
-        if handed_over_at.elapsed() >= KEY_HANDOVER_CHECK_INTERVAL {
+        if Instant::now() >= handover_due_at {
             result = result.and(hand_over_keys(context).await);
-            handed_over_at = Instant::now();
+            handover_due_at = poll_tick.deadline(KEY_HANDOVER_CHECK_INTERVAL);
         }
         let error = result.err().map(|error| error.to_string()).unwrap_or_default();
         if !error.is_empty() && error != last_error {
             tracing::warn!(fault = %error, "customer key maintenance failed; will retry");
         }
         last_error = error;
-        sleep(KEY_SYNC_INTERVAL_MIN).await;
-        let _woken =
-            timeout(KEY_SYNC_INTERVAL_MAX, context.customer_record_state.keys_changed.notified()).await;
+        let earliest = Instant::now() + KEY_SYNC_INTERVAL_MIN;
+        let latest = poll_tick.deadline(KEY_SYNC_INTERVAL_MAX);
+        if timeout_at(latest, context.customer_record_state.keys_changed.notified()).await.is_ok() {
+            sleep_until(earliest).await;
+        }
     }
 }
 

@@ -232,7 +232,7 @@ impl NodeContext {
 pub(super) async fn run_local_file_import(context: &NodeContext) {
     let mut last_error = String::new();
     loop {
-        tokio::time::sleep(LOCAL_FILE_POLL_INTERVAL).await;
+        context.shard_router.clocks().poll_tick().sleep_at_most(LOCAL_FILE_POLL_INTERVAL).await;
         let directory = context.shard_router.directory();
         if !replicates_customer_records(&directory)
             || context.check_site_is_writable().is_err()

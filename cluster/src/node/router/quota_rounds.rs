@@ -78,7 +78,7 @@ impl ShardRouter {
     /// Corrects the quotas that the shards led by this node exceed. Runs until the node stops.
     pub(crate) async fn run_quota_corrections(self) {
         loop {
-            tokio::time::sleep(QUOTA_CORRECTION_INTERVAL).await;
+            self.clocks().poll_tick().sleep_at_most(QUOTA_CORRECTION_INTERVAL).await;
             let mut proposers = self.proposers();
             proposers
                 .retain(|proposer| proposer.exceeds_lending_quota() && proposer.group().status().is_leader);
