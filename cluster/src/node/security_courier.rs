@@ -42,7 +42,9 @@ pub(crate) async fn run_outbox_delivery(router: ShardRouter) {
             && router.read_only_reason().is_none()
         {
             let proposers = router.proposers();
-            let led = proposers.iter().filter(|proposer| proposer.group().status().is_leader);
+            let led = proposers.iter().filter(|proposer| {
+                proposer.may_have_security_messages() && proposer.group().status().is_leader
+            });
             join_all(led.map(|proposer| deliver_outbox(&router, proposer))).await;
         }
     }

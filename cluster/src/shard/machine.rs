@@ -283,6 +283,7 @@ impl ShardMachine {
         let next = self.shard_ledger.next_expiry().filter(|_| self.primary_site_applied_index.is_none());
         self.proposer_hints.publish(next, self.shard().book().behaviour().compresses_log_entries());
         self.proposer_hints.set_exceeds_lending_quota(self.shard_ledger.exceeded_quotas().next().is_some());
+        self.proposer_hints.set_may_have_security_messages(self.shard().book().may_have_security_messages());
         self.cross_shard_tracker.publish_table_state(&self.shard_ledger.cross_shard_transfers());
     }
 

@@ -242,6 +242,11 @@ impl Proposer {
         self.state_machine_hints.exceeds_lending_quota()
     }
 
+    /// Returns whether the book's outbox may hold messages, as of the last applied entry.
+    pub(crate) fn may_have_security_messages(&self) -> bool {
+        self.state_machine_hints.may_have_security_messages()
+    }
+
     /// Returns whether the shard had payment texts when its checkpoint was completed or opened.
     pub(crate) fn has_payment_texts(&self) -> bool {
         self.state_machine_hints.has_payment_texts()

@@ -11,6 +11,7 @@ pub struct ProposerHints {
     next_reservation_expiry: AtomicU64,
     allows_compression: AtomicBool,
     exceeds_lending_quota: AtomicBool,
+    may_have_security_messages: AtomicBool,
     /// Published with each checkpoint instead of each entry.
     has_payment_texts: AtomicBool,
     fence_error: OnceLock<ServeError>,
@@ -29,6 +30,14 @@ impl ProposerHints {
 
     pub(super) fn exceeds_lending_quota(&self) -> bool {
         self.exceeds_lending_quota.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn set_may_have_security_messages(&self, value: bool) {
+        self.may_have_security_messages.store(value, Ordering::Relaxed);
+    }
+
+    pub(super) fn may_have_security_messages(&self) -> bool {
+        self.may_have_security_messages.load(Ordering::Relaxed)
     }
 
     pub(super) fn set_has_payment_texts(&self, has_texts: bool) {

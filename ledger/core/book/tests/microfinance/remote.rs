@@ -86,7 +86,10 @@ impl ShardedTestBooks {
     }
 
     fn outbox(&self) -> Vec<AgreementOperation> {
-        self.banks.iter().flat_map(|bank| bank.book.security_outbox()).collect()
+        let pending = self.banks.iter().filter(|bank| bank.book.may_have_security_messages());
+        let messages: Vec<_> = self.banks.iter().flat_map(|bank| bank.book.security_outbox()).collect();
+        assert_eq!(pending.flat_map(|bank| bank.book.security_outbox()).count(), messages.len());
+        messages
     }
 
     /// Delivers all messages and their replies.

@@ -128,6 +128,14 @@ impl Book {
             .collect()
     }
 
+    /// Returns `false` only if [`Self::security_outbox`] is empty. It takes constant time.
+    pub fn may_have_security_messages(&self) -> bool {
+        let remote = &self.microfinance.cross_shard_security;
+        !(remote.unacknowledged_links.is_empty()
+            && remote.outdated_members.is_empty()
+            && remote.revalued_pledges.is_empty())
+    }
+
     /// Returns the part of the outbox that an operation on an account and a loan can have added.
     fn outbox_for_account_and_loan(&self, account: AccountId, loan_id: LoanId) -> Vec<AgreementOperation> {
         let remote = &self.microfinance.cross_shard_security;
