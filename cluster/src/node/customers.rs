@@ -120,6 +120,19 @@ impl NodeCustomerRecordState {
             .clone()
     }
 
+    /// Accesses the index of this node's keys, which is in memory. A blocking thread is used only if the keys are in use or
+    /// not loaded, so `operation` must not access the file.
+    async fn run_with_key_index<T: Send + 'static>(
+        &self,
+        operation: fn(&mut KeyRing) -> T,
+    ) -> Result<T, ServeError> {
+        let result = self.key_ring.try_lock().ok().and_then(|mut loaded| loaded.as_mut().map(operation));
+        match result {
+            Some(result) => Ok(result),
+            None => self.run_with_key_ring(move |ring| Ok(operation(ring))).await,
+        }
+    }
+
     /// Accesses this node's keys on a blocking thread.
     async fn run_with_key_ring<T: Send + 'static>(
         &self,

@@ -8,7 +8,7 @@
 use super::key_archive::{ArchiveSource, ArchivedKeys, KEY_FILES_PER_SHARD, key_file_number};
 use super::key_archive_schedule::{KeyArchiveSchedule, KeyArchiveUpdate};
 use super::key_exchange::needs_keys_of_slot;
-use super::key_ring::{KeyRef, StoredKey};
+use super::key_ring::{KeyRef, KeyRing, StoredKey};
 use super::protocol::CustomerLeaderRequest;
 use super::{replicates_customer_records, run_blocking};
 use crate::directory::Directory;
@@ -255,8 +255,7 @@ async fn run_key_sync_round(
         let keys_dir = context.customer_record_state.encryption_keys_dir.clone();
         run_blocking(move || source.write(&keys_dir)).await?;
     }
-    let changed =
-        context.customer_record_state.run_with_key_ring(|ring| Ok(ring.take_changed_slots())).await?;
+    let changed = context.customer_record_state.run_with_key_index(KeyRing::take_changed_slots).await?;
     let groups: Vec<GroupId> =
         context.shard_router.proposers().iter().map(|proposer| proposer.group().id()).collect();
     replicas.retain(|group, sync| groups.contains(group) || sync.archive_schedule.has_update_in_flight());
@@ -278,7 +277,7 @@ async fn run_key_sync_round(
 /// Passes the keys of shards that this node does not hold to their replicas, then destroys them here.
 async fn hand_over_keys(context: &Arc<NodeContext>) -> Result<(), ServeError> {
     let slots: Vec<Slot> =
-        context.customer_record_state.run_with_key_ring(|ring| Ok(ring.slots().collect())).await?;
+        context.customer_record_state.run_with_key_index(|ring| ring.slots().collect()).await?;
     if unhosted_slots_by_shard(context, &slots).is_empty() {
         return Ok(());
     }
