@@ -12,13 +12,13 @@ use crate::any_result::{AnyResult, downcast_result};
 use crate::task;
 use crossbeam_channel::{Receiver, Select, SendTimeoutError, Sender, TryRecvError, TrySendError};
 use fen_store::background::lower_priority;
-use std::future::Future;
+use std::future::{Future, poll_fn};
 use std::io;
 use std::pin::pin;
 use std::sync::Arc;
-use std::task::{Context, Wake, Waker};
-use std::thread::{Thread, current, park};
-use std::time::Duration;
+use std::task::{Context, Poll, Wake, Waker};
+use std::thread::{Thread, current, park, park_timeout};
+use std::time::{Duration, Instant};
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::sync::Notify;
 
@@ -154,6 +154,30 @@ impl Executor {
         match self {
             Self::Threads => std::thread::sleep(duration),
             Self::AsyncRuntimeTasks(_) => tokio::time::sleep(duration).await,
+        }
+    }
+
+    /// Awaits a future in a worker. Returns `None` if it is still pending after `timeout`.
+    pub(crate) async fn timeout<F: Future>(&self, timeout: Duration, future: F) -> Option<F::Output> {
+        match self {
+            // The thread has no timers, but the waker of `block_on` unparks it.
+            Self::Threads => {
+                let (deadline, mut future) = (Instant::now() + timeout, pin!(future));
+                poll_fn(|context| {
+                    loop {
+                        if let Poll::Ready(output) = future.as_mut().poll(context) {
+                            return Poll::Ready(Some(output));
+                        }
+                        let time_left = deadline.saturating_duration_since(Instant::now());
+                        if time_left.is_zero() {
+                            return Poll::Ready(None);
+                        }
+                        park_timeout(time_left);
+                    }
+                })
+                .await
+            }
+            Self::AsyncRuntimeTasks(_) => tokio::time::timeout(timeout, future).await.ok(),
         }
     }
 
@@ -360,6 +384,16 @@ mod tests {
         let other_task = finished.recv_timeout(Duration::from_secs(30));
         assert_eq!(queue.try_next(), Some(1));
         other_task.unwrap();
+    }
+
+    #[test]
+    fn a_wait_on_a_worker_thread_ends_with_its_timeout_or_its_future() {
+        block_on(async {
+            let (executor, (sender, mut receiver)) = (Executor::Threads, tokio::sync::oneshot::channel());
+            assert_eq!(executor.timeout(Duration::from_millis(1), &mut receiver).await, None);
+            std::thread::spawn(move || sender.send(7_u32));
+            assert_eq!(executor.timeout(Duration::from_hours(1), receiver).await, Some(Ok(7)));
+        });
     }
 
     #[test]

@@ -24,8 +24,10 @@ use tokio::sync::{mpsc, oneshot};
 
 /// The capacity of the state machine's job queue.
 const STATE_MACHINE_QUEUE_CAPACITY: usize = 256;
-/// How long an idle state machine sleeps while its checkpoint waits for the disk.
-const CHECKPOINT_POLL_INTERVAL: Duration = Duration::from_micros(200);
+/// The first interval at which an idle state machine polls a checkpoint that waits for background work. It doubles
+/// until the checkpoint advances, so a fast writer never runs out of pages and a slow one causes few wake-ups.
+const CHECKPOINT_POLL_INTERVAL_MIN: Duration = Duration::from_micros(200);
+const CHECKPOINT_POLL_INTERVAL_MAX: Duration = Duration::from_millis(10);
 
 /// Whether the response has a recipient. It has none on followers or during log replay.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -243,8 +245,19 @@ async fn run_worker(
     mut worker: StateMachineWorker,
     mut queue: mpsc::Receiver<StateMachineJob>,
 ) {
+    // Set while the checkpoint waits for background work. A job ends the wait at once.
+    let mut poll_interval: Option<Duration> = None;
     loop {
-        let job = if worker.pending_checkpoint.is_some() {
+        let job = if let Some(interval) = poll_interval {
+            match executor.timeout(interval, queue.recv()).await {
+                Some(Some(job)) => Some(job),
+                Some(None) => return,
+                None => {
+                    poll_interval = Some((interval * 2).min(CHECKPOINT_POLL_INTERVAL_MAX));
+                    None
+                }
+            }
+        } else if worker.pending_checkpoint.is_some() {
             match queue.try_recv() {
                 Ok(job) => Some(job),
                 Err(TryRecvError::Empty) => None,
@@ -256,14 +269,12 @@ async fn run_worker(
                 None => return,
             }
         };
-        let is_idle = job.is_none();
         if let Some(job) = job {
             executor.simulate_delay("machine").await;
             worker.handle_job(job);
         }
-        if worker.step_checkpoint() == CheckpointStepOutcome::AwaitingBackgroundWork && is_idle {
-            executor.sleep(CHECKPOINT_POLL_INTERVAL).await;
-        }
+        let is_waiting = worker.step_checkpoint() == CheckpointStepOutcome::AwaitingBackgroundWork;
+        poll_interval = is_waiting.then_some(poll_interval.unwrap_or(CHECKPOINT_POLL_INTERVAL_MIN));
     }
 }
 
@@ -383,6 +394,7 @@ impl StateMachineWorker {
 mod tests {
     use super::*;
     use crate::any_result::downcast_result;
+    use crate::executor::LatencyModel;
 
     /// A state machine whose first checkpoint fails on a full disk.
     #[derive(Default)]
@@ -415,6 +427,62 @@ mod tests {
         fn install(&mut self, _state_snapshot: StateSnapshot) -> io::Result<()> {
             Ok(())
         }
+    }
+
+    /// A state machine whose checkpoint never completes.
+    #[derive(Default)]
+    struct StalledStateMachine {
+        polls: u64,
+    }
+
+    impl StateMachine for StalledStateMachine {
+        fn meta(&self) -> SnapshotMetadata {
+            SnapshotMetadata::default()
+        }
+        fn apply(
+            &mut self,
+            _position: LogPosition,
+            _entry_batch: &EntryBatch,
+            _recipient: ResponseRecipient,
+        ) -> io::Result<MachineResponse> {
+            Ok(MachineResponse::default())
+        }
+        fn checkpoint(&mut self, _meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
+            Ok(CheckpointProgress::NextStepReady)
+        }
+        fn step_checkpoint(&mut self) -> io::Result<CheckpointProgress> {
+            self.polls += 1;
+            Ok(CheckpointProgress::AwaitingBackgroundWork)
+        }
+        fn state_snapshot(&mut self) -> io::Result<Option<StateSnapshot>> {
+            Ok(None)
+        }
+        fn install(&mut self, _state_snapshot: StateSnapshot) -> io::Result<()> {
+            Ok(())
+        }
+    }
+
+    struct ZeroLatencyModel;
+
+    impl LatencyModel for ZeroLatencyModel {
+        fn job_delay(&self, _worker: &str) -> Duration {
+            Duration::ZERO
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stalled_checkpoint_is_polled_rarely_and_delays_no_job() {
+        let executor = Executor::AsyncRuntimeTasks(Arc::new(ZeroLatencyModel));
+        let machine = Box::new(StalledStateMachine::default());
+        let handle = StateMachineHandle::start(&executor, "stalled", machine, Arc::default()).unwrap();
+        let (done, _result) = oneshot::channel();
+        handle.send(StateMachineJob::Checkpoint(SnapshotMetadata::default(), done)).await.unwrap();
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let sent_at = tokio::time::Instant::now();
+        let query = ReadQuery::new(|machine: &mut StalledStateMachine| machine.polls);
+        let polls = downcast_result::<u64, _>(handle.read(query)).await.unwrap();
+        assert!((90..=110).contains(&polls), "{polls} polls");
+        assert_eq!(sent_at.elapsed(), Duration::ZERO);
     }
 
     #[test]
