@@ -7,7 +7,9 @@
 //!   there: a burst uses up the quota, and the kernel then suspends the threads that serve payments too. If the
 //!   load rises, pauses are skipped so that sealing keeps pace with the next chunk and needs no burst at the end.
 //!   A pause that ends late shows that the process was suspended, so payments are probably waiting. The step is then
-//!   postponed until a pause ends on time, and later pauses are shortened by as much.
+//!   postponed until a pause ends on time, and later pauses make up the time. Each is shortened by at most half, because
+//!   the process is probably still near its quota. Up to an eighth of the delay may be outstanding before pauses are
+//!   skipped, so sealing still ends before the next chunk is full.
 //!   A chunk that needs more CPU time than expected continues at twice the speed, for up to a quarter of the delay more.
 //!   Shards with equal loads fill their chunks together, so they start at different times.
 //! - **Otherwise** the chunk waits for one thread that all shards of the process share. That thread reuses its buffers,
@@ -29,7 +31,7 @@ const DELAYED_FILL_TIME_MIN: Duration = Duration::from_secs(1);
 const DELAY_MAX: Duration = Duration::from_secs(20);
 /// The CPU time that a shard's first chunk is expected to take.
 pub(super) const TYPICAL_SEAL_CPU_TIME: Duration = Duration::from_millis(50);
-/// Sealing should end before the next chunk has this many records.
+/// Sealing that was not postponed should end before the next chunk has this many records.
 const NEXT_CHUNK_RECORDS_AT_END: u128 = CHUNK_RECORDS as u128 * 3 / 4;
 /// Sealing that exceeds its expected CPU time does not pause once the next chunk has more records than this.
 const NEXT_CHUNK_RECORDS_MAX: usize = CHUNK_RECORDS * 7 / 8;
@@ -41,8 +43,6 @@ const OVERRUN_SPEEDUP: u32 = 2;
 const SUSPENSION_MIN: Duration = Duration::from_millis(3);
 /// The pause after a suspension. A suspension ends with the quota's period, which is normally 100 ms, so this one ends in the middle of the next.
 const PAUSE_AFTER_SUSPENSION: Duration = Duration::from_millis(50);
-/// The shortest pause while postponed steps are made up. It detects the next suspension.
-const CATCH_UP_PAUSE: Duration = Duration::from_millis(2);
 /// Steps are postponed by at most the chunk's delay divided by this number.
 const DELAY_PER_POSTPONEMENT: u32 = 8;
 
@@ -137,8 +137,12 @@ impl SealingThrottle {
     /// Records a step and returns the pause after it, which is zero if the next chunk fills faster than this one is sealed.
     fn next_pause(&mut self, step_cpu_time: Duration, next_chunk_record_count: usize) -> Duration {
         self.used_cpu_time += step_cpu_time;
+        // Postponed steps count as done. Otherwise a steady load would skip the pauses that are to make up the time.
+        let postponed = self.postponed.min(self.delay / DELAY_PER_POSTPONEMENT);
+        let postponed_cpu_nanos =
+            self.expected_cpu_time.as_nanos() * postponed.as_nanos() / self.delay.as_nanos().max(1);
         let is_behind = next_chunk_record_count as u128 * self.expected_cpu_time.as_nanos()
-            > NEXT_CHUNK_RECORDS_AT_END * self.used_cpu_time.as_nanos();
+            > NEXT_CHUNK_RECORDS_AT_END * (self.used_cpu_time.as_nanos() + postponed_cpu_nanos);
         if is_behind || next_chunk_record_count > NEXT_CHUNK_RECORDS_MAX {
             return Duration::ZERO;
         }
@@ -149,9 +153,9 @@ impl SealingThrottle {
         pause
     }
 
-    /// Returns what remains of a pause after postponed time is made up.
+    /// Returns what remains of a pause after up to half of it has made up postponed time.
     fn shorten_pause(&mut self, pause: Duration) -> Duration {
-        let made_up = pause.saturating_sub(CATCH_UP_PAUSE).min(self.postponed);
+        let made_up = (pause / 2).min(self.postponed);
         self.postponed = self.postponed.saturating_sub(made_up);
         pause.saturating_sub(made_up)
     }
@@ -242,9 +246,24 @@ mod tests {
         let further_pauses =
             [1, 80, 70, 80].map(|ms| throttle.postpone_if_suspended(Duration::from_millis(ms)));
         assert_eq!(further_pauses.map(|pause| pause.is_some()), [false, true, true, false]);
-        let shortened =
-            [0, 202, 100, 100].map(|ms| throttle.shorten_pause(Duration::from_millis(ms)).as_millis());
-        assert_eq!(shortened, [0, 2, 50, 100]);
+        let shortened = [0, 202, 100, 100, 100, 100]
+            .map(|ms| throttle.shorten_pause(Duration::from_millis(ms)).as_millis());
+        assert_eq!(shortened, [0, 101, 50, 50, 51, 100]);
+    }
+
+    #[test]
+    fn postponed_time_skips_no_pause_up_to_an_eighth_of_the_delay() {
+        let pause_ms = |postponed_ms, next_chunk_record_count| {
+            let mut throttle =
+                SealingThrottle::spread_over(Duration::from_secs(9), Duration::from_millis(64));
+            throttle.postponed = Duration::from_millis(postponed_ms);
+            throttle.next_pause(Duration::from_millis(9), next_chunk_record_count).as_millis()
+        };
+        let records = CHUNK_RECORDS * 3 / 16;
+        assert_eq!(
+            [pause_ms(0, records), pause_ms(1_125, records), pause_ms(9_000, records + 1)],
+            [0, 1_125, 0]
+        );
     }
 
     #[test]
@@ -256,7 +275,7 @@ mod tests {
         };
         assert_eq!(
             [0, 1, 3, 4].map(start_and_next_pause_ms),
-            [[0, 2_000], [500, 1_500], [1_500, 500], [0, 2_000]]
+            [[0, 2_000], [500, 1_500], [1_500, 1_000], [0, 2_000]]
         );
     }
 
