@@ -8,8 +8,8 @@
 //! **Invariants.** An urgent entry ends every pause, and no heartbeat is omitted until one has delivered its commit.
 //! A read on another replica waits only for urgent entries ([`LearnerPacing::cap_read_index`]), so no pause delays it.
 //!
-//! **Limits.** A learner that restarts without its latest commit index can wait an interval for the heartbeat that
-//! restores it.
+//! **Limits.** A learner that restarts without its latest commit index can wait an interval, plus the idle heartbeat
+//! interval, for the heartbeat that restores it.
 
 use crate::commit_notices::DeferCommitNotificationFn;
 use crate::types::RaftEntry;

@@ -125,7 +125,7 @@ pub trait StateMachine: Any + Send {
         0
     }
     /// Returns the test for entries whose commit followers may learn as late as the next heartbeat, which saves
-    /// a round trip to each of them.
+    /// a round trip to each of them. In the cluster directory, such entries must not change state that other replicas read.
     fn commit_deferral_predicate(&self) -> DeferCommitNotificationFn {
         |_| false
     }
