@@ -7,11 +7,6 @@ pub trait ProposalClock: Send + Sync + 'static {
     /// Returns the time in nanoseconds since the Unix epoch.
     fn now(&self) -> u64;
 
-    /// Returns the origin of the tick that the node's polling loops share, if there is one.
-    fn poll_tick_origin(&self) -> Option<tokio::time::Instant> {
-        None
-    }
-
     /// Returns whether jumps are intentional, as when a script sets the time. A system clock jumps
     /// only if it was wrong.
     fn may_jump(&self) -> bool {

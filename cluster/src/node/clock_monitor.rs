@@ -82,13 +82,13 @@ pub(crate) async fn compare_clocks_at_startup(router: &ShardRouter) {
     compare_peer_clocks(router.clocks(), router, &PeerDiskReports::default(), 0).await;
 }
 
-/// Compares this node's clock with those of this round's peers, and updates its reference time.
+/// Compares this node's clock with those of this round's peers, and updates its reference time. Returns whether all of them responded.
 async fn compare_peer_clocks(
     clocks: &PeerClockMonitor,
     router: &ShardRouter,
     disk_reports: &PeerDiskReports,
     round: usize,
-) {
+) -> bool {
     let (directory, local) = (router.directory(), router.node());
     let mut watched = router.directory_group().map(|group| group.status().voters).unwrap_or_default();
     let is_directory_voter = watched.is_empty() || watched.contains(&local);
@@ -119,6 +119,7 @@ async fn compare_peer_clocks(
     let samples = join_all(request).await;
     clocks.record_samples(|node| directory.nodes.contains_key(&node), samples.into_iter().flatten());
     clocks.update_reference_time(has_peers);
+    !selected.iter().any(|peer| clocks.has_missed_probe(*peer))
 }
 
 /// Compares clocks until the node stops, and prevents it from leading while its clock is skewed.
@@ -130,7 +131,7 @@ pub(crate) async fn monitor_clock_skew(router: ShardRouter, disk_reports: PeerDi
     loop {
         // A longer timeout must not slow the rounds, or an unresponsive peer would let the samples of the others expire.
         let next_round_at_latest = Instant::now() + PEER_CLOCK_TIMEOUT + CLOCK_COMPARE_INTERVAL;
-        compare_peer_clocks(&clocks, &router, &disk_reports, round).await;
+        let have_all_responded = compare_peer_clocks(&clocks, &router, &disk_reports, round).await;
         round = round.wrapping_add(1);
         let mut is_skewed = false;
         if let Some(group) = router.directory_group() {
@@ -152,7 +153,13 @@ pub(crate) async fn monitor_clock_skew(router: ShardRouter, disk_reports: PeerDi
             }
             was_skewed = is_skewed;
         }
-        tokio::time::sleep_until(next_round_at_latest.min(Instant::now() + CLOCK_COMPARE_INTERVAL)).await;
+        // An early round after a missed probe would shorten the time that a busy peer has to respond.
+        let next_round = if have_all_responded {
+            clocks.poll_tick().whole_second_deadline(CLOCK_COMPARE_INTERVAL)
+        } else {
+            Instant::now() + CLOCK_COMPARE_INTERVAL
+        };
+        tokio::time::sleep_until(next_round.min(next_round_at_latest)).await;
     }
 }
 

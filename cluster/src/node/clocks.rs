@@ -110,7 +110,7 @@ pub(crate) struct PeerClockMonitor {
     last_response_at: Arc<Mutex<Option<Instant>>>,
     reference_time: Arc<Mutex<ReferenceTime>>,
     log_time: LogTime,
-    poll_tick_origin: Instant,
+    poll_tick: PollTick,
 }
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -125,10 +125,6 @@ impl ProposalClock for PeerClockMonitor {
     fn now(&self) -> u64 {
         let now = self.system_clock.now();
         self.time_without_jump(now).filter(|_| !self.system_clock.may_jump()).unwrap_or(now)
-    }
-
-    fn poll_tick_origin(&self) -> Option<Instant> {
-        Some(self.poll_tick_origin)
     }
 
     fn may_jump(&self) -> bool {
@@ -152,13 +148,13 @@ impl PeerClockMonitor {
             last_response_at: Arc::default(),
             reference_time: Arc::new(Mutex::new(reference_time)),
             log_time,
-            poll_tick_origin: Instant::now(),
+            poll_tick: PollTick::new(reference_time.time_ns),
         }
     }
 
     /// Returns the tick that the node's polling loops share.
     pub(crate) fn poll_tick(&self) -> PollTick {
-        PollTick::new(self.poll_tick_origin)
+        self.poll_tick
     }
 
     /// Returns the latest log time known to this node.

@@ -133,20 +133,21 @@ impl CrossShardDriver {
     /// Waits until a task completes, it is time to record responses or to start the next round, or, outside a
     /// pause of the normal streams, a transfer becomes ready for its next step. A follower waits for its election.
     async fn wait(&mut self) {
+        let idle_poll_at = self.router.clocks().poll_tick().deadline(IDLE_POLL_INTERVAL);
         if self.term_state.leader_term.is_none() {
             // A failed or stalled replica still reports its last term as a leader.
             let group = self.proposer.group();
             let reported_term = group.leader_term();
             if group.active_leader_term().is_none() {
                 let elected = group.wait_for_leader_term_change(reported_term);
-                let _timed_out = tokio::time::timeout(IDLE_POLL_INTERVAL, elected).await;
+                let _timed_out = tokio::time::timeout_at(idle_poll_at, elected).await;
             }
             return;
         }
         let is_idle = self.tracker.open_transfer_count() == 0;
-        let poll_interval = if is_idle { IDLE_POLL_INTERVAL } else { CROSS_SHARD_POLL_INTERVAL };
+        let poll_at = if is_idle { idle_poll_at } else { Instant::now() + CROSS_SHARD_POLL_INTERVAL };
         let paused_until = self.term_state.normal_priority_streams.paused_until();
-        let next_round = paused_until.unwrap_or_else(|| Instant::now() + poll_interval);
+        let next_round = paused_until.unwrap_or(poll_at);
         let record_at = self.term_state.log_responses_at.filter(|_| !self.term_state.is_logging_responses);
         let wake_at = [record_at, self.term_state.bulk_priority_streams.paused_until()]
             .into_iter()

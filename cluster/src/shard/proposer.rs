@@ -516,7 +516,7 @@ async fn advance_clock_when_idle(
     disk: DiskSpace,
     (retained, audit_cache): (RetainedSnapshot, AuditCache),
 ) {
-    let poll_tick = PollTick::new(clock.poll_tick_origin().unwrap_or_else(Instant::now));
+    let poll_tick = PollTick::new(clock.now());
     loop {
         let time_to_expiry = Duration::from_nanos(hints.next_expiry().saturating_sub(clock.now()));
         if time_to_expiry > PULSE_INTERVAL_MAX {
