@@ -72,7 +72,7 @@ struct CrossShardDriverTermState {
     /// The highest-numbered shard with which this one has completed or abandoned a split, as of the last scan.
     highest_split_partner_shard: u32,
     /// Whether the shard's behaviour version allowed decisions for ranges and round hints at the last scan.
-    allows_range_decisions: bool,
+    allows_ranges_and_hints: bool,
     normal_priority_streams: CrossShardStreams,
     bulk_priority_streams: CrossShardStreams,
     /// Responses that are not in this shard's log yet.
@@ -186,7 +186,7 @@ impl CrossShardDriver {
                 )
             });
             let (due, last_sequence, highest_split_peer, uses_ranges) = read.await?;
-            work.allows_range_decisions = uses_ranges;
+            work.allows_ranges_and_hints = uses_ranges;
             // Payers that were frozen for a split are served again if the split was abandoned.
             if std::mem::replace(&mut work.highest_split_partner_shard, highest_split_peer)
                 != highest_split_peer
@@ -217,7 +217,7 @@ impl CrossShardDriver {
         {
             // Nodes before behaviour version 6 do not expect a hint.
             let hint = self.term_state.streams(priority).round_hint(key);
-            let hint = hint.filter(|_| self.term_state.allows_range_decisions);
+            let hint = hint.filter(|_| self.term_state.allows_ranges_and_hints);
             let sender = self.step_sender.clone();
             self.term_state.tasks.spawn(async move {
                 DriverTaskResult::TargetShardResponded(
@@ -240,7 +240,7 @@ impl CrossShardDriver {
         self.term_state.is_logging_responses = true;
         let (sender, responses) =
             (self.step_sender.clone(), std::mem::take(&mut self.term_state.unlogged_responses));
-        let uses_ranges = self.term_state.allows_range_decisions;
+        let uses_ranges = self.term_state.allows_ranges_and_hints;
         self.term_state.tasks.spawn(async move {
             DriverTaskResult::ResponsesLogged(
                 delay_failure(sender.record_responses(&responses, uses_ranges).await).await,
@@ -256,7 +256,7 @@ impl CrossShardDriverTermState {
             last_scanned_sequence: 0,
             last_scan_at: None,
             highest_split_partner_shard: 0,
-            allows_range_decisions: false,
+            allows_ranges_and_hints: false,
             normal_priority_streams: CrossShardStreams::new(Priority::Normal, config),
             bulk_priority_streams: CrossShardStreams::new(Priority::Bulk, config),
             unlogged_responses: TargetShardResponses::default(),
