@@ -9,6 +9,7 @@ starts each input line as a concurrent call, and prints a line when the call end
 | operation           | argument                                  | detail of `ok`                                   |
 |---------------------|-------------------------------------------|--------------------------------------------------|
 | transfers, accounts | the fields of `Event`: `1,2,...;1,2,...`  | the statuses                                     |
+| execute             | a command as JSON, no spaces (not Rust)   | the statuses                                     |
 | feed                | a transfer code                           | the ids of the transfers in the feed             |
 | follow              | the kind of the last change (not Rust)    | each change's kind, `SHARD down` and `SHARD up`  |
 | inexact             | ignored                                   | the driver's inexact inputs that were accepted   |
@@ -115,7 +116,7 @@ class Driver:
         kind, detail = ended.result()
         return Outcome(kind, detail, time.monotonic() - started)
 
-    async def first_call(self, operation: str, argument: Sequence[Event] | int) -> Outcome:
+    async def first_call(self, operation: str, argument: Sequence[Event] | int | str) -> Outcome:
         """Repeats a call while it times out. Until its first response, a client can give up after five seconds."""
         deadline = time.monotonic() + TIMEOUT_SECONDS
         while (outcome := await self.call(operation, argument)).kind == "unreachable" and time.monotonic() < deadline:

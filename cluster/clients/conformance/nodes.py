@@ -127,10 +127,14 @@ class Cluster:
 
     def look_up(self, kind: str, ids: Sequence[int]) -> list[dict[str, Any] | None]:
         """The accounts or transfers with these ids."""
-        status, body = self._request("POST", "/v1/commands", json.dumps({"op": f"lookup_{kind}", "ids": ids}).encode())
+        return self.execute({"op": f"lookup_{kind}", "ids": ids})
+
+    def execute(self, command: dict[str, Any]) -> list[Any]:
+        """Sends a command of `fen exec` without a request id, and returns its results."""
+        status, body = self._request("POST", "/v1/commands", json.dumps(command).encode())
         assert status == 200, body
-        found: list[dict[str, Any] | None] = json.loads(body)["results"]
-        return found
+        results: list[Any] = json.loads(body)["results"]
+        return results
 
     def _request(self, method: str, path: str, body: bytes | None = None) -> tuple[int, bytes]:
         """Retries while a node starts or a leader is elected."""

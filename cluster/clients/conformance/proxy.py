@@ -28,11 +28,17 @@ async def listen(handler: Handler) -> AsyncIterator[str]:
         server.close()
 
 
-async def read_request(reader: asyncio.StreamReader) -> tuple[str, bytes]:
-    """For a stub of a node: the path and the body of the next HTTP request."""
+async def read_message(reader: asyncio.StreamReader) -> tuple[str, bytes]:
+    """The head and the body of the next HTTP request or response. The body must not be chunked."""
     head = (await reader.readuntil(b"\r\n\r\n")).decode()
     length = re.search(r"content-length: (\d+)", head.lower())
-    return head.split()[1].partition("?")[0], await reader.readexactly(int(length[1]) if length else 0)
+    return head, await reader.readexactly(int(length[1]) if length else 0)
+
+
+async def read_request(reader: asyncio.StreamReader) -> tuple[str, bytes]:
+    """For a stub of a node: the path and the body of the next HTTP request."""
+    head, body = await read_message(reader)
+    return head.split()[1].partition("?")[0], body
 
 
 def respond(writer: asyncio.StreamWriter, body: bytes, headers: str = "", status: str = "200 OK") -> None:

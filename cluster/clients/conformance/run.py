@@ -23,6 +23,7 @@ import checks
 import drivers
 import libraries
 import typed_checks
+import untyped_checks
 from drivers import Driver
 from nodes import Cluster, SecureNode
 from proxy import Proxy
@@ -182,6 +183,8 @@ class Suite:
         await self.check("pending approval", lambda s: typed_checks.pending_approval(node, s.driver), ["rust"])
         await self.check("unusual responses", lambda s: typed_checks.unusual_responses(s.driver), ["rust"])
         await self.check("error causes", lambda s: typed_checks.error_causes(s.driver), ["rust"])
+        await self.check("retried untyped settings", lambda s: untyped_checks.retried_settings(cluster, s.driver), ["rust"])
+        await self.check("request ids of untyped commands", lambda s: untyped_checks.request_ids(s.driver), ["rust"])
         await self.check("closed TLS handshake", lambda s: checks.closed_handshake(node, s.driver))
         await self.check("unreachable leader", lambda s: checks.unreachable_leader(s.driver), ["rust"])
         await self.check("adjacent frozen nodes", lambda s: checks.adjacent_frozen_nodes(s.driver), ["rust"])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from spec import NOTICE, Api, Field, Operation, Type, quoted, words, wrap
+from spec import NOTICE, REQUEST_ID_COMMANDS_DOC, Api, Field, Operation, Type, quoted, words, wrap
 
 SCALARS = {
     **dict.fromkeys(["id", "amount"], "Uint128"),
@@ -24,7 +24,19 @@ EMPTY_MEANS_UNSET = ("list", "map", "enum", "decimal", "keyword_amount")
 
 
 def files(api: Api) -> dict[str, Iterator[str]]:
-    return {"go/enums.go": _enums(api), "go/models.go": _models(api), "go/operations.go": _operations(api)}
+    return {
+        "go/enums.go": _enums(api),
+        "go/models.go": _models(api),
+        "go/operations.go": _operations(api),
+        "go/commands.go": _commands(api),
+    }
+
+
+def _commands(api: Api) -> Iterator[str]:
+    keys = [f'"{command}":' for command in api.request_id_commands]
+    yield f"// {NOTICE}\n\npackage fen\n\n// {REQUEST_ID_COMMANDS_DOC}\nvar requestIDCommands = map[string]bool{{"
+    yield from (f"\t{key:{max(map(len, keys))}} true," for key in keys)
+    yield "}"
 
 
 def _name(name: str) -> str:

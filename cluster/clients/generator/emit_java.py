@@ -6,7 +6,22 @@ import html
 import re
 from collections.abc import Iterable, Iterator
 
-from spec import NOTICE, Api, Enum, Field, Model, Operation, Type, block_comment, camel, constant, pascal, quoted, wrap
+from spec import (
+    NOTICE,
+    REQUEST_ID_COMMANDS_DOC,
+    Api,
+    Enum,
+    Field,
+    Model,
+    Operation,
+    Type,
+    block_comment,
+    camel,
+    constant,
+    pascal,
+    quoted,
+    wrap,
+)
 
 PACKAGE = "java/src/main/java/fen/client"
 SCALARS = {
@@ -35,7 +50,18 @@ KEYWORDS = ("class", "default", "final", "new", "package", "return", "short", "l
 def files(api: Api) -> dict[str, Iterator[str]]:
     types = {one.name: _enum(one) for one in api.enums} | {one.name: _record(one) for one in api.models}
     sources = {f"{PACKAGE}/model/{name}.java": _source("fen.client.model", lines) for name, lines in types.items()}
-    return sources | {f"{PACKAGE}/Operations.java": _source("fen.client", _operations(api), "import fen.client.model.*;")}
+    return sources | {
+        f"{PACKAGE}/Operations.java": _source("fen.client", _operations(api), "import fen.client.model.*;"),
+        f"{PACKAGE}/Commands.java": _source("fen.client", _commands(api), "import java.util.Set;"),
+    }
+
+
+def _commands(api: Api) -> Iterator[str]:
+    yield "final class Commands {"
+    yield from block_comment(REQUEST_ID_COMMANDS_DOC.replace("`fen exec`", "{@code fen exec}"), "    ")
+    yield "    static final Set<String> REQUEST_ID_COMMANDS = Set.of("
+    yield ",\n".join(f'            "{command}"' for command in api.request_id_commands) + ");"
+    yield "\n    private Commands() {}\n}"
 
 
 def _source(package: str, lines: Iterable[str], *imports: str) -> Iterator[str]:

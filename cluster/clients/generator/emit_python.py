@@ -5,7 +5,7 @@ from __future__ import annotations
 import keyword
 from collections.abc import Iterator
 
-from spec import NOTICE, Api, Field, Operation, Type, constant, quoted, snake, wrap
+from spec import NOTICE, REQUEST_ID_COMMANDS_DOC, Api, Field, Operation, Type, constant, quoted, snake, wrap
 
 SCALARS = {
     **dict.fromkeys(["int32", "int64"], "int"),
@@ -61,7 +61,14 @@ def files(api: Api) -> dict[str, Iterator[str]]:
         "python/src/fen_client/models.py": _models(api),
         "python/src/fen_client/operations.py": _operations(api, is_async=False),
         "python/src/fen_client/async_operations.py": _operations(api, is_async=True),
+        "python/src/fen_client/_commands.py": _commands(api),
     }
+
+
+def _commands(api: Api) -> Iterator[str]:
+    yield f'# {NOTICE}\n"""{REQUEST_ID_COMMANDS_DOC}"""\n\nREQUEST_ID_COMMANDS = {{'
+    yield from (f'    "{command}",' for command in api.request_id_commands)
+    yield "}"
 
 
 def _name(field: Field) -> str:

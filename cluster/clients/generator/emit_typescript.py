@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from spec import NOTICE, RECORDS, Api, Operation, Type, block_comment, constant, quoted
+from spec import NOTICE, RECORDS, REQUEST_ID_COMMANDS_DOC, Api, Operation, Type, block_comment, constant, quoted
 
 # The TypeScript type and the shape of each kind.
 SCALARS = {
@@ -23,7 +23,19 @@ RECORD_IMPORT = f'import type {{ {", ".join(RECORDS)} }} from "./records.js";'
 
 
 def files(api: Api) -> dict[str, Iterator[str]]:
-    return {"node/src/models.ts": _models(api), "node/src/shapes.ts": _shapes(api), "node/src/operations.ts": _operations(api)}
+    return {
+        "node/src/models.ts": _models(api),
+        "node/src/shapes.ts": _shapes(api),
+        "node/src/operations.ts": _operations(api),
+        "node/src/commands.ts": _commands(api),
+    }
+
+
+def _commands(api: Api) -> Iterator[str]:
+    yield from [f"// {NOTICE}\n", *block_comment(REQUEST_ID_COMMANDS_DOC)]
+    yield "export const REQUEST_ID_COMMANDS: ReadonlySet<string> = new Set(["
+    yield from (f'  "{command}",' for command in api.request_id_commands)
+    yield "]);"
 
 
 def _type(of: Type, module: str = "") -> str:

@@ -119,6 +119,8 @@ func withDefaults(fields, defaults Fields) Fields {
 // Execute runs any command of `fen exec`, such as repay, and decodes the response into answer. `fen exec --help` lists the commands.
 // Amounts are in minor units. A rejected event is a status in the response's results, not an error. Decode timestamps into uint64 or
 // json.Number: an `any` holds them as rounded floats.
+//
+// A command that is not idempotent, such as hold, first obtains a request id, so that its retries apply it once.
 func (client *Client) Execute(ctx context.Context, op string, fields Fields, answer any) error {
 	return execute(ctx, client.transport, withDefaults(fields, Fields{"op": op}), answer)
 }
@@ -128,7 +130,11 @@ func execute(ctx context.Context, transport *transport, command Fields, response
 	if err != nil {
 		return err
 	}
-	body, err = transport.send(ctx, request{method: http.MethodPost, path: "/v1/commands", body: body}, newCall())
+	req := request{method: http.MethodPost, path: "/v1/commands", body: body}
+	if requestIDCommands[fmt.Sprint(command["op"])] {
+		req.id = newRequestID
+	}
+	body, err = transport.send(ctx, req, newCall())
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log"
@@ -137,6 +138,21 @@ func errorCause(ctx context.Context, client *fen.Client, proposalID int64) ([]st
 	return values, nil
 }
 
+func untyped(ctx context.Context, client *fen.Client, command string) (names []string, err error) {
+	var fields fen.Fields
+	if err := json.Unmarshal([]byte(command), &fields); err != nil {
+		return nil, err
+	}
+	op := fmt.Sprint(fields["op"])
+	delete(fields, "op")
+	var response struct{ Results []struct{ Status string } }
+	err = client.Execute(ctx, op, fields, &response)
+	for _, result := range response.Results {
+		names = append(names, result.Status)
+	}
+	return names, err
+}
+
 func execute(ctx context.Context, client *fen.Client, operation, argument string) ([]string, error) {
 	switch operation {
 	case "transfers":
@@ -147,6 +163,8 @@ func execute(ctx context.Context, client *fen.Client, operation, argument string
 			accounts = append(accounts, fen.Account{ID: event.ID, Ledger: event.Ledger, Code: event.Code, Flags: fen.AccountFlags(event.Flags)})
 		}
 		return statuses(client.CreateAccounts(ctx, accounts))
+	case "execute":
+		return untyped(ctx, client, argument)
 	case "feed":
 		var ids []string
 		err := client.Feed(ctx, "", fen.Fields{"follow": false, "code": argument}, func(change fen.Change) error {

@@ -1,3 +1,4 @@
+import { REQUEST_ID_COMMANDS } from "./commands.js";
 import { FenError, RequestError, Unreachable } from "./errors.js";
 import { checkNumber, exactJson } from "./exact.js";
 import { Operations } from "./operations.js";
@@ -5,7 +6,7 @@ import { ShardStatus, statusChanges } from "./outages.js";
 import { pack, read } from "./records.js";
 import type { Account, AccountInit, Kind, Results, Transfer, TransferInit } from "./records.js";
 import { Submitter } from "./submit.js";
-import { Call, NodePicker, RETRYABLE_STATUSES, Transport, parseJson, wait } from "./transport.js";
+import { Call, NEW_REQUEST_ID, NodePicker, RETRYABLE_STATUSES, Transport, parseJson, wait } from "./transport.js";
 import type { Security } from "./transport.js";
 import { TypedCalls } from "./typed.js";
 import type { CallOptions } from "./typed.js";
@@ -142,9 +143,12 @@ export class Client extends Operations {
   /**
    * Runs any command of `fen exec`, such as `execute("repay", { id: newId(), loan_id: 50n, amount: "due" })`. `fen exec --help` lists the
    * commands. Amounts are in minor units. A rejected event is a status in `results`. Response fields that can exceed 2^53 are strings.
+   * A command that is not idempotent, such as `hold`, first obtains a request id, so that its retries apply it once.
    */
   async execute(op: string, fields: Json = {}): Promise<Json> {
-    return parseJson(await this.transport.send({ method: "POST", path: "/v1/commands", body: exactJson({ op, ...fields }) }));
+    const command = { op, ...fields };
+    const id = REQUEST_ID_COMMANDS.has(command.op) && { requestId: NEW_REQUEST_ID };
+    return parseJson(await this.transport.send({ method: "POST", path: "/v1/commands", body: exactJson(command), ...id }));
   }
 
   /** Iterates over an account's statement, a page per request. */

@@ -123,6 +123,10 @@ async function execute(operation, argument, signal) {
     const accounts = transfers(argument).map(({ id, ledger, code, flags }) => ({ id, ledger, code, flags }));
     return [...(await client.createAccounts(accounts, { signal }))].map(({ status }) => status);
   }
+  if (operation === "execute") {
+    const { op, ...fields } = JSON.parse(argument);
+    return (await client.execute(op, fields)).results.map(({ status }) => status);
+  }
   if (operation === "feed") {
     const ids = [];
     for await (const change of client.feed({ follow: false, code: Number(argument) })) {

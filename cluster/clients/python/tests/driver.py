@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import datetime
 import decimal
+import json
 import multiprocessing
 import sys
 import threading
@@ -145,6 +146,8 @@ def execute(operation: str, argument: str) -> list[str]:
             events.append(change["change"])
             if change["change"] == argument:
                 return events
+    if operation == "execute":
+        return [result["status"] for result in client.execute(**json.loads(argument))["results"]]
     if operation == "loan_ids":
         return [str(new_loan_id(int(argument))) for _ in range(2)]
     if operation in TYPED:
@@ -185,6 +188,8 @@ async def serve_async(async_client: AsyncClient, call_id: str, operation: str, c
                 events.append(change["change"])
                 if change["change"] == argument:
                     return events
+        if operation == "execute":
+            return [result["status"] for result in (await async_client.execute(**json.loads(argument)))["results"]]
         if operation in TYPED:
             return await typed(async_client, lambda result: result, operation, argument)
         return await asyncio.to_thread(execute, operation, argument)

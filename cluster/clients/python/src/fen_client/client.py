@@ -11,6 +11,7 @@ from typing import Any, TypeAlias, TypeVar
 from urllib.parse import quote, urlencode
 
 from . import typed
+from ._commands import REQUEST_ID_COMMANDS
 from .batching import ThreadBatcher
 from .errors import RequestError, Unreachable
 from .operations import Operations
@@ -19,7 +20,7 @@ from .process import PerProcess
 from .records import Account, Results, Transfer, pack_only
 from .steps import Steps, Wait, iterate, run
 from .submit import Submission, Submitter
-from .transport import NETWORK_ERRORS, RETRYABLE_STATUSES, Call, NodePicker, Request, Token, Transport, parse_json
+from .transport import NETWORK_ERRORS, NEW_REQUEST_ID, RETRYABLE_STATUSES, Call, NodePicker, Request, Token, Transport, parse_json
 
 T = TypeVar("T")
 _Query: TypeAlias = tuple[str, dict[str, Any]]
@@ -106,7 +107,8 @@ class Client(Operations):
         """Runs any command of `fen exec`, such as `execute("repay", id=new_id(), loan_id=50, amount="due")`.
 
         `fen exec --help` lists the commands. Amounts are in minor units. A rejected event is a status in `results`, not an
-        exception.
+        exception. A command that is not idempotent, such as `hold`, first obtains a request id, so that its retries apply
+        it once.
         """
         return run(self._json(_command(op, fields), Call()))
 
@@ -227,7 +229,8 @@ def _balances(fields: dict[str, Any]) -> dict[str, int]:
 
 def _command(op: str, fields: dict[str, Any]) -> Request:
     # A float is written with a point or an exponent, which a node rejects in an id or an amount.
-    return Request("POST", "/v1/commands", json.dumps({"op": op, **fields}, allow_nan=False).encode())
+    body = json.dumps({"op": op, **fields}, allow_nan=False).encode()
+    return Request("POST", "/v1/commands", body, request_id=NEW_REQUEST_ID if op in REQUEST_ID_COMMANDS else None)
 
 
 def _text(value: Any) -> str:

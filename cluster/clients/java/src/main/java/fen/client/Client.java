@@ -172,6 +172,8 @@ public final class Client extends Operations implements AutoCloseable {
     /**
      * Runs any command of {@code fen exec}, such as repay. {@code fen exec --help} lists the commands. Amounts are in minor units. A
      * rejected event is a status in the response's results, not an exception.
+     *
+     * <p>A command that is not idempotent, such as hold, first obtains a request id, so that its retries apply it once.
      */
     public Map<String, Object> execute(String op, Map<String, Object> fields) {
         Map<String, Object> command = new LinkedHashMap<>();

@@ -100,7 +100,8 @@ final class Transport {
         }
 
         static Request command(Map<String, Object> command) {
-            return post("/v1/commands", command, null);
+            Request request = post("/v1/commands", command, null);
+            return Commands.REQUEST_ID_COMMANDS.contains(String.valueOf(command.get("op"))) ? request.withId(NEW_REQUEST_ID) : request;
         }
 
         static Request post(String path, Map<String, Object> body, String reason) {

@@ -79,6 +79,11 @@ public final class Driver {
             case "accounts":
                 return statuses(client.createAccounts(transfers(argument).stream()
                         .map(event -> Account.of(event.id(), event.ledger(), event.code()).withFlags(event.flags())).toList()));
+            case "execute":
+                Map<String, Object> fields = Json.object(Json.parse(argument));
+                String op = (String) fields.remove("op");
+                List<?> outcomes = (List<?>) client.execute(op, fields).get("results");
+                return outcomes.stream().map(outcome -> (String) Json.object(outcome).get("status")).toList();
             case "feed":
                 List<String> ids = new ArrayList<>();
                 client.feed("", Map.of("follow", false, "code", argument),
