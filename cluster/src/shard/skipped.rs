@@ -18,6 +18,7 @@ use crate::shard::books::products::{CONDITIONAL_PRODUCT_KIND, ConditionalProduct
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::slot_check::unwrap_command;
+use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_book::{Book, Command, DayEndTask};
 use fen_ledger::skipped::op;
@@ -137,10 +138,17 @@ fn op_name(packed: &PackedCommand) -> &'static str {
     }
 }
 
-/// Returns the SHA-256 of a command's kind and bytes, without its slot check.
+/// Returns the SHA-256 of a command's kind and bytes, without the slot check and the round hint, which differ between
+/// attempts.
 pub(crate) fn packed_command_digest(packed: &PackedCommand) -> String {
     let (number, body) = unwrap_command(packed);
-    HEXLOWER.encode(&Sha256::new().chain_update(number.to_le_bytes()).chain_update(body).finalize())
+    let mut digest = Sha256::new().chain_update(number.to_le_bytes());
+    if number == steps::kind::APPLY_LEG_ON_TARGET && steps::RoundHint::read(body).is_some() {
+        digest.update(steps::RoundHint::NONE.attach(Bytes::copy_from_slice(body)));
+    } else {
+        digest.update(body);
+    }
+    HEXLOWER.encode(&digest.finalize())
 }
 
 /// A node's view of one shard's failed commands, and of what else blocks its replica. Clones share state.
@@ -318,5 +326,26 @@ impl FailureRegistry {
     /// Returns a receiver that is notified whenever a replica stops or must be reopened.
     pub(crate) fn subscribe_to_failures(&self) -> watch::Receiver<u64> {
         self.change_counter.subscribe()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::{Transfer, TransferId};
+
+    #[test]
+    fn failing_credit_is_recognised_with_any_round_hint() {
+        let digest = |id, hint: Option<(u16, u16)>| {
+            let payment = Transfer { id: TransferId::new(id), ..Transfer::default() };
+            let mut body = steps::encode_step((1, 2), &[payment]);
+            if let Some((delay_ms_max, request_count)) = hint {
+                body = steps::RoundHint { delay_ms_max, request_count }.attach(body);
+            }
+            packed_command_digest(&PackedCommand { kind: steps::kind::APPLY_LEG_ON_TARGET, body })
+        };
+        assert_eq!(digest(7, Some((4, 5))), digest(7, None));
+        assert_eq!(digest(7, Some((128, 23))), digest(7, None));
+        assert_ne!(digest(7, Some((4, 5))), digest(8, Some((4, 5))));
     }
 }

@@ -380,16 +380,12 @@ async fn submit_isolating_failures<
         && steps.iter().any(|step| directory.is_known_to_fail(group, &single(step)));
     if !is_known_to_fail {
         let mut batch = encode_step_command(destination, command_kind, steps);
-        // A failing command is recognised by its bytes, which must then be the same in every round.
-        if let StepDestination::TargetShard(.., Some(hint)) = destination
-            && !directory.has_skipped_commands(group)
-        {
+        if let StepDestination::TargetShard(.., Some(hint)) = destination {
             batch.body = hint.attach(batch.body);
         }
         if let Some(response) = submit(batch).await? {
             return Ok((response, Vec::new()));
         }
-        // Without its hint, the same step would be a new command, and would halt the shard again.
         if steps.len() == 1 {
             return Ok((Bytes::new(), vec![0]));
         }
@@ -446,7 +442,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn lone_failing_payment_is_not_sent_again_without_its_hint() {
+    async fn lone_failing_payment_is_sent_once() {
         let (sent_hints, failing) = send_failing_payments(&[Transfer::default()]).await;
         assert_eq!(sent_hints, [Some(HINT)]);
         assert_eq!(failing, [0]);

@@ -331,6 +331,8 @@ pub struct RoundHint {
 
 impl RoundHint {
     const HEADER_OFFSET: usize = 8;
+    /// The value in a step that has no hint.
+    pub(crate) const NONE: Self = Self { delay_ms_max: 0, request_count: 0 };
 
     /// Returns the hint in a step's header, if it has one.
     pub fn read(body: &[u8]) -> Option<Self> {
