@@ -6,6 +6,7 @@ mod cluster_pair;
 mod collections;
 mod decisions;
 mod feed;
+mod first_date;
 mod lending;
 mod random;
 mod random_splits;

@@ -4,6 +4,7 @@
 
 use super::consents::{check_withdrawal_accounts, split_after_withdrawals};
 use super::customer_closing::account_of_customer_closure;
+use super::loans::first_date::{lacks_business_date, opens_deposit};
 use super::locate::{should_locate_by_home_shard, split_at_id_conflicts};
 use super::microfinance::may_involve_other_shards;
 use super::receivables::{as_receivable_command, is_sale};
@@ -30,7 +31,7 @@ use fen_book::deposit::product::{DepositProduct, DepositRole, deposit_control_ac
 use fen_book::home::{Home, home};
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{AccountId, Behaviour, BusinessDate};
+use fen_book::{AccountId, Behaviour};
 use fen_json::report::Report;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -166,8 +167,7 @@ impl Gateway {
         for run in runs {
             parts.extend(run.chunk_by(|one, next| !is_separate(one) && !is_separate(next)));
         }
-        let may_set_first_date = is_sharded && directory.last_closed_day.is_none();
-        if parts.len() > 1 || operations.iter().any(is_separate) || may_set_first_date {
+        if parts.len() > 1 || operations.iter().any(is_separate) || lacks_business_date(directory) {
             self.authorise_agreements_on_shards(directory, operations, call).await?;
         }
         let call_id = self.setting_request_id().filter(|_| !operations.iter().all(has_idempotency_key));
@@ -269,15 +269,6 @@ impl Gateway {
             .await?;
             return Ok(insert_rejections(rejections, results));
         }
-        let opens =
-            |operation: &&AgreementOperation| matches!(operation.act, AgreementAction::OpenDeposit { .. });
-        let dates = operations.iter().filter(opens).map(|operation| operation.effective_on);
-        self.set_first_business_date(
-            directory,
-            dates.into_iter().find(|on| *on != BusinessDate::default()),
-            call,
-        )
-        .await?;
         let confirmed = self.debtors_of_existing_receivables(directory, &operations, call).await?;
         let route = |operation: AgreementOperation| {
             // Route to the shard that already has a receivable with this id, so that it reports the duplicate
@@ -288,9 +279,11 @@ impl Gateway {
             Ok((shard_for_operation(directory, &operation, account)?, operation))
         };
         let operations = operations.into_iter().map(route).collect::<Result<Vec<_>, ServeError>>()?;
+        self.set_first_date_from_deposits(directory, &operations, call).await?;
+        let opens_deposits = operations.iter().any(|(_, operation)| opens_deposit(operation));
         let dated_shards: BTreeSet<GroupId> = operations
             .iter()
-            .filter(|(_, operation)| opens(&operation) || operation.act.receivable().is_some())
+            .filter(|(_, operation)| opens_deposit(operation) || operation.act.receivable().is_some())
             .map(|(group, _)| *group)
             .collect();
         self.ensure_business_date(dated_shards, call).await?;
@@ -300,6 +293,9 @@ impl Gateway {
         let sales: Vec<_> =
             sales.map(|(index, (group, operation))| (index, *group, operation.clone())).collect();
         let mut results = self.submit_agreement_operations(operations, request_id, call).await?;
+        if opens_deposits {
+            self.share_unexpected_first_date(directory, &results, call).await;
+        }
         // The lookup may have missed customers who moved to a new shard.
         if has_claims {
             self.check_no_shard_added(directory)?;
@@ -368,6 +364,7 @@ impl Gateway {
             let applied = self.submit_routed_commands(routed, kind::AGREEMENTS, encode, call).await?;
             results.extend(insert_rejections(rejections, applied));
         }
+        self.share_unexpected_first_date(directory, &results, call).await;
         Ok(results)
     }
 

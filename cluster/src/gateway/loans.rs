@@ -2,13 +2,12 @@
 //! directory, so that shards added later receive them too. Day-end is in `loans/day_end.rs`.
 
 mod day_end;
-mod first_date;
+pub(super) mod first_date;
 
 use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
 use super::split_authorisation::authorises_on_shards;
 use super::submit::BATCH_JOB_OPERATIONS_MIN;
 use super::{CallContext, Gateway, not_bootstrapped_error};
-use crate::clock::ProposalClock as _;
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
@@ -19,18 +18,18 @@ use crate::shard::new_ids::{IdKind, OwningCustomer, id_created_by_loan_event, op
 use data_encoding::HEXLOWER;
 use fen_access::Operation;
 use fen_api::{records, wire};
+use fen_book::Behaviour;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::home;
-use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::control::{Role, control_account};
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::{Product, ProductId};
 use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
-use fen_book::{Behaviour, BusinessDate, Timestamp};
 use fen_json::product_reply::ProductResponse;
 use fen_raft::GroupId;
+use first_date::lacks_business_date;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -167,8 +166,7 @@ impl Gateway {
         let runs =
             if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };
         let encode = |orders| LoanCommand::Orders(orders).encode();
-        let may_set_first_date = is_sharded && directory.last_closed_day.is_none();
-        if (runs.len() > 1 || may_set_first_date) && authorises_on_shards(&directory) {
+        if (runs.len() > 1 || lacks_business_date(&directory)) && authorises_on_shards(&directory) {
             let shards = Box::pin(self.route_loan_events(&directory, orders, call)).await?;
             let routed = shards.into_iter().zip(orders.iter().cloned()).collect();
             self.authorise_routed_commands(routed, kind::LOANS, encode, call).await?;
@@ -182,6 +180,9 @@ impl Gateway {
                 .zip(run.iter().cloned())
                 .collect();
             results.extend(self.submit_routed_commands(routed, kind::LOANS, encode, call).await?);
+        }
+        if lacks_business_date(&directory) && orders.iter().any(|order| order.act.opening().is_some()) {
+            self.share_unexpected_first_date(&directory, &results, call).await;
         }
         if is_sharded {
             self.cache_opened_loans(orders, &results);
@@ -214,32 +215,22 @@ impl Gateway {
     ) -> Result<Vec<GroupId>, ServeError> {
         let required = orders.iter().map(|order| order.act.required_behaviour()).max().unwrap_or_default();
         let directory = self.directory_supporting_behaviour(required, call).await?;
-        let first = orders.iter().map(|order| order.effective_on).find(|on| *on != BusinessDate::default());
-        // Each shard would derive the same date from its clock, but would set it only for itself.
-        let is_dated_by_clock = Behaviour::new(directory.behaviour_version).dates_first_loan_by_clock()
-            && orders.iter().any(|order| order.act.opening().is_some());
-        let today = || {
-            BusinessDate::new(
-                calendar_day(Timestamp::new(self.node_context.shard_router.clocks().now())).number(),
-            )
+        let shards = match &directory.shards[..] {
+            [] => return Err(not_bootstrapped_error()),
+            [only] => vec![GroupId(only.group); orders.len()],
+            _several => self.route_loan_events(&directory, orders, call).await?,
         };
-        self.set_first_business_date(&directory, first.or_else(|| is_dated_by_clock.then(today)), call)
-            .await?;
-        match &directory.shards[..] {
-            [] => Err(not_bootstrapped_error()),
-            [only] => Ok(vec![GroupId(only.group); orders.len()]),
-            _several => {
-                let shards = self.route_loan_events(&directory, orders, call).await?;
-                let opening_shards: BTreeSet<GroupId> = shards
-                    .iter()
-                    .zip(orders)
-                    .filter(|(_, order)| order.act.opening().is_some())
-                    .map(|(group, _)| *group)
-                    .collect();
-                self.ensure_business_date(opening_shards, call).await?;
-                Ok(shards)
-            }
+        self.set_first_date_from_loans(&directory, (orders, &shards), call).await?;
+        if directory.shards.len() > 1 {
+            let opening_shards: BTreeSet<GroupId> = shards
+                .iter()
+                .zip(orders)
+                .filter(|(_, order)| order.act.opening().is_some())
+                .map(|(group, _)| *group)
+                .collect();
+            self.ensure_business_date(opening_shards, call).await?;
         }
+        Ok(shards)
     }
 
     /// Returns the shards that would receive these events.

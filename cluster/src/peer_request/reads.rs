@@ -216,6 +216,11 @@ queries! {
     Quick Moved(query: wire::LoanEventAmountsRequest) = 96;
     /// Returns the business date as a little-endian `i32`, or an empty response if there is none yet.
     Quick BusinessDate = 74;
+    /// The first event of a loan command that would leave the shard with a business date; see
+    /// `shard/reads/first_date.rs`. Since behaviour version 6.
+    Quick FirstDatingLoanEvent(command: Bytes);
+    /// The same for the deposit openings of an agreement command.
+    Quick FirstDatingDeposit(command: Bytes);
     /// Returns the entry of its parent's log at which this shard was copied, as a little-endian `u64`. Since behaviour
     /// version 6.
     Quick CopiedAt;

@@ -12,6 +12,7 @@ mod clearing;
 mod cross_shard_turnover;
 mod cut;
 mod day_end;
+mod first_date;
 mod id_homes;
 mod past;
 mod proofs;
@@ -21,6 +22,7 @@ mod security;
 
 pub(crate) use chunks::{SEGMENT_HEAD_BYTES, STATE_SNAPSHOT_HEAD_BYTES};
 pub(crate) use day_end::{DayEndProgress, decode_business_date, is_day_end_payment};
+pub(crate) use first_date::FirstDatingOperation;
 
 use crate::error::ServeError;
 use crate::peer_request::cut::PastDayRequest;
@@ -177,6 +179,8 @@ impl ShardReader<'_> {
                 self.read_encoded(move |shard| audit::audit_loans(shard.books(), request.first)).boxed()
             }
             ShardQuery::BusinessDate => self.read_business_date().boxed(),
+            ShardQuery::FirstDatingLoanEvent(command) => self.read_first_dating_loan_event(command).boxed(),
+            ShardQuery::FirstDatingDeposit(command) => self.read_first_dating_deposit(command).boxed(),
             ShardQuery::CopiedAt => self.read_split_copy_index().boxed(),
             ShardQuery::HasSlotRelease(new_shard) => self.read_has_slot_release(new_shard).boxed(),
             ShardQuery::ProductVersion(command) => {

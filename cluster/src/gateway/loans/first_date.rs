@@ -3,40 +3,166 @@
 //! The cluster directory records the date, and each shard receives it as a day-end through the previous day. A shard that
 //! is down receives it later: from the reconciler, or before its first loan, deposit or receivable if that comes sooner.
 //! Such a command would otherwise take its date from the request or the clock, and the shard could run ahead of the others.
+//!
+//! The date cannot be undone, so the shards first preview the operations, and a rejected one sets no date.
 
+use crate::clock::ProposalClock as _;
 use crate::directory::closed_day::day_end_rejection;
 use crate::directory::{Directory, DirectoryChange};
-use crate::error::ServeError;
+use crate::error::{ServeError, malformed_response};
+use crate::gateway::shard_parts::{ShardPart, encode_by_shard};
 use crate::gateway::{CallContext, Gateway};
 use crate::join::join_all;
 use crate::node::router::gather::require_all_shard_results;
-use crate::peer_request::ShardQuery;
+use crate::peer_request::{ShardQuery, decode_message};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
-use crate::shard::reads::decode_business_date;
+use crate::shard::reads::{FirstDatingOperation, decode_business_date};
 use bytes::Bytes;
-use fen_book::BusinessDate;
+use fen_api::wire;
+use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
+use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanOperation;
+use fen_book::loan::status::LoanStatus;
+use fen_book::{Behaviour, BusinessDate, Timestamp};
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+/// An operation that may set the first business date, and the shard that will execute it.
+struct DatedOperation<T> {
+    shard: GroupId,
+    date: BusinessDate,
+    operation: T,
+}
+
+/// Returns whether the cluster has several shards and its directory records no business date.
+pub(in crate::gateway) fn lacks_business_date(directory: &Directory) -> bool {
+    directory.shards.len() > 1 && directory.last_closed_day.is_none()
+}
+
+pub(in crate::gateway) fn opens_deposit(operation: &AgreementOperation) -> bool {
+    matches!(operation.act, AgreementAction::OpenDeposit { .. })
+}
+
+fn explicit_date(date: BusinessDate) -> Option<BusinessDate> {
+    (date != BusinessDate::default()).then_some(date)
+}
+
 impl Gateway {
-    /// Sets the business date that all shards share, from the effective date of the first loan or deposit.
-    pub(in crate::gateway) async fn set_first_business_date(
+    /// Sets the first business date from the first of these events that its shard in `shards` would accept.
+    pub(super) async fn set_first_date_from_loans(
         &self,
         directory: &Directory,
-        first: Option<BusinessDate>,
+        (events, shards): (&[LoanOperation], &[GroupId]),
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        if let (Some(first), None, true) = (first, directory.last_closed_day, directory.shards.len() > 1) {
-            Box::pin(self.open_first_day(first, call)).await?;
+        let mut candidates = Vec::new();
+        if lacks_business_date(directory) {
+            // Each shard would derive the same date from its clock, but would set it only for itself.
+            let now = Timestamp::new(self.node_context.shard_router.clocks().now());
+            let clock_date = Behaviour::new(directory.behaviour_version)
+                .dates_first_loan_by_clock()
+                .then(|| BusinessDate::new(calendar_day(now).number()));
+            for (event, shard) in events.iter().zip(shards) {
+                let default_date = clock_date.filter(|_| event.act.opening().is_some());
+                if let Some(date) = explicit_date(event.effective_on).or(default_date) {
+                    let operation = LoanOperation { effective_on: date, ..event.clone() };
+                    candidates.push(DatedOperation { shard: *shard, date, operation });
+                }
+            }
+        }
+        let encode = |events| LoanCommand::Orders(events).encode();
+        self.set_first_date(directory, candidates, (encode, ShardQuery::FirstDatingLoanEvent), call).await
+    }
+
+    /// Sets the first business date from the first deposit opening among these operations that its shard would accept.
+    pub(in crate::gateway) async fn set_first_date_from_deposits(
+        &self,
+        directory: &Directory,
+        operations: &[(GroupId, AgreementOperation)],
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let candidates = operations
+            .iter()
+            .filter(|(_, operation)| lacks_business_date(directory) && opens_deposit(operation))
+            .filter_map(|(shard, operation)| {
+                let date = explicit_date(operation.effective_on)?;
+                Some(DatedOperation { shard: *shard, date, operation: operation.clone() })
+            })
+            .collect();
+        let encode = |openings| AgreementCommand::Orders(openings).encode();
+        self.set_first_date(directory, candidates, (encode, ShardQuery::FirstDatingDeposit), call).await
+    }
+
+    async fn set_first_date<T>(
+        &self,
+        directory: &Directory,
+        candidates: Vec<DatedOperation<T>>,
+        preview: (impl Fn(Vec<T>) -> Vec<u8>, fn(Bytes) -> ShardQuery),
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        let is_previewed = Behaviour::new(directory.behaviour_version).previews_first_business_date();
+        let date = if is_previewed && !candidates.is_empty() {
+            Box::pin(self.date_of_first_acceptable(candidates, preview, call)).await?
+        } else {
+            candidates.first().map(|candidate| candidate.date)
+        };
+        if date.is_some() {
+            Box::pin(self.open_first_day(date, call)).await?;
         }
         self.move_allowance_to_first_business_date(call).await
     }
 
-    /// Records the first business date in the cluster directory, and sets it on every shard that is not down.
-    async fn open_first_day(&self, first: BusinessDate, call: &CallContext) -> Result<(), ServeError> {
+    /// Returns the date of the first operation that its shard would accept.
+    async fn date_of_first_acceptable<T>(
+        &self,
+        candidates: Vec<DatedOperation<T>>,
+        (encode, query): (impl Fn(Vec<T>) -> Vec<u8>, fn(Bytes) -> ShardQuery),
+        call: &CallContext,
+    ) -> Result<Option<BusinessDate>, ServeError> {
+        let dates: Vec<BusinessDate> = candidates.iter().map(|candidate| candidate.date).collect();
+        let routed = candidates.into_iter().map(|candidate| (candidate.shard, candidate.operation)).collect();
+        let call = &call.with_leader_only_reads();
+        let mut previews = Vec::new();
+        for ShardPart { group, positions, body } in encode_by_shard(routed, encode) {
+            previews.push(async move {
+                let response = self.read_shard(group, &query(body.into()), call).await?;
+                let FirstDatingOperation { index } = decode_message(response)?;
+                let position = |index| positions.get(index as usize).copied().ok_or_else(malformed_response);
+                index.map(position).transpose()
+            });
+        }
+        let positions = require_all_shard_results(join_all(previews).await)?;
+        Ok(positions.into_iter().flatten().min().map(|position| dates[position]))
+    }
+
+    /// Gives all shards the date of one that has accepted a loan or deposit although its preview was rejected, for example
+    /// because the account was opened in between. `directory` is the one with which the operations were previewed.
+    pub(in crate::gateway) async fn share_unexpected_first_date(
+        &self,
+        directory: &Directory,
+        results: &[wire::Result],
+        call: &CallContext,
+    ) {
+        if lacks_business_date(directory)
+            && lacks_business_date(&self.node_context.shard_router.directory())
+            && results.iter().any(|result| result.name == LoanStatus::Created.name())
+            && let Err(error) = Box::pin(self.open_first_day(None, call)).await
+        {
+            // The results stand, and the next loan or deposit with a date repeats this step.
+            tracing::warn!(%error, "the first business date has not reached all shards yet");
+        }
+    }
+
+    /// Records the first business date in the cluster directory, and sets it on every shard that is not down. A date that a
+    /// shard already has takes precedence over `first`.
+    async fn open_first_day(
+        &self,
+        first: Option<BusinessDate>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
         let router = &self.node_context.shard_router;
         let directory = router.read_latest_directory(call.deadline).await?;
         // If this node has missed the first date, a day-end would close every day up to this effective date.
@@ -45,8 +171,8 @@ impl Gateway {
         }
         // A first loan or deposit before the first split sets a date that the directory does not record.
         let dates = self.business_dates_by_shard(&call.with_leader_only_reads()).await?;
-        let date = dates.values().flatten().min().copied().unwrap_or(first);
-        let Some(through) = date.get().checked_sub(1) else { return Ok(()) };
+        let date = dates.values().flatten().min().copied().or(first);
+        let Some(through) = date.and_then(|date| date.get().checked_sub(1)) else { return Ok(()) };
         if day_end_rejection(None, BusinessDate::new(through)).is_some() {
             return Ok(());
         }

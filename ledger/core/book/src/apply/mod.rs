@@ -12,6 +12,7 @@ mod collections;
 mod customers;
 mod decisions;
 mod deposits;
+mod first_date;
 mod limits;
 mod loans;
 mod microfinance;

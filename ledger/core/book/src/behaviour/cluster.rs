@@ -132,6 +132,8 @@ rules! {
     frees_pinned_log_segments since V6;
     /// A ledger's first loan without a date opens the UTC day of the clock on every shard, not 1970-01-01.
     dates_first_loan_by_clock since V6;
+    /// A rejected loan or deposit does not set the cluster's first business date.
+    previews_first_business_date since V6;
     /// The withdrawal of a consent is copied to every shard.
     copies_consent_withdrawals since V6;
     /// A model's sandbox limits apply to the sum of all shards.

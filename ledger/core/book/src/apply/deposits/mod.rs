@@ -24,7 +24,7 @@ use fen_deposits::{DepositStatus, Term};
 use fen_terms::Day;
 
 /// A validated plan for opening a deposit.
-struct DepositOpeningPlan {
+pub(super) struct DepositOpeningPlan {
     account_slot: AccountSlot,
     product_version_index: u32,
     opened_on: Day,
@@ -148,7 +148,7 @@ impl Book {
         Status::Created
     }
 
-    fn plan_deposit_opening(
+    pub(super) fn plan_deposit_opening(
         &self,
         operation: &AgreementOperation,
         product_id: u128,

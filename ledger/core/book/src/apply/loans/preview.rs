@@ -1,11 +1,11 @@
-//! Shows a loan as a rescheduling would leave it. The event is planned like a real one, but not posted.
+//! Previews loan events, such as a rescheduling. An event is planned like a real one, but not posted.
 
 use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::loan::order::{LoanAction, LoanId, LoanOperation, Reschedule};
 use crate::loan::status::LoanStatus;
 use crate::loan::view::LoanView;
-use crate::plan::loan::{LoanPlanner, LoanRegisterUpdate};
+use crate::plan::loan::{LoanPlan, LoanPlanner, LoanRegisterUpdate};
 use crate::quantity::BusinessDate;
 use fen_terms::Day;
 
@@ -36,19 +36,27 @@ impl Book {
             effective_on: BusinessDate::new(effective_on.unwrap_or(loans.today()).number()),
             act: LoanAction::Reschedule(change),
         };
+        let plan = self.preview_loan_event(&operation)?;
+        let LoanRegisterUpdate::Expanded { mut loan, .. } = plan.register_update else {
+            unreachable!("rescheduling always rebuilds the loan from its events")
+        };
+        loan.behaviour = loans.behaviour;
+        Ok(loans.view_of(&loan))
+    }
+
+    /// Plans a client's event as the latest one.
+    pub(in crate::apply) fn preview_loan_event(
+        &self,
+        operation: &LoanOperation,
+    ) -> Result<LoanPlan, LoanStatus> {
         let planner = LoanPlanner {
-            loans,
+            loans: &self.loans,
             accounts: &self.accounts,
             account_restrictions: &self.account_restrictions,
             initiator: Originator::Client,
             sequence: u64::MAX,
             precalculated_repayment: None,
         };
-        let plan = planner.plan(&operation).map_err(|(status, _)| status)?;
-        let LoanRegisterUpdate::Expanded { mut loan, .. } = plan.register_update else {
-            unreachable!("rescheduling always rebuilds the loan from its events")
-        };
-        loan.behaviour = loans.behaviour;
-        Ok(loans.view_of(&loan))
+        planner.plan(operation).map_err(|(status, _)| status)
     }
 }
