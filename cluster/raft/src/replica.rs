@@ -23,7 +23,7 @@ use crate::mutations::{self, InjectableBug};
 use crate::network::PeerClientFactory;
 use crate::replay::ReplayBacklog;
 use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
-use crate::status::{GroupError, GroupStatus};
+use crate::status::{GroupError, GroupStatus, no_quorum_error};
 use crate::task;
 use crate::types::{
     CommittedEntry, CommittedLeader, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition,
@@ -250,7 +250,9 @@ impl Replica {
     /// the last.
     async fn confirm_leadership(&self) -> Result<u64, GroupError> {
         let confirmed = self.unless_stalled(self.raft.ensure_linearizable(ReadPolicy::ReadIndex)).await;
-        let confirmed = confirmed.ok_or_else(|| self.unknown_leader_error())?.map_err(read_error)?;
+        let confirmed = confirmed.ok_or_else(|| self.unknown_leader_error())?;
+        let confirmed =
+            confirmed.map_err(|error| read_error(error, &self.raft.server_metrics().borrow_watched()))?;
         Ok(confirmed.index())
     }
 
@@ -579,11 +581,14 @@ fn write_error(error: RaftError<RaftTypes, ClientWriteError<RaftTypes>>) -> Grou
     }
 }
 
-fn read_error(error: RaftError<RaftTypes, LinearizableReadError<RaftTypes>>) -> GroupError {
+fn read_error(
+    error: RaftError<RaftTypes, LinearizableReadError<RaftTypes>>,
+    metrics: &RaftServerMetrics<RaftTypes>,
+) -> GroupError {
     match error {
         RaftError::APIError(LinearizableReadError::ForwardToLeader(forward)) => not_leader(forward),
         RaftError::APIError(LinearizableReadError::QuorumNotEnough(error)) => {
-            GroupError::NoQuorum(error.to_string())
+            no_quorum_error(metrics.membership_config.membership().voter_ids(), &error.got)
         }
         RaftError::Fatal(error) => group_stopped_error(error),
     }

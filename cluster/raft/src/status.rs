@@ -63,3 +63,26 @@ pub struct GroupStatus {
     /// On the leader: the replicas that have not yet acknowledged any entry from it.
     pub replicas_without_ack: BTreeSet<NodeId>,
 }
+
+/// Describes a failed quorum check. The Raft library's own message contains its internal types.
+pub(crate) fn no_quorum_error(voters: impl Iterator<Item = u64>, responded: &BTreeSet<u64>) -> GroupError {
+    let silent: Vec<String> =
+        voters.filter(|node| !responded.contains(node)).map(|node| node.to_string()).collect();
+    GroupError::NoQuorum(match &silent[..] {
+        [] => "too few replicas responded to the leader".to_owned(),
+        [node] => format!("node {node} did not respond to the leader"),
+        nodes => format!("nodes {} did not respond to the leader", nodes.join(", ")),
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quorum_error_names_the_nodes_that_did_not_respond() {
+        let message = |voters: &[u64]| no_quorum_error(voters.iter().copied(), &[3].into()).to_string();
+        assert_eq!(message(&[3, 4, 5]), "no quorum: nodes 4, 5 did not respond to the leader");
+        assert_eq!(message(&[3, 4]), "no quorum: node 4 did not respond to the leader");
+    }
+}
