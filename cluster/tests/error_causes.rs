@@ -31,8 +31,10 @@ async fn causes_from_a_shard_and_the_directory_reach_the_client_through_every_no
         let status = LedgerClient::new(channel.clone()).get_statement(request).await.unwrap_err();
         assert_eq!(cause_of(&status), Some(ErrorCause::InvalidField { field: "after".to_owned() }));
 
-        let request = wire::MoveReplicaRequest { group: 1, from: 1, to: 9 };
-        let status = ClusterClient::new(channel).move_replica(request).await.unwrap_err();
-        assert_eq!(cause_of(&status), Some(ErrorCause::UnknownNode { node: 9 }));
+        for (from, to) in [(1, 9), (9, 1)] {
+            let request = wire::MoveReplicaRequest { group: 1, from, to };
+            let status = ClusterClient::new(channel.clone()).move_replica(request).await.unwrap_err();
+            assert_eq!(cause_of(&status), Some(ErrorCause::UnknownNode { node: 9 }));
+        }
     }
 }

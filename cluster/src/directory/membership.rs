@@ -91,6 +91,11 @@ impl Directory {
         Ok(())
     }
 
+    /// Returns whether a node is in the cluster, or has been removed from it.
+    pub(crate) fn is_current_or_removed_node(&self, node: u64) -> bool {
+        self.nodes.contains_key(&node) || self.removed_nodes.contains(&node)
+    }
+
     pub(super) fn move_replica(&mut self, group: u32, from: u64, to: u64) -> Result<(), ChangeError> {
         if !self.nodes.contains_key(&to) || self.departing_nodes.contains(&to) {
             return Err(ChangeError::UnknownTargetNode { node: to });

@@ -289,6 +289,23 @@ impl Gateway {
         })
     }
 
+    /// Rejects a move from a node that never existed, which the cluster directory would accept as the retry of a completed
+    /// move. A real retry can name a node that has been removed since.
+    async fn check_move_source(&self, node: u64, call: &CallContext) -> Result<(), ServeError> {
+        let router = &self.node_context.shard_router;
+        let directory = router.directory();
+        if !directory.is_initialised()
+            || directory.is_current_or_removed_node(node)
+            || router.read_latest_directory(call.deadline).await?.is_current_or_removed_node(node)
+        {
+            return Ok(());
+        }
+        Err(ServeError::invalid(
+            ErrorCause::UnknownNode { node },
+            format!("node {node}: there is no such node"),
+        ))
+    }
+
     /// Records an operator's action in the console's event list.
     pub(super) fn record_operator_action(&self, action: &str) {
         let caller = Caller::current();
@@ -318,7 +335,10 @@ impl Gateway {
                 context.check_supports_node_removal()?;
                 context.check_address_change(&node_entry_to_wire(*node, entry), deadline).await
             }
-            DirectoryChange::Move { to, .. } => context.check_member_reachable(*to, deadline).await,
+            DirectoryChange::Move { from, to, .. } => {
+                self.check_move_source(*from, call).await?;
+                context.check_member_reachable(*to, deadline).await
+            }
             DirectoryChange::AddShard { nodes, .. } => {
                 for node in nodes {
                     context.check_member_reachable(*node, deadline).await?;

@@ -350,12 +350,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             let change = async |client: &Client| client.change_node_addresses(node).await;
             membership_change::apply_membership_change(&reach, move_node.watch.detach, json, &text, change)?;
         }
-        Command::MoveReplica(move_replica) => {
-            let MoveReplicaArguments { group, from, to, watch } = move_replica;
-            let text = format!("shard {group} has moved from node {from} to node {to}");
-            let change = async |client: &Client| client.move_replica(*group, *from, *to).await;
-            membership_change::apply_membership_change(&watch.reach, watch.detach, json, &text, change)?;
-        }
+        Command::MoveReplica(arguments) => move_replica(arguments, json)?,
         Command::Rebalance(options) => rebalance::run(options, json)?,
         Command::AddShard(options) => split::add_shard(options, json)?,
         Command::CancelSplit(options) => split::cancel_split(options, json)?,
@@ -388,6 +383,35 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Fence(options) => return sites::fence::run(options, json),
     }
     Ok(Exit::Success)
+}
+
+/// Moves a replica. The request is sent even if the move appears to be complete, because a node's status can be stale.
+fn move_replica(arguments: &MoveReplicaArguments, json: bool) -> Result<(), Failure> {
+    let MoveReplicaArguments { group, from, to, watch } = arguments;
+    let status = block_on(async {
+        let status = watch.reach.create_client()?.status().await.map_err(client_failure)?;
+        // A node reports only the shards that it hosts.
+        if !status.groups.iter().any(|shard| shard.group == *group)
+            && let Some(target) = status.nodes.iter().find(|node| node.id == *to)
+            && let Ok(status) =
+                watch.reach.probe_client(&target.client_address).map_err(client_failure)?.status().await
+        {
+            return Ok(status);
+        }
+        Ok(status)
+    })?;
+    let is_on_target = |nodes: &[u64]| nodes.contains(to) && !nodes.contains(from);
+    let is_complete = status
+        .groups
+        .iter()
+        .any(|shard| shard.group == *group && is_on_target(&shard.wanted) && is_on_target(&shard.voters));
+    let text = if is_complete {
+        format!("shard {group} is already on node {to} and not on node {from}: nothing changed")
+    } else {
+        format!("shard {group} has moved from node {from} to node {to}")
+    };
+    let change = async |client: &Client| client.move_replica(*group, *from, *to).await;
+    membership_change::apply_membership_change(&watch.reach, watch.detach, json, &text, change)
 }
 
 /// Transfers a group's leadership to a node. Returns whether the node was already the leader.

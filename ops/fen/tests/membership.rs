@@ -140,6 +140,10 @@ async fn a_cluster_grows_and_loses_a_node_under_load() {
         &all,
     ]);
     wait_for_voters(&observer, 1, &[2, 3, 4]).await;
+    let retry = format!("cluster move-replica --group 1 --from 1 --to 4 --endpoint {}", endpoints[1]);
+    let retried = nodes.run(&retry.split(' ').collect::<Vec<_>>());
+    assert!(retried.status.success(), "{retried:?}");
+    assert!(String::from_utf8_lossy(&retried.stdout).contains("nothing changed"), "{retried:?}");
 
     // A node is lost permanently, and its replacement joins with a new id.
     wait_for_status(&nodes, &endpoints[4], 0, &["all is well", "3/3 ok"]).await;
