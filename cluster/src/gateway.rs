@@ -13,6 +13,7 @@ mod access;
 mod admission;
 mod agreements;
 mod all_shards;
+mod available_shards;
 mod backup;
 pub mod backup_check;
 mod batches;
@@ -77,6 +78,8 @@ use fen_api::{
     ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY,
     RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
 };
+use fen_book::AccountId;
+use fen_book::home::{Slot, home};
 use fen_net::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -112,6 +115,8 @@ pub(crate) struct CallContext {
     wants_consistent_snapshot: bool,
     /// Whether a transfer lookup is to report the ids that rejections have consumed.
     wants_id_states: bool,
+    /// Set if a client's lookup may omit the shards that are down.
+    partial_lookup: Option<PartialLookup>,
     lookup_restriction: Option<LookupRestriction>,
     priority: Priority,
     /// The staleness of the oldest data that a replica returned for this call.
@@ -129,6 +134,25 @@ enum LookupRestriction {
     CompleteAccounts,
 }
 
+/// Permission for a lookup to omit the shards that are down.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+struct PartialLookup {
+    /// The slot whose shard a transfer lookup must not omit.
+    required_slot: Option<Slot>,
+}
+
+impl PartialLookup {
+    /// Parses `available` or `available=ACCOUNT`. Returns `None` unless the account is a customer's, so that the lookup
+    /// then omits no shard.
+    fn from_header(value: &str) -> Option<Self> {
+        if value == "available" {
+            return Some(Self { required_slot: None });
+        }
+        let account = AccountId::new(value.strip_prefix("available=")?.parse().ok()?);
+        Some(Self { required_slot: Some(home(account).slot()?) })
+    }
+}
+
 impl CallContext {
     /// Creates a call with this timeout. Leaders serve its reads unless replica reads are allowed.
     pub(crate) fn with_timeout(requested_timeout: Option<Duration>, allows_replica_reads: bool) -> Self {
@@ -140,6 +164,7 @@ impl CallContext {
             allows_replica_reads,
             wants_consistent_snapshot: false,
             wants_id_states: false,
+            partial_lookup: None,
             lookup_restriction: None,
             priority: Priority::Normal,
             replica_staleness_ms,
@@ -160,6 +185,7 @@ impl CallContext {
         Self {
             wants_consistent_snapshot: read == Some("snapshot"),
             wants_id_states: read == Some("id-states"),
+            partial_lookup: read.and_then(PartialLookup::from_header),
             lookup_restriction: match read {
                 Some("internal") => Some(LookupRestriction::InternalTransfers),
                 Some("complete") => Some(LookupRestriction::CompleteAccounts),
@@ -187,6 +213,7 @@ impl CallContext {
             allows_replica_reads: false,
             wants_consistent_snapshot: false,
             wants_id_states: false,
+            partial_lookup: None,
             lookup_restriction: None,
             replica_staleness_ms: AtomicU64::new(0),
             last_write_leader_id: AtomicU64::new(0),

@@ -189,13 +189,15 @@ async fn console_enforces_user_permissions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lending_pages_need_only_their_own_shard() {
+async fn staff_pages_need_only_their_own_shard() {
     let cluster = TestCluster::bootstrap(2, None).await;
     // Each borrower's takings loan has the id of their account. The guarantor's shard will be lost.
     let [guarantor, borrower] =
         [1, 2].map(|shard| ids_homed_on_shard(&cluster, shard, 1_000).next().unwrap());
     cluster.open_accounts(&[BANK, AccountId::new(guarantor), AccountId::new(borrower)]).await;
     post(&cluster.client, pay(1, BANK, AccountId::new(guarantor), 9_000)).await;
+    post(&cluster.client, pay(2, BANK, AccountId::new(borrower), 777)).await;
+    post(&cluster.client, pay(3, AccountId::new(borrower), AccountId::new(guarantor), 5)).await;
     let lend = |id: u128| {
         format!(
             r#"{{"op":"disburse_takings_loan","account_id":{id},"loan_id":{id},"product_id":8,"amount":10000,"fee":1400,"share":"13","final_on":"2027-01-01"}}"#
@@ -230,6 +232,17 @@ async fn lending_pages_need_only_their_own_shard() {
     };
     let mut expected: Vec<(String, &str)> = pages(borrower).into();
     expected.push(("/console/products/8".to_owned(), "Reprice open loans"));
+    let incomplete = "these shards are unavailable: 1";
+    expected.extend([
+        (format!("/console/search?q={borrower}"), "/console/accounts/"),
+        (format!("/console/search?q={borrower}"), "/console/loans/"),
+        (format!("/console/search?q={borrower}"), incomplete),
+        (format!("/console/search?q={guarantor}"), incomplete),
+        ("/console/search?q=2".to_owned(), "7.77"),
+        ("/console/transfers/2".to_owned(), "7.77"),
+        // Only the payee's shard can confirm that a payment was not reversed.
+        ("/console/transfers/3".to_owned(), SHARD_UNAVAILABLE_MESSAGE),
+    ]);
     // No page may show the totals of one shard as those of the bank.
     let totals = ["collections", "collections?view=due", "dashboard", "reports", "reports?report=vintages"];
     let failing = pages(guarantor)

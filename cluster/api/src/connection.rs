@@ -9,7 +9,7 @@ use crate::{Client, ClientError, CodedError, ErrorCode, export, replies, with_er
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::payment_files::BatchOperation;
-use fen_book::{Behaviour, EVENTS_MAX, Reply, TransferId};
+use fen_book::{Account, AccountId, Behaviour, EVENTS_MAX, Reply, Transfer, TransferId};
 use fen_connection::{
     Connection, ConnectionError, ExportResponse, PendingReply, Query, QueryResponse, RejectedRequest,
     RemittanceNodes, RemoteReplyHandle, StoredProduct, TransferIdState,
@@ -333,6 +333,28 @@ impl Connection for ClusterConnection {
             self.query_in_chunks(ids, EVENTS_MAX, |client, ids| {
                 let client = client.clone();
                 async move { client.lookup_transfer_id_states(&ids).await }
+            })
+        })
+    }
+
+    fn available_transfers(
+        &self,
+        ids: &[TransferId],
+        required: Option<AccountId>,
+    ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+        with_error_code_scope_blocking(|| {
+            self.query_in_chunks(ids, EVENTS_MAX, |client, ids| {
+                let client = client.clone();
+                async move { client.lookup_available_transfers(&ids, required).await }
+            })
+        })
+    }
+
+    fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
+        with_error_code_scope_blocking(|| {
+            self.query_in_chunks(ids, EVENTS_MAX, |client, ids| {
+                let client = client.clone();
+                async move { client.lookup_available_accounts(&ids).await }
             })
         })
     }

@@ -5,7 +5,7 @@ use crate::connection::ClusterConnection;
 use crate::request_id::RequestId;
 use crate::services::new_cluster_client;
 use crate::wire;
-use fen_connection::ConnectionError;
+use fen_connection::{ConnectionError, ErrorCode};
 use fen_customers::{
     ClusterCustomerRequest, CustomerDetails, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest,
     EntryPage, ErasureGuard, export_bucket,
@@ -84,6 +84,17 @@ impl CustomerFile for ClusterConnection {
             });
         }
         serde_json::from_value(response?).map_err(malformed_json_error)
+    }
+
+    fn available_names(&self, customers: Vec<u64>) -> Result<CustomerReply, ConnectionError> {
+        let request = json!(ClusterCustomerRequest::AvailableNames(customers.clone()));
+        match self.send_customer_file_request(&request) {
+            // A node of release 0.3.0 rejects the request as unknown. It holds all customers.
+            Err(error) if error.code() == ErrorCode::InvalidRequest => {
+                CustomerFile::execute(self, CustomerRequest::Names(customers))
+            }
+            response => serde_json::from_value(response?).map_err(malformed_json_error),
+        }
     }
 
     fn export(&self, cursor: usize) -> Result<EntryPage, ConnectionError> {

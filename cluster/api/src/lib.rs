@@ -159,6 +159,9 @@ pub const OUTCOME_UNKNOWN_METADATA_KEY: &str = "fen-outcome-unknown";
 /// - `id-states`: a transfer lookup returns a record with flag bit 14 for an id that a rejection has consumed, and an
 ///   empty record for an unused id. It needs behaviour version 6 and permission to read all transfers, and is otherwise
 ///   an ordinary lookup.
+/// - `available`: a lookup of transfers or of customers' accounts omits the shards that are down.
+/// - `available=ACCOUNT`: a transfer lookup does the same, but always needs the shard of this account. Both forms need
+///   behaviour version 6, and are otherwise ordinary lookups.
 pub const READ_CONSISTENCY_METADATA_KEY: &str = "fen-read";
 
 /// The metadata key with which a caller selects a priority. With `bulk`, cross-shard transfers may wait about a second

@@ -63,7 +63,7 @@ pub(crate) async fn insert_customer_names(session: &Session, response: Response)
     if customers.is_empty() {
         return Response::from_parts(head, Body::from(page));
     }
-    let names = session.query_customer_file(move |file| file.lookup_names(&customers)).await;
+    let names = session.query_customer_file(move |file| file.lookup_available_names(&customers)).await;
     let names = names.ok().flatten().unwrap_or_default();
     head.headers.remove(header::CONTENT_LENGTH);
     Response::from_parts(head, Body::from(replace_placeholders(&String::from_utf8_lossy(&page), &names)))

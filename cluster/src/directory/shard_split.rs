@@ -3,8 +3,9 @@
 
 use super::error::ChangeError;
 use super::{Directory, SHARDS_MAX, ShardEntry, ShardSplit, SlotRange, SplitOutcome};
-use fen_book::home::SLOTS;
+use fen_book::home::{SLOTS, Slot};
 use fen_net::INITIAL_BEHAVIOUR;
+use fen_raft::GroupId;
 
 impl ShardSplit {
     /// Returns the nodes without which the new shard cannot be fully replicated. The first bootstrap node makes the
@@ -126,6 +127,21 @@ impl Directory {
         slots.split_off(slots.len().div_ceil(2))
     }
 
+    /// Returns the shard that serves a slot, and every shard that may have served it before a split.
+    ///
+    /// A split gives the upper half of a shard's slots to a shard with a higher number than all others. The parent is
+    /// therefore the nearest shard below those slots that has a lower number. The directory does not reliably record
+    /// which shards were created by a split, so this also applies the rule to the initial shards.
+    pub(crate) fn possible_past_shards_of_slot(&self, slot: Slot) -> Vec<GroupId> {
+        let mut shards: Vec<GroupId> = Vec::new();
+        for range in self.slot_ranges.iter().rev().filter(|range| range.first_slot <= slot.number()) {
+            if shards.last().is_none_or(|child| range.owner_group < child.0) {
+                shards.push(GroupId(range.owner_group));
+            }
+        }
+        shards
+    }
+
     /// Adds the new shard to the list of shards and assigns its slots.
     pub(super) fn activate_split_shard(&mut self, group: u32) {
         let Some(shard_split) = self.active_split_mut(group) else { return };
@@ -164,6 +180,31 @@ impl Directory {
 mod tests {
     use super::*;
     use crate::directory::{DirectoryChange, NodeEntry};
+
+    #[test]
+    fn possible_past_shards_include_every_earlier_owner() {
+        let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
+        let mut directory = Directory::default();
+        let nodes = [(1, entry)].into();
+        directory.apply_change(DirectoryChange::Found { nodes, shards: 2, replicas: 0 }).unwrap();
+        let mut history = vec![directory.clone()];
+        for (group, from) in (3..).zip([1, 1, 3, 2, 4, 3, 5, 1]) {
+            directory.apply_change(DirectoryChange::AddShard { group, nodes: vec![1], from }).unwrap();
+            directory.apply_change(DirectoryChange::OpenNewShard { group }).unwrap();
+            directory.apply_change(DirectoryChange::SplitDone { group }).unwrap();
+            history.push(directory.clone());
+        }
+        for slot in (0..SLOTS).filter_map(Slot::from_number) {
+            let possible = directory.possible_past_shards_of_slot(slot);
+            let mut owners: Vec<GroupId> =
+                history.iter().filter_map(|past| past.shard_of_slot(slot)).collect();
+            // Shard 2 is indistinguishable from a split of shard 1.
+            owners.insert(0, GroupId(1));
+            owners.dedup();
+            owners.reverse();
+            assert_eq!(possible, owners, "{slot:?}");
+        }
+    }
 
     #[test]
     fn split_of_another_parent_is_not_a_retry() {

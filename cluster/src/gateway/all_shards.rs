@@ -186,10 +186,19 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         let transfers = self.lookup_transfers_unscoped(ids.clone(), call).await;
+        self.audit_and_filter_transfers(&ids, transfers)
+    }
+
+    /// Records a lookup in the audit stream, and removes the transfers outside the caller's grants.
+    pub(super) fn audit_and_filter_transfers(
+        &self,
+        ids: &wire::Ids,
+        transfers: Result<wire::Transfers, ServeError>,
+    ) -> Result<wire::Transfers, ServeError> {
         // Looking up a customer's payment counts as access to that customer.
         Self::set_audit_subject(|| match &transfers {
-            Ok(transfers) => describe_transfers(&ids, transfers),
-            Err(_) => describe_wire_ids("transfer", &ids),
+            Ok(transfers) => describe_transfers(ids, transfers),
+            Err(_) => describe_wire_ids("transfer", ids),
         });
         let mut transfers = transfers?;
         if let Some(scope) = self.caller_reading_scope(Operation::ReadTransfers) {

@@ -78,7 +78,7 @@ pub(super) async fn lookup_requested_transfers(
 }
 
 /// Converts stored records to the client's view. A reserved cross-shard transfer needs its leg for that.
-async fn to_client_views(
+pub(super) async fn to_client_views(
     router: &ShardRouter,
     found: Vec<Option<Transfer>>,
     deadline: Instant,

@@ -152,6 +152,18 @@ impl Gateway {
             ClusterCustomerRequest::Search { text, limit } => {
                 Ok(json!(self.search_customers(text, limit, call).await?))
             }
+            ClusterCustomerRequest::AvailableNames(customers) => {
+                let request = CustomerRequest::Names(customers.clone());
+                if let Some(error) = request.validation_error() {
+                    return Err(ServeError::invalid_input(error));
+                }
+                self.authorize_current_caller(Operation::ReadNames)?;
+                Self::set_audit_subject(|| describe_request_subject(&request));
+                let names =
+                    Box::pin(self.node_context.read_available_names(&customers, call.deadline)).await?;
+                self.reauthorize_current_caller(Operation::ReadNames)?;
+                Ok(json!(self.filter_visible(&request, CustomerReply::Names(names), call).await?))
+            }
             ClusterCustomerRequest::Export(cursor) => {
                 self.authorize_current_caller(Operation::BackUp)?;
                 Self::set_audit_subject(|| describe_request_subject(&CustomerRequest::ExportBucket(cursor)));
@@ -281,7 +293,10 @@ impl Gateway {
         }
         Ok(match (request, reply) {
             (CustomerRequest::Names(customers), CustomerReply::Names(names)) => {
-                let visible_customers = self.visible_customers(customers, call).await?;
+                // A customer without a name needs no check, which would wait if their shard is down.
+                let named = customers.iter().zip(&names).filter(|(_, name)| name.is_some());
+                let named: Vec<u64> = named.map(|(customer, _)| *customer).collect();
+                let visible_customers = self.visible_customers(&named, call).await?;
                 let all = customers.iter().zip(names);
                 CustomerReply::Names(
                     all.map(|(customer, name)| name.filter(|_| visible_customers.contains(customer)))

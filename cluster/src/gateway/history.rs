@@ -13,21 +13,22 @@ use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
 use crate::gateway::scatter::home_of_wire_id;
 use crate::join::join_all;
-use crate::node::router::gather::DUPLICATE_ID_SEARCH_WAIT;
+use crate::node::router::gather::{DUPLICATE_ID_SEARCH_WAIT, ShardResponses, require_all_shard_results};
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::OwningCustomer;
 use fen_access::Operation;
 use fen_api::wire::history_server::History;
 use fen_api::{ErrorCause, records, search, wire};
 use fen_book::clearing::to_submitted_transfer;
-use fen_book::home::{Home, home};
+use fen_book::home::{Home, Slot, home};
 use fen_book::{AccountId, TransferId};
 use fen_ledger::search::Bounds;
 use fen_ledger::{Period, TransferSearch, Turnover, Turnovers};
 use fen_raft::GroupId;
+use futures_util::future::BoxFuture;
 use sha2::{Digest, Sha256};
 use std::cmp::Ordering;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use tonic::{Request, Response, Status};
 
@@ -268,8 +269,10 @@ impl Gateway {
         let mut bank_accounts: BTreeMap<u128, Vec<(SearchCursor, wire::Account, bool)>> = BTreeMap::new();
         // The highest customer number is also that of the bank, whose accounts are on every shard.
         let customer = request.customer.filter(|customer| *customer != u64::MAX);
+        let only_id = search.id.ends().filter(|(first, last)| first == last);
         let searched = customer
             .and_then(|customer| OwningCustomer(customer).slot())
+            .or_else(|| only_id.and_then(|(id, _)| home(id).slot()))
             .map_or(Home::Everywhere, Home::Slot);
         for (GroupId(shard), response) in self.query_shards_of_home(searched, &query_for_shard, call).await? {
             let part: wire::ShardAccountSearchResult = peer_request::decode_message(response)?;
@@ -348,6 +351,31 @@ impl Gateway {
         Ok(total)
     }
 
+    /// Sends a query to the shards that may have booked a record of these accounts, or to all if there are none. A shard
+    /// exports only what it booked itself, so the history from before a split comes from the old shard.
+    fn query_exported_shards<'a>(
+        &'a self,
+        accounts: &'a [wire::Uint128],
+        query: &'a ShardQuery,
+        call: &'a CallContext,
+    ) -> BoxFuture<'a, Result<ShardResponses, ServeError>> {
+        self.repeat_if_shard_added(call, move |directory| async move {
+            let slots: Option<Vec<Slot>> =
+                accounts.iter().map(|id| home_of_wire_id(Some(*id)).slot()).collect();
+            let Some(slots) = slots.filter(|slots| !slots.is_empty()) else {
+                return self.read_parts(&directory, Home::Everywhere, &|_| query.clone(), call).await;
+            };
+            let shards: BTreeSet<GroupId> =
+                slots.into_iter().flat_map(|slot| directory.possible_past_shards_of_slot(slot)).collect();
+            let mut reads = Vec::with_capacity(shards.len());
+            for group in &shards {
+                reads.push(self.read_part(&directory, *group, query.clone(), call));
+            }
+            let responses = require_all_shard_results(join_all(reads).await)?;
+            Ok(shards.into_iter().zip(responses).collect())
+        })
+    }
+
     pub(crate) async fn read_export_page(
         &self,
         mut request: wire::ExportRequest,
@@ -369,8 +397,10 @@ impl Gateway {
         };
         let mut cursor = if request.after.is_empty() {
             // A request that starts after the last record returns only the end position.
-            let mut end_record_by_shard = BTreeMap::new();
-            for (GroupId(shard), response) in self.query_all_shards(&part(u64::MAX, None), call).await? {
+            let (query, mut end_record_by_shard) = (part(u64::MAX, None), BTreeMap::new());
+            for (GroupId(shard), response) in
+                self.query_exported_shards(&request.account_ids, &query, call).await?
+            {
                 let exported: wire::ShardExportPage = peer_request::decode_message(response)?;
                 end_record_by_shard.insert(shard, exported.below_record);
             }

@@ -32,6 +32,10 @@ impl Gateway {
         ids: wire::Ids,
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
+        if let Some(lookup) = self.supported_partial_lookup(call) {
+            let transfers = self.lookup_available_transfers(&ids, lookup, call).await;
+            return self.audit_and_filter_transfers(&ids, transfers);
+        }
         let reports_states = call.wants_id_states
             && Behaviour::new(self.node_context.shard_router.directory().behaviour_version)
                 .reports_consumed_ids()

@@ -56,7 +56,7 @@ fn pack_messages<M, R: IntoBytes + zerocopy::Immutable, E: Display>(
 
 service! {
     Ledger {
-        lookup_accounts(Ids) -> Accounts: |gateway, query, call| gateway.lookup_accounts(&query, call);
+        lookup_accounts(Ids) -> Accounts: |gateway, query, call| gateway.lookup_all_or_available_accounts(&query, call);
         lookup_transfers(Ids) -> Transfers: |gateway, query, call| gateway.lookup_transfers_or_id_states(query, call);
         lookup_positions(Ids) -> Positions: |gateway, query, call| gateway.lookup_positions(&query, call);
         get_account_transfers(AccountFilter) -> Transfers: |gateway, query, call| gateway.account_transfers(query, call);

@@ -28,6 +28,7 @@ use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, ClusterConnect
 use fen_connection::{Connection, ConnectionError, report_query};
 use fen_json::agreement_reply::AgreementsResponse;
 use fen_ledger::export::{ExportLine, ExportRequest};
+use fen_ledger::lookup::customer_of;
 use fen_ledger::search::SEARCH_LIMIT_MAX;
 use fen_ledger::{
     Account, AccountId, AccountSearch, Amount, BusinessDate, Ledger, LedgerCode, Period, Timestamp,
@@ -322,7 +323,10 @@ impl ExportSelection {
         }
         let (ExportRequest { period, ledgers, accounts }, connection) =
             (self.build_request()?, self.open_connection()?);
-        let search = AccountSearch { limit: SEARCH_LIMIT_MAX, ..AccountSearch::default() };
+        // A search for one customer uses an index, and needs only that customer's shard.
+        let customer = accounts.first().copied().and_then(customer_of);
+        let customer = customer.filter(|_| accounts.iter().all(|id| customer_of(*id) == customer));
+        let search = AccountSearch { customer, limit: SEARCH_LIMIT_MAX, ..AccountSearch::default() };
         let (mut written, mut after) = (ExportSummary::default(), None);
         loop {
             let (page, next) = connection.find_accounts(search.clone(), period, after)?;

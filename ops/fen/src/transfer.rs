@@ -273,7 +273,8 @@ pub(crate) fn run_void_reservation(
 pub(crate) fn run_reverse(arguments: &ReverseArguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open()?;
     let find = |id: u128, payer: Option<u128>| -> Result<_, Failure> {
-        let (found, warnings) = payment::find_transfer_to_reverse(connection.as_ref(), id, payer)?;
+        let (found, warnings) =
+            fen_workflows::reversal::find_transfer_to_reverse(connection.as_ref(), id, payer)?;
         let name = print::format_id(id);
         for warning in warnings {
             eprintln!("fen: {}", translate!("cli-transfer-search-incomplete", name, warning));

@@ -9,7 +9,7 @@ use std::process::Output;
 const PRODUCT_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/products/consumer-loan.toml");
 
 /// Commands about one customer, with placeholders for two accounts of one shard and a loan.
-const CUSTOMER_COMMANDS: [&str; 8] = [
+const CUSTOMER_COMMANDS: [&str; 9] = [
     "pay PAYER PAYEE 10.00",
     "account PAYER",
     "statement PAYER",
@@ -18,6 +18,7 @@ const CUSTOMER_COMMANDS: [&str; 8] = [
     "loan repay LOAN 10.00",
     "statement --loan LOAN",
     "hold place PAYER 1.00 --reference 17",
+    "search accounts --id PAYER",
 ];
 
 fn run(nodes: &Nodes, command: &str) -> Output {
@@ -118,11 +119,67 @@ fn unknown_outcome_names_the_arguments_for_a_safe_retry() {
     assert_eq!(listed.as_array().map(Vec::len), Some(1), "{listed}");
 }
 
+/// Returns the payer and the payee of a shard's commands.
+fn parties(commands: &[String]) -> [String; 2] {
+    [1, 2].map(|position| commands[0].split(' ').nth(position).unwrap().to_owned())
+}
+
+fn voucher_command([debit, credit]: &[String; 2], id: u32) -> String {
+    format!("gl post --debit {debit}=2.00 --credit {credit}=2.00 --narrative Correction --id {id}")
+}
+
+/// Posts the payments and vouchers that [`check_documents_and_vouchers`] uses.
+fn prepare_payments(nodes: &Nodes, healthy: &[String; 2], lost: &[String; 2]) {
+    let ([payer, payee], remote) = (healthy, &lost[0]);
+    for command in [
+        format!("customer {payee} --name Healthy"),
+        format!("customer {remote} --name Remote"),
+        format!("pay {payer} {payee} 1.00 --id 600"),
+        format!("pay {payer} {payee} 1.00 --id 601"),
+        "reverse 601".to_owned(),
+        format!("pay {payer} {remote} 1.00 --id 602"),
+        "loan repay 1 10.00 --id 603".to_owned(),
+        voucher_command(healthy, 604),
+        voucher_command(lost, 605),
+    ] {
+        run_ok(nodes, &command);
+    }
+    let conflict = run(nodes, &voucher_command(healthy, 605));
+    assert!(stderr_text(&conflict).contains("exists with different voucher"), "{conflict:?}");
+}
+
+/// Checks documents, exports and vouchers while the other shard is down.
+fn check_documents_and_vouchers(nodes: &Nodes, healthy: &[String; 2]) {
+    let document = |arguments: &str| {
+        run_ok(nodes, &format!("document {arguments} --out document.csv"));
+        std::fs::read_to_string(nodes.directory().join("document.csv")).unwrap()
+    };
+    for (payment, is_reversed) in [(600, false), (601, true), (603, false)] {
+        let receipt = document(&format!("receipt {payment}"));
+        assert_eq!(receipt.contains("was reversed"), is_reversed, "{receipt}");
+    }
+    let statement = document(&format!("statement {}", healthy[0]));
+    assert!(statement.contains("Healthy") && !statement.contains("Remote"), "{statement}");
+    for table in ["transfers", "accounts"] {
+        let export = run_ok(nodes, &format!("export --what {table} --account {}", healthy[0]));
+        assert!(export.contains(&format!("{},", healthy[0])), "{export}");
+    }
+    for command in [voucher_command(healthy, 606), "reverse 604".to_owned()] {
+        for status in ["created", "exists"] {
+            let output = run_ok(nodes, &command);
+            assert!(output.contains(status), "{command}: {output}");
+        }
+    }
+}
+
 #[test]
 fn only_commands_that_need_a_lost_shard_fail() {
     let mut nodes = start_two_shards();
     let (healthy, mut lost) = (prepare_commands(&nodes, 1), prepare_commands(&nodes, 2));
+    let (healthy_parties, lost_parties) = (parties(&healthy), parties(&lost));
+    prepare_payments(&nodes, &healthy_parties, &lost_parties);
     lost.extend(["trial-balance", "portfolio"].map(String::from));
+    lost.push(voucher_command(&lost_parties, 605));
 
     nodes.kill(3);
     let nodes = &nodes;
@@ -137,6 +194,7 @@ fn only_commands_that_need_a_lost_shard_fail() {
         for command in &healthy {
             run_ok(nodes, command);
         }
+        check_documents_and_vouchers(nodes, &healthy_parties);
         run_ok(nodes, "cluster rebalance");
         let plan = run_ok(nodes, "cluster rebalance --dry-run");
         assert!(plan.contains("shard 2 has no quorum"), "{plan}");

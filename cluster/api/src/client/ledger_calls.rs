@@ -20,7 +20,7 @@ use fen_connection::TransferIdState;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
-use tonic::metadata::MetadataValue;
+use tonic::metadata::{Ascii, MetadataValue};
 
 /// Timeout of a request that merges several calls, if the cluster may have several shards, one of which could be down.
 /// Capped at a third of the client's timeout.
@@ -157,6 +157,38 @@ impl Client {
         decode_found_transfers(
             &call!(self.call_with_retry, new_ledger_client.lookup_transfers(message)).await?,
         )
+    }
+
+    /// Returns the accounts with these ids, except for those on shards that are down. A node that ignores the header
+    /// responds as to an ordinary lookup.
+    pub(crate) async fn lookup_available_accounts(
+        &self,
+        ids: &[AccountId],
+    ) -> Result<Vec<Option<Account>>, ClientError> {
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        let send = |connection| {
+            let request = lookup_request(&message, "available");
+            async move { new_ledger_client(connection).lookup_accounts(request).await }
+        };
+        decode_found_accounts(&self.call_with_retry(send).await?)
+    }
+
+    /// Returns the transfers with these ids from the shard of `required` and from the other shards that are not down. A
+    /// node that ignores the header responds as to an ordinary lookup.
+    pub(crate) async fn lookup_available_transfers(
+        &self,
+        ids: &[TransferId],
+        required: Option<AccountId>,
+    ) -> Result<Vec<Option<Transfer>>, ClientError> {
+        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
+        let mode = required.map_or("available".to_owned(), |account| format!("available={}", account.get()));
+        let mode: MetadataValue<Ascii> = mode.parse().expect("the value is printable ASCII");
+        let send = |connection| {
+            let mut request = Request::new(message.clone());
+            request.metadata_mut().insert(READ_CONSISTENCY_METADATA_KEY, mode.clone());
+            async move { new_ledger_client(connection).lookup_transfers(request).await }
+        };
+        decode_found_transfers(&self.call_with_retry(send).await?)
     }
 
     /// Returns the state of each transfer id. A node that ignores the header responds as to an ordinary lookup.

@@ -23,12 +23,17 @@ use fen_workflows::files::{PaymentFiles, to_single_line};
 use fen_workflows::formatting::{format_balance, format_id};
 use maud::{Markup, html};
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::time::Duration;
 
 /// The maximum number of customers displayed.
 const CUSTOMER_RESULTS_MAX: usize = 50;
 
 /// The maximum number of references displayed.
 const REFERENCE_RESULTS_MAX: u32 = 50;
+
+/// The timeout for a lookup while a shard is known to be down. It ends the lookups that need that shard.
+const OUTAGE_LOOKUP_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The results of a search.
 #[derive(Default)]
@@ -41,38 +46,95 @@ struct SearchResults {
     payment_files: Vec<BatchEntry>,
 }
 
-fn search_by_id(
-    connection: &dyn Connection,
-    text: &str,
-    may_see_files: bool,
-) -> Result<SearchResults, ConnectionError> {
-    let mut found = SearchResults::default();
-    if may_see_files {
-        found.payment_files = connection.batches(Some(text.to_owned()))?;
+/// Runs one of a search's lookups. It has no result if it needs a shard that is down, and then returns that shard
+/// unless the outage is already known.
+async fn lookup_unless_shard_down<T: Default + Send + 'static>(
+    session: &Session,
+    is_outage_known: bool,
+    lookup: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
+) -> Result<(T, Option<u32>), Error> {
+    let result = session.query_ledger(move |connection| match lookup(connection) {
+        Ok(found) => Ok((found, None)),
+        Err(error) => error.code().shard().map(|shard| (T::default(), Some(shard))).ok_or(error),
+    });
+    if !is_outage_known {
+        return result.await;
     }
-    let Some(number) = show::read(text) else { return Ok(found) };
-    if number == 0 {
-        return Ok(found);
+    tokio::time::timeout(OUTAGE_LOOKUP_TIMEOUT, result)
+        .await
+        .unwrap_or_else(|_elapsed| Ok((T::default(), None)))
+}
+
+/// Returns the accounts of the customer with this number, or else the account with this id.
+fn find_accounts(connection: &dyn Connection, number: u128) -> Result<Vec<Account>, ConnectionError> {
+    let accounts = customer::customer_accounts(connection, customer::customer_number(number))?;
+    if !accounts.is_empty() {
+        return Ok(accounts);
     }
-    found.accounts = customer::customer_accounts(connection, customer::customer_number(number))?;
-    if found.accounts.is_empty() {
-        found.accounts.extend(connection.account(AccountId::new(number))?);
-    }
-    found.loan = connection.loan(number)?.map(|_| number);
-    if found.loan.is_none() {
-        found.loan = fen_workflows::takings::find_takings_loan(connection, number)?.map(|_| number);
-    }
-    found.transfer = connection.transfer(TransferId::new(number))?;
+    Ok(connection.account(AccountId::new(number))?.into_iter().collect())
+}
+
+fn is_loan(connection: &dyn Connection, number: u128) -> Result<bool, ConnectionError> {
+    Ok(connection.loan(number)?.is_some()
+        || fen_workflows::takings::find_takings_loan(connection, number)?.is_some())
+}
+
+fn find_by_reference(connection: &dyn Connection, reference: u128) -> Result<Vec<Transfer>, ConnectionError> {
     let search = TransferSearch {
-        user_data_128: Bounds::only(number),
+        user_data_128: Bounds::only(reference),
         limit: REFERENCE_RESULTS_MAX,
         direction: Direction::NewestFirst,
         ..TransferSearch::default()
     };
-    found.transfers_by_reference = connection.find_transfers(search, Period::All, None)?.0.transfers;
+    let mut transfers = connection.find_transfers(search, Period::All, None)?.0.transfers;
     // A loan's own postings are shown on the loan page.
-    found.transfers_by_reference.retain(|transfer| fen_ledger::loan_posting(transfer).is_none());
-    Ok(found)
+    transfers.retain(|transfer| fen_ledger::loan_posting(transfer).is_none());
+    Ok(transfers)
+}
+
+/// Looks up transfers. Shards are omitted only during a known outage, which the page reports.
+fn lookup_transfers(
+    connection: &dyn Connection,
+    ids: Vec<TransferId>,
+    is_outage_known: bool,
+) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+    if is_outage_known { connection.available_transfers(&ids, None) } else { connection.transfers(ids) }
+}
+
+/// Finds everything that has the text as its id or reference. `missing_shards` has the shards that are known to be
+/// down, and receives any others that a lookup needs.
+async fn search_by_id(
+    session: &Session,
+    text: &str,
+    missing_shards: &mut BTreeSet<u32>,
+) -> Result<SearchResults, Error> {
+    let mut found = SearchResults::default();
+    if session.has_permission(Permission::ReadPaymentFiles) {
+        let message_id = text.to_owned();
+        found.payment_files =
+            session.query_ledger(move |connection| connection.batches(Some(message_id))).await?;
+    }
+    let Some(number) = show::read(text).filter(|number| *number != 0) else { return Ok(found) };
+    let is_outage = !missing_shards.is_empty();
+    let (accounts, loan, transfer, references) = tokio::try_join!(
+        lookup_unless_shard_down(session, is_outage, move |connection| find_accounts(connection, number)),
+        lookup_unless_shard_down(session, is_outage, move |connection| is_loan(connection, number)),
+        lookup_unless_shard_down(session, is_outage, move |connection| {
+            Ok(lookup_transfers(connection, vec![TransferId::new(number)], is_outage)?.pop().flatten())
+        }),
+        // A search by reference needs every shard.
+        lookup_unless_shard_down(session, is_outage, move |connection| {
+            if is_outage { Ok(Vec::new()) } else { find_by_reference(connection, number) }
+        }),
+    )?;
+    missing_shards.extend([accounts.1, loan.1, transfer.1, references.1].into_iter().flatten());
+    Ok(SearchResults {
+        accounts: accounts.0,
+        loan: loan.0.then_some(number),
+        transfer: transfer.0,
+        transfers_by_reference: references.0,
+        ..found
+    })
 }
 
 impl SearchResults {
@@ -108,28 +170,28 @@ pub(super) async fn search_page(session: Session, query: PageQuery) -> PageResul
         return Ok(layout::render_page(&session, strings.customers, &render_customers_start(&session).await)
             .into_response());
     }
-    let search_text = text.clone();
     let may_see_files = session.has_permission(Permission::ReadPaymentFiles);
     let cursor = query_param(&query, "from").split_once('-').and_then(|(file_key, at)| {
         Some(SearchCursor { file_key: u128::from_str_radix(file_key, 16).ok()?, offset: at.parse().ok()? })
     });
-    let found = if cursor.is_some() {
-        SearchResults::default()
-    } else {
-        session.query_ledger(move |connection| search_by_id(connection, &search_text, may_see_files)).await?
-    };
     let CustomerMatches { found: customers, missing_shards } =
         if cursor.is_none() { search_customers(&session, &text).await } else { CustomerMatches::default() };
+    let mut missing_shards: BTreeSet<u32> = missing_shards.into_iter().collect();
+    let found = if cursor.is_none() {
+        search_by_id(&session, &text, &mut missing_shards).await?
+    } else {
+        SearchResults::default()
+    };
     let shards = missing_shards.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
     if let ([only], true) = (&customers[..], found.is_empty() && shards.is_empty()) {
         return Ok(Redirect::to(&format!("/console/customers/{}", only.customer)).into_response());
     }
-    if let Some(only) = found.single_result_url().filter(|_| customers.is_empty()) {
+    if let Some(only) = found.single_result_url().filter(|_| customers.is_empty() && shards.is_empty()) {
         return Ok(Redirect::to(&only).into_response());
     }
     // Remittance texts are searched in their payment files.
     let text_matches = if found.is_empty() && customers.is_empty() && may_see_files {
-        search_payment_texts(&session, &text, cursor).await?
+        search_payment_texts(&session, &text, cursor, !shards.is_empty()).await?
     } else {
         RemittanceMatches::default()
     };
@@ -189,6 +251,7 @@ async fn search_payment_texts(
     session: &Session,
     text: &str,
     from: Option<SearchCursor>,
+    is_outage_known: bool,
 ) -> Result<RemittanceMatches, Error> {
     let (Some(terms), Some(directory)) = (SearchTerms::parse(text), session.backend_host.files_directory())
     else {
@@ -201,7 +264,7 @@ async fn search_payment_texts(
         let found = PaymentFiles::new(connection, directory).remittance_store().search(&terms, &keys, from);
         let ids = found.payments.iter().map(|(id, _)| TransferId::new(*id)).collect();
         // Rejected items are not in the ledger.
-        let posted = connection.transfers(ids)?.into_iter().zip(&found.payments);
+        let posted = lookup_transfers(connection, ids, is_outage_known)?.into_iter().zip(&found.payments);
         let payments =
             posted.filter_map(|(transfer, (_, remittance))| Some((transfer?, remittance_line(remittance))));
         Ok(RemittanceMatches { payments: payments.collect(), next_page_cursor: found.next })

@@ -25,6 +25,7 @@ use fen_customers::payment_purpose_key;
 use fen_workflows::formatting::format_id;
 use fen_workflows::order::{self, CommandOutcome};
 use fen_workflows::payment::{self, PaymentOrder};
+use fen_workflows::reversal::{find_reversal, find_transfer_to_reverse};
 use maud::{Markup, html};
 use std::time::Instant;
 
@@ -227,18 +228,15 @@ pub(super) async fn transfer_page(session: Session, Path(raw_id): Path<String>) 
     let labels = &session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
     let found = session.query_ledger(move |connection| {
-        let found = connection.transfer(TransferId::new(number))?;
+        let Some(transfer) = connection.transfer(TransferId::new(number))? else { return Ok(None) };
         // Check whether the transfer was reversed, or whether a reservation is still open.
-        let reversal = connection.transfers(payment::reversal_ids(number))?.into_iter().flatten().next();
-        let position = match &found {
-            Some(transfer) if transfer.flags.contains(TransferFlags::PENDING) => {
-                connection.account_position(transfer.debit_account_id)?
-            }
-            Some(_) | None => None,
-        };
+        let reversal = find_reversal(connection, &transfer)?;
+        let is_reservation = transfer.flags.contains(TransferFlags::PENDING);
+        let position =
+            if is_reservation { connection.account_position(transfer.debit_account_id)? } else { None };
         let is_open = position
             .is_some_and(|position| position.pendings.iter().any(|pending| pending.id.get() == number));
-        Ok(found.map(|found| (found, reversal, is_open)))
+        Ok(Some((transfer, reversal, is_open)))
     });
     let Some((transfer, reversal, is_open)) = found.await? else {
         return Err(Error::not_found(fill!(labels.no_payment, payment = raw_id)));
@@ -376,7 +374,7 @@ pub(super) async fn reverse_transfer(Path(raw_id): Path<String>, posted: PostedF
     let labels = &posted.session.messages().staff_pages;
     let number = parse_path_id(&raw_id)?;
     let result = run_action(&posted.session, move |connection| {
-        let (paid, warnings) = payment::find_transfer_to_reverse(connection, number, None)?;
+        let (paid, warnings) = find_transfer_to_reverse(connection, number, None)?;
         let paid = paid
             .ok_or_else(|| FormError::for_field("", fill!(labels.no_payment, payment = format_id(number))))?;
         let (reversal, outcome) = payment::reverse_whole_operation(connection, &paid)?;

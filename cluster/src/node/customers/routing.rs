@@ -49,6 +49,18 @@ fn require_shard_of_slot(directory: &Directory, slot: Slot) -> Result<GroupId, S
         .ok_or_else(|| ServeError::unavailable(ErrorCause::NotBootstrapped, "the cluster has no shards yet"))
 }
 
+fn group_customers_by_shard(
+    directory: &Directory,
+    customers: &[u64],
+) -> Result<BTreeMap<u32, Vec<u64>>, ServeError> {
+    let mut by_shard: BTreeMap<u32, Vec<u64>> = BTreeMap::new();
+    for customer in customers {
+        let shard = require_shard_of_slot(directory, slot_of_customer(*customer))?;
+        by_shard.entry(shard.0).or_default().push(*customer);
+    }
+    Ok(by_shard)
+}
+
 /// Waits before a retry and returns `true` if the result is `Busy` and there is time left.
 async fn wait_if_retryable(is_busy: bool, backoff: &RetryBackoff, deadline: Instant) -> bool {
     let delay = backoff.next_delay();
@@ -238,13 +250,7 @@ impl NodeContext {
         customers: &[u64],
         deadline: Instant,
     ) -> Result<Vec<Option<String>>, ServeError> {
-        let mut by_shard: BTreeMap<u32, Vec<u64>> = BTreeMap::new();
-        for customer in customers {
-            by_shard
-                .entry(require_shard_of_slot(directory, slot_of_customer(*customer))?.0)
-                .or_default()
-                .push(*customer);
-        }
+        let by_shard = group_customers_by_shard(directory, customers)?;
         let mut requests = Vec::new();
         for (shard, part) in &by_shard {
             // Console pages and documents omit names that are unavailable, and should not wait for them.
@@ -262,6 +268,39 @@ impl NodeContext {
         for (reply, part) in try_join_all(requests).await?.into_iter().zip(by_shard.values()) {
             let CustomerReply::Names(found) = reply else { return Err(protocol::malformed_message_error()) };
             names.extend(part.iter().copied().zip(found));
+        }
+        Ok(customers.iter().map(|customer| names.get(customer).cloned().flatten()).collect())
+    }
+
+    /// Returns the customers' names, with `None` for those whose shard is down.
+    pub(crate) async fn read_available_names(
+        &self,
+        customers: &[u64],
+        deadline: Instant,
+    ) -> Result<Vec<Option<String>>, ServeError> {
+        let directory = self.shard_router.directory();
+        let is_sharded = replicates_customer_records(&directory);
+        let by_shard = group_customers_by_shard(&directory, customers)?;
+        let mut requests = Vec::new();
+        for (shard, part) in &by_shard {
+            let request = CustomerRequest::Names(part.clone());
+            let read = Box::pin(self.execute_customer_request(request, None, deadline));
+            requests.push(async move {
+                tokio::select! {
+                    biased;
+                    reply = read => Some(reply),
+                    () = self.shard_router.wait_until_shard_is_down(GroupId(*shard)), if is_sharded => None,
+                }
+            });
+        }
+        let mut names = BTreeMap::new();
+        for (reply, part) in join_all(requests).await.into_iter().zip(by_shard.values()) {
+            match reply {
+                Some(Ok(CustomerReply::Names(found))) => names.extend(part.iter().copied().zip(found)),
+                Some(Ok(_)) => return Err(protocol::malformed_message_error()),
+                Some(Err(error)) if error.code().shard().is_none() => return Err(error),
+                Some(Err(_)) | None => {}
+            }
         }
         Ok(customers.iter().map(|customer| names.get(customer).cloned().flatten()).collect())
     }

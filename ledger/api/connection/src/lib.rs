@@ -27,7 +27,7 @@ pub use products::StoredProduct;
 pub use query::{ExportResponse, LoanEventAmounts, Query, QueryResponse};
 pub use texts::{RemittanceNodes, RemittanceUploadChunk};
 
-use fen_book::{Reply, TransferId};
+use fen_book::{Account, AccountId, Reply, Transfer, TransferId};
 use fen_json::command::ExecCommand;
 use fen_ledger::{Body, LedgerError, Ticket};
 use std::sync::Arc;
@@ -71,6 +71,35 @@ pub trait Connection: Send + Sync {
             .into_iter()
             .map(|found| found.map_or(TransferIdState::NotFound, TransferIdState::Found))
             .collect())
+    }
+
+    /// Looks up transfers like [`Query::Transfers`], but omits the shards that are down. The shard of the `required`
+    /// account is never omitted, and its transfers take precedence. `None` therefore proves only that a transfer is
+    /// not on that shard. If `required` is one of the bank's own accounts, no shard is omitted.
+    ///
+    /// # Errors
+    /// See [`Connection::read`].
+    fn available_transfers(
+        &self,
+        ids: &[TransferId],
+        _required: Option<AccountId>,
+    ) -> Result<Vec<Option<Transfer>>, ConnectionError> {
+        let QueryResponse::Transfers(found) = self.read(Query::Transfers { ids: ids.to_vec() })? else {
+            return Err(response_mismatch());
+        };
+        Ok(found)
+    }
+
+    /// Looks up accounts like [`Query::Accounts`], but returns `None` for a customer's account whose shard is down. Use
+    /// it only for optional details, such as labels.
+    ///
+    /// # Errors
+    /// See [`Connection::read`].
+    fn available_accounts(&self, ids: &[AccountId]) -> Result<Vec<Option<Account>>, ConnectionError> {
+        let QueryResponse::Accounts(found) = self.read(Query::Accounts { ids: ids.to_vec() })? else {
+            return Err(response_mismatch());
+        };
+        Ok(found)
     }
 
     /// Executes one line of `fen exec` input and returns the response line.

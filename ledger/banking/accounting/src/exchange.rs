@@ -562,7 +562,10 @@ pub fn reversal_chain(
         (1..EXCHANGE_LEGS_MAX).flat_map(|n| accounts.map(|account| leg_id(order, n, account))).collect();
     other_leg_ids.dedup();
     let mut legs = vec![first];
-    legs.extend(books.transfers(other_leg_ids)?.into_iter().flatten());
+    // The legs are one chain, so the shard of the first has them all.
+    legs.extend(
+        books.available_transfers(&other_leg_ids, Some(account_in_slot_of(&first)))?.into_iter().flatten(),
+    );
     if legs.iter().all(|known| known.id != leg.id) {
         return Ok(None);
     }

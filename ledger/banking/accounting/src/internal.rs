@@ -228,7 +228,7 @@ pub(crate) fn customer_account(leg: &Transfer) -> Option<AccountId> {
 }
 
 /// Returns an account id that hashes to the slot of a leg. The account need not exist.
-pub(crate) fn account_in_slot_of(leg: &Transfer) -> AccountId {
+pub fn account_in_slot_of(leg: &Transfer) -> AccountId {
     let id = leg.id.get();
     customer_account(leg).unwrap_or(AccountId::new((id >> 64) ^ (id & LOW_64_BITS_MASK)))
 }

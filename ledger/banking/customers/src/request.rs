@@ -97,6 +97,8 @@ pub enum ClusterCustomerRequest {
         /// The maximum number of results.
         limit: usize,
     },
+    /// See [`CustomerFile::available_names`].
+    AvailableNames(Vec<u64>),
     /// See [`CustomerFile::export`].
     Export(usize),
     /// See [`CustomerFile::change_unless_erased`].
@@ -212,6 +214,15 @@ pub trait CustomerFile: Send + Sync {
         Ok(CustomerMatches { found, missing_shards: Vec::new() })
     }
 
+    /// Executes a [`CustomerRequest::Names`], but returns no name for a customer whose shard is down.
+    ///
+    /// # Errors
+    /// See [`CustomerFile::execute`].
+    #[doc(hidden)]
+    fn available_names(&self, customers: Vec<u64>) -> Result<CustomerReply, ConnectionError> {
+        self.execute(CustomerRequest::Names(customers))
+    }
+
     /// Returns one page of all entries with their keys, for a backup. The first cursor is 0.
     ///
     /// # Errors
@@ -237,6 +248,18 @@ pub fn export_bucket(
 
 fn response_mismatch() -> ConnectionError {
     ConnectionError::Unreachable("the customer file's response does not match the request type".to_owned())
+}
+
+fn lookup_names_in_chunks(
+    customers: &[u64],
+    request: &dyn Fn(Vec<u64>) -> Result<CustomerReply, ConnectionError>,
+) -> Result<HashMap<u64, String>, ConnectionError> {
+    let mut by_customer = HashMap::new();
+    for chunk in customers.chunks(CUSTOMERS_PER_REQUEST_MAX) {
+        let CustomerReply::Names(names) = request(chunk.to_vec())? else { return Err(response_mismatch()) };
+        by_customer.extend(chunk.iter().zip(names).filter_map(|(customer, name)| Some((*customer, name?))));
+    }
+    Ok(by_customer)
 }
 
 impl dyn CustomerFile + '_ {
@@ -272,15 +295,16 @@ impl dyn CustomerFile + '_ {
     /// # Errors
     /// See [`CustomerFile::execute`].
     pub fn lookup_names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, ConnectionError> {
-        let mut by_customer = HashMap::new();
-        for chunk in customers.chunks(CUSTOMERS_PER_REQUEST_MAX) {
-            let CustomerReply::Names(names) = self.execute(CustomerRequest::Names(chunk.to_vec()))? else {
-                return Err(response_mismatch());
-            };
-            by_customer
-                .extend(chunk.iter().zip(names).filter_map(|(customer, name)| Some((*customer, name?))));
-        }
-        Ok(by_customer)
+        lookup_names_in_chunks(customers, &|chunk| self.execute(CustomerRequest::Names(chunk)))
+    }
+
+    /// Looks up names for display. It also omits the customers whose shard is down, so a missing name does not mean that
+    /// the customer is unknown or erased.
+    ///
+    /// # Errors
+    /// See [`CustomerFile::execute`].
+    pub fn lookup_available_names(&self, customers: &[u64]) -> Result<HashMap<u64, String>, ConnectionError> {
+        lookup_names_in_chunks(customers, &|chunk| self.available_names(chunk))
     }
 
     /// Looks up the purposes of payments by the lower halves of their ids, in order.

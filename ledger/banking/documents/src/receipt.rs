@@ -6,7 +6,7 @@ use crate::postings::merge_loan_event_lines;
 use crate::source::{DocumentSource, format_account_number};
 use crate::statement::is_customer_account;
 use fen_book::clearing::{Step, is_clearing, step_id};
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections, reversed_payment_id};
+use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
 use fen_customers::payment_purpose_key;
@@ -19,6 +19,7 @@ use fen_workflows::customer;
 use fen_workflows::formatting::{format_id, format_money, is_first_posting_of_loan_event};
 use fen_workflows::language::format_day;
 use fen_workflows::language::spell_amount;
+use fen_workflows::reversal::find_reversal;
 
 const NANOSECONDS_PER_DAY: u64 = 86_400_000_000_000;
 
@@ -48,11 +49,11 @@ impl DocumentSource<'_> {
             let message = message!("error-payment-is-internal", payment = format_id(payment.get()));
             return Err(DocumentError::NothingToReport(message));
         }
-        let payer = self.connection.account(from)?;
+        let payer = if is_customer_account(from) { self.connection.account(from)? } else { None };
         let is_by_customer = payer.is_some_and(|payer| {
             payer.flags.contains(fen_book::AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
         });
-        let reversal = self.find_reversal(&transfer)?;
+        let reversal = find_reversal(self.connection, &transfer)?;
         let is_reversed = reversal.is_some() || self.is_reversed_loan_event(&transfer)?;
         let title = if is_reversed { texts.receipt_reversed } else { texts.receipt };
         let mut document = self.new_addressed_document(if is_by_customer { from } else { to }, title);
@@ -174,16 +175,6 @@ impl DocumentSource<'_> {
         Ok(postings.iter().any(|posting| loan_posting(posting) == Some("reversed")))
     }
 
-    /// Returns the transfer that reversed a payment or loan event, if any.
-    fn find_reversal(&self, transfer: &Transfer) -> Result<Option<Transfer>, DocumentError> {
-        let mut ids: Vec<TransferId> = (0..REVERSAL_ATTEMPTS_MAX)
-            .map(|rejected| reversal_id_after_rejections(transfer.id, rejected))
-            .collect();
-        // If the reversal of a loan event was given no id, its id is the bitwise complement of the event's id.
-        ids.extend(loan_posting(transfer).map(|_| TransferId::new(!transfer.id.get())));
-        Ok(self.connection.transfers(ids)?.into_iter().flatten().next())
-    }
-
     /// Formats the date under which the statement lists a transfer: the business date, or the calendar date
     /// until the bank's first business day starts.
     fn format_booking_date(&self, transfer: &Transfer) -> Result<String, DocumentError> {
@@ -195,9 +186,12 @@ impl DocumentSource<'_> {
                 let page = self.connection.statement(query, None)?;
                 Ok(page.and_then(|(page, _)| page.lines.first().map(|line| line.booked_on.get())))
             };
+            // The statement of one of the bank's own accounts needs every shard, so a customer's is read first.
+            let mut accounts = [transfer.debit_account_id, transfer.credit_account_id];
+            accounts.sort_by_key(|account| !is_customer_account(*account));
             // The caller may have access to only one of the accounts.
-            day = match booked_on(transfer.debit_account_id) {
-                Ok(None) | Err(ConnectionError::Rejected(_)) => booked_on(transfer.credit_account_id)?,
+            day = match booked_on(accounts[0]) {
+                Ok(None) | Err(ConnectionError::Rejected(_)) => booked_on(accounts[1])?,
                 day => day?,
             };
         }
@@ -210,7 +204,8 @@ impl DocumentSource<'_> {
             return DocumentLabels::of(self.language).banks_loans.to_owned();
         }
         let holder = customer::customer_number(account.get());
-        let name = self.customers.and_then(|file| file.lookup_names(&[holder]).ok()?.remove(&holder));
+        let name =
+            self.customers.and_then(|file| file.lookup_available_names(&[holder]).ok()?.remove(&holder));
         match name {
             Some(name) => format!("{name}, {}", format_account_number(account)),
             None => self.unnamed_counterparty_label(account, &self.find_internal_account_numbers(&[holder])),

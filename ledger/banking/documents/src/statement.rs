@@ -177,8 +177,10 @@ impl DocumentSource<'_> {
             .map(|line| customer::customer_number(counterparty_of(account, &line.transfer).get()))
             .collect();
         let mut counterparties: Vec<u64> = counterparties.into_iter().collect();
-        let names: HashMap<u64, String> =
-            self.customers.and_then(|file| file.lookup_names(&counterparties).ok()).unwrap_or_default();
+        let names: HashMap<u64, String> = self
+            .customers
+            .and_then(|file| file.lookup_available_names(&counterparties).ok())
+            .unwrap_or_default();
         named.extend(names.keys());
         counterparties.retain(|number| !names.contains_key(number));
         let internal_accounts = self.find_internal_account_numbers(&counterparties);
@@ -208,11 +210,11 @@ impl DocumentSource<'_> {
         lines.iter().enumerate().map(text).collect()
     }
 
-    /// Returns the customer numbers that are internal accounts of the bank, such as its cash account. Returns
-    /// none if the lookup fails.
+    /// Returns the customer numbers that are internal accounts of the bank, such as its cash account. Omits
+    /// those that are unavailable.
     pub(crate) fn find_internal_account_numbers(&self, numbers: &[u64]) -> BTreeSet<u64> {
-        let ids = numbers.iter().map(|number| AccountId::new(u128::from(*number))).collect();
-        let accounts = self.connection.accounts(ids).unwrap_or_default();
+        let ids: Vec<AccountId> = numbers.iter().map(|number| AccountId::new(u128::from(*number))).collect();
+        let accounts = self.connection.available_accounts(&ids).unwrap_or_default();
         let is_internal =
             |account: &Account| !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
         let internal = accounts.into_iter().flatten().filter(is_internal);

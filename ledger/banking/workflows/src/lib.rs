@@ -7,6 +7,7 @@
 //! | [`input`] | converting and validating a user's input for a command |
 //! | [`order`] | sending a single command, and its outcome |
 //! | [`payment`] | commands for payments and for creating, posting and voiding reservations |
+//! | [`reversal`] | finding the transfer to reverse, and whether a payment was reversed |
 //! | [`repayment`] | loan repayments |
 //! | [`collections`] | work lists, promises to pay, reminders and portfolio reports |
 //! | [`voucher`] | posting, reversing and listing manual journal vouchers |
@@ -40,5 +41,6 @@ pub mod loan;
 pub mod order;
 pub mod payment;
 pub mod repayment;
+pub mod reversal;
 pub mod takings;
 pub mod voucher;

@@ -3,11 +3,9 @@
 //! **Invariant.** Every follow-up to a payment or reservation has an id derived from the original's id, so it
 //! executes once regardless of how often or by which client it is requested.
 
-use crate::formatting::format_id;
 use crate::order::{CommandError, CommandOutcome, execute_agreement_command, post_transfers};
 use fen_accounting::{AccountingError, exchange};
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
-use fen_book::clearing::is_clearing;
 use fen_book::deposit::{ACCRUED_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::purpose::BACKDATED_ENTRY_CODE;
@@ -18,10 +16,7 @@ use fen_book::{
     AccountId, Amount, BusinessDate, Code, LedgerCode, TimeoutSeconds, Transfer, TransferFlags, TransferId,
 };
 use fen_connection::{Connection, ConnectionError, report_query};
-use fen_ledger::search::{Bounds, SEARCH_LIMIT_MAX};
-use fen_ledger::{Period, TransferSearch, loan_posting};
 use fen_payments::ids::{FileIds, derive_reversal_id};
-use std::sync::Arc;
 
 /// The transfer code of an ordinary payment.
 const DEFAULT_PAYMENT_CODE: u16 = 1;
@@ -99,62 +94,6 @@ pub fn build_void_transfer(reservation: u128) -> (u128, Transfer) {
     build_post_or_void_transfer(reservation, "void", TransferFlags::VOID_PENDING_TRANSFER, 0)
 }
 
-/// Returns the transfer with this id, for a reversal. An id is unique only on its payer's shard, so `payer` chooses among
-/// the transfers of several shards. Loan postings are not compared, because a loan event's reversal has its own check.
-/// Also returns a warning for each shard that was not searched and may have another match.
-///
-/// # Errors
-/// Returns an error that names the matches if the id is ambiguous. Otherwise the same as [`Connection::read`].
-pub fn find_transfer_to_reverse(
-    books: &dyn Connection,
-    id: u128,
-    payer: Option<u128>,
-) -> Result<(Option<Transfer>, Vec<Arc<str>>), ConnectionError> {
-    let Some(first) = books.transfer(TransferId::new(id))? else { return Ok((None, Vec::new())) };
-    let (mut matches, mut warnings) = (vec![first], Vec::new());
-    if books.shard_count().is_some() {
-        let search = TransferSearch {
-            id: Bounds::only(first.id),
-            limit: SEARCH_LIMIT_MAX,
-            ..TransferSearch::default()
-        };
-        let (found, _next) = books.find_transfers(search, Period::All, None)?;
-        let is_other = |other: &Transfer| {
-            (other.debit_account_id, other.timestamp) != (first.debit_account_id, first.timestamp)
-        };
-        matches.extend(found.transfers.into_iter().filter(is_other));
-        warnings = found.faults;
-    }
-    matches.retain(|transfer| payer.is_none_or(|payer| transfer.debit_account_id.get() == payer));
-    if matches.len() > 1 && matches.iter().any(|transfer| loan_posting(transfer).is_none()) {
-        let matches: Vec<String> = matches.iter().map(describe_match).collect();
-        return Err(ConnectionError::invalid_request(format!(
-            "id {} is ambiguous, because it belongs to {}: choose one with `fen reverse --account PAYER` or \
-             `fen reverse --loan LOAN`",
-            format_id(id),
-            matches.join(" and to ")
-        )));
-    }
-    // Only a lookup finds the payee of a cross-shard reservation, and it returns the first match.
-    let lacks_payee = |transfer: &Transfer| {
-        is_clearing(transfer.credit_account_id) && !transfer.flags.contains(TransferFlags::PENDING)
-    };
-    if matches.first().is_some_and(lacks_payee) {
-        return Err(ConnectionError::invalid_request(
-            "this transfer shares its id with another, and its payee is on another shard: refund it with a \
-             separate payment",
-        ));
-    }
-    Ok((matches.first().copied(), warnings))
-}
-
-fn describe_match(transfer: &Transfer) -> String {
-    match loan_posting(transfer) {
-        Some(event) => format!("a loan event ({event})"),
-        None => format!("a payment from account {}", format_id(transfer.debit_account_id.get())),
-    }
-}
-
 /// Idempotently reverses the operation that a payment belongs to: all legs of an exchange or a voucher, both the share and
 /// the price of a receivable sale, or otherwise the payment itself. Returns the id of the first reversing
 /// transfer and its outcome.
@@ -172,7 +111,7 @@ pub fn reverse_whole_operation(
             )
             .into());
         }
-        return crate::voucher::reverse_voucher(books, payment.user_data_128);
+        return crate::voucher::reverse_voucher_of_leg(books, payment);
     }
     let mut rejected_attempts = 0;
     loop {
@@ -182,13 +121,6 @@ pub fn reverse_whole_operation(
             return Ok((id, outcome));
         }
     }
-}
-
-/// Returns the ids that a payment's reversal may have, up to the search limit.
-pub fn reversal_ids(payment: u128) -> Vec<TransferId> {
-    (0..8)
-        .map(|rejected_attempts| reversal_id_after_rejections(TransferId::new(payment), rejected_attempts))
-        .collect()
 }
 
 /// Makes one attempt to reverse a payment and everything that belongs to it. `rejected_attempts` is the

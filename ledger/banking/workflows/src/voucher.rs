@@ -5,9 +5,11 @@
 
 use crate::input::field_error;
 use crate::order::{CommandError, CommandOutcome};
+use crate::reversal::{find_reversal, find_transfer_to_reverse};
 use fen_accounting::PostingSide;
+use fen_accounting::internal::account_in_slot_of;
 use fen_accounting::voucher::{Voucher, build_reversal_chain, further_leg_ids, lines_from_legs};
-use fen_book::reversal::{REVERSAL_ATTEMPTS_MAX, reversal_id_after_rejections};
+use fen_book::reversal::REVERSAL_ATTEMPTS_MAX;
 use fen_book::voucher::{VOUCHER_CODE, is_voucher};
 use fen_book::{BusinessDate, Code, CreateTransferStatus, TimestampedStatus, Transfer, TransferId};
 use fen_connection::{Connection, ConnectionError};
@@ -76,7 +78,11 @@ pub fn post_voucher(
         let (field, reason) = error.field_and_reason();
         field_error(&field, reason)
     })?;
-    if let Some(existing) = books.transfer(TransferId::new(voucher.id))? {
+    let main_leg = legs.iter().find(|leg| leg.id.get() == voucher.id);
+    // An earlier attempt is on the shard of the main leg. The other shards can only have a conflicting id.
+    let found =
+        books.available_transfers(&[TransferId::new(voucher.id)], main_leg.map(account_in_slot_of))?;
+    if let Some(existing) = found.into_iter().flatten().next() {
         let is_same = is_voucher(&existing)
             && (existing.user_data_64, existing.ledger.get()) == (voucher.checksum(), voucher.ledger);
         return Ok(outcome_from_transfer(
@@ -85,7 +91,6 @@ pub fn post_voucher(
         ));
     }
     let file = file.ok_or_else(|| field_error("narrative", "cannot be stored: there is no customer file"))?;
-    let main_leg = legs.iter().find(|leg| leg.id.get() == voucher.id);
     let payer = main_leg.map_or(0, |leg| crate::customer::customer_number(leg.debit_account_id.get()));
     file.execute(CustomerRequest::SetPaymentPurpose {
         payment: payment_purpose_key(voucher.id),
@@ -95,38 +100,60 @@ pub fn post_voucher(
     Ok(submit_linked_transfers(books, &legs)?.1)
 }
 
-/// Returns the legs of a voucher in the order of their chain, or none if it does not exist.
-fn lookup_voucher_legs(books: &dyn Connection, id: u128) -> Result<Vec<Transfer>, ConnectionError> {
-    let is_leg = |leg: &Transfer| is_voucher(leg) && leg.user_data_128 == id;
-    let Some(main_leg) = books.transfer(TransferId::new(id))?.filter(is_leg) else { return Ok(Vec::new()) };
-    let found = books.transfers(further_leg_ids(&main_leg))?.into_iter().flatten();
-    // A later transfer may have the id of a further leg, but it does not have the checksum.
+/// Returns whether a transfer is the main leg of the voucher with this id.
+fn is_main_leg(transfer: &Transfer, id: u128) -> bool {
+    is_voucher(transfer) && transfer.id.get() == id && transfer.user_data_128 == id
+}
+
+/// Returns the legs of a voucher in the order of their chain. The shard of the main leg has them all.
+fn lookup_voucher_legs(
+    books: &dyn Connection,
+    main_leg: &Transfer,
+) -> Result<Vec<Transfer>, ConnectionError> {
+    let found = books.available_transfers(&further_leg_ids(main_leg), Some(account_in_slot_of(main_leg)))?;
     let mut legs: Vec<Transfer> =
-        found.filter(|leg| is_leg(leg) && leg.user_data_64 == main_leg.user_data_64).collect();
-    legs.push(main_leg);
+        found.into_iter().flatten().filter(|leg| is_same_voucher(leg, main_leg)).collect();
+    legs.push(*main_leg);
     legs.sort_by_key(|leg| leg.timestamp);
     Ok(legs)
 }
 
-/// Returns the transfer that reversed the main leg of a voucher, if there is one.
-fn find_voucher_reversal(books: &dyn Connection, id: u128) -> Result<Option<Transfer>, ConnectionError> {
-    let ids = (0..REVERSAL_ATTEMPTS_MAX)
-        .map(|attempts| reversal_id_after_rejections(TransferId::new(id), attempts));
-    Ok(books.transfers(ids.collect())?.into_iter().flatten().next())
+/// Returns whether a transfer belongs to the voucher of a leg. Another transfer may have the id of one of its legs, but
+/// it does not have the checksum.
+fn is_same_voucher(transfer: &Transfer, leg: &Transfer) -> bool {
+    is_voucher(transfer)
+        && (transfer.user_data_128, transfer.user_data_64) == (leg.user_data_128, leg.user_data_64)
+}
+
+fn unknown_voucher_error(id: u128) -> CommandError {
+    field_error("id", format!("there is no voucher {id}")).into()
 }
 
 /// Reverses all lines of a voucher atomically, on the business date. Returns the id of the transfer that
 /// reverses its main leg, and the outcome.
 ///
 /// # Errors
-/// Returns an error if the voucher does not exist, or if the reversal awaits approval or has no outcome. A
-/// retry is idempotent.
+/// Returns an error if the voucher does not exist or shares its id with a transfer on another shard, or if the reversal
+/// awaits approval or has no outcome. A retry is idempotent.
 pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, CommandOutcome), CommandError> {
-    let legs = lookup_voucher_legs(books, id)?;
-    if legs.is_empty() {
-        return Err(field_error("id", format!("there is no voucher {id}")).into());
-    }
-    if let Some(existing) = find_voucher_reversal(books, id)? {
+    let (found, _warnings) = find_transfer_to_reverse(books, id, None)?;
+    let main_leg =
+        found.filter(|transfer| is_main_leg(transfer, id)).ok_or_else(|| unknown_voucher_error(id))?;
+    reverse_voucher_of_leg(books, &main_leg)
+}
+
+/// Like [`reverse_voucher`], for the voucher that has this leg.
+pub(crate) fn reverse_voucher_of_leg(
+    books: &dyn Connection,
+    leg: &Transfer,
+) -> Result<(u128, CommandOutcome), CommandError> {
+    let id = leg.user_data_128;
+    let found =
+        books.available_transfers(&[TransferId::new(id)], Some(account_in_slot_of(leg)))?.pop().flatten();
+    let main_leg =
+        found.filter(|found| is_same_voucher(found, leg)).ok_or_else(|| unknown_voucher_error(id))?;
+    let legs = lookup_voucher_legs(books, &main_leg)?;
+    if let Some(existing) = find_reversal(books, &main_leg)? {
         return Ok((existing.id.get(), outcome_from_transfer(&existing, "exists")));
     }
     let mut rejected_attempts = vec![0; legs.len()];
@@ -142,24 +169,22 @@ pub fn reverse_voucher(books: &dyn Connection, id: u128) -> Result<(u128, Comman
     }
 }
 
-/// Returns the ids of the vouchers that were booked in a period.
-fn booked_voucher_ids(books: &dyn Connection, first: Day, last: Day) -> Result<Vec<u128>, ConnectionError> {
+/// Returns the main legs of the vouchers that were booked in a period.
+fn booked_main_legs(books: &dyn Connection, first: Day, last: Day) -> Result<Vec<Transfer>, ConnectionError> {
     let code = Bounds::only(Code::new(VOUCHER_CODE));
     let search = TransferSearch { code, limit: SEARCH_LIMIT_MAX, ..TransferSearch::default() };
     let period =
         Period::Booked { first: BusinessDate::new(first.number()), last: BusinessDate::new(last.number()) };
-    let (mut ids, mut cursor) = (Vec::new(), None);
+    let (mut main_legs, mut cursor) = (Vec::new(), None);
     loop {
         let (found, next) = books.find_transfers(search.clone(), period, cursor)?;
         if let Some(error) = found.faults.first() {
             return Err(ConnectionError::Unreachable(format!("history is corrupt: {error}")));
         }
-        let main_legs =
-            found.transfers.iter().filter(|leg| is_voucher(leg) && leg.id.get() == leg.user_data_128);
-        ids.extend(main_legs.map(|leg| leg.id.get()));
+        main_legs.extend(found.transfers.into_iter().filter(|leg| is_main_leg(leg, leg.user_data_128)));
         cursor = next;
         if cursor.is_none() {
-            return Ok(ids);
+            return Ok(main_legs);
         }
     }
 }
@@ -174,8 +199,8 @@ pub fn list_vouchers(
     first: Day,
     last: Day,
 ) -> Result<Vec<PostedVoucher>, CommandError> {
-    let ids = if first <= last { booked_voucher_ids(books, first, last)? } else { Vec::new() };
-    if ids.is_empty() {
+    let main_legs = if first <= last { booked_main_legs(books, first, last)? } else { Vec::new() };
+    if main_legs.is_empty() {
         return Ok(Vec::new());
     }
     // A search does not return booking dates, so the period is halved until it is one day.
@@ -185,14 +210,13 @@ pub fn list_vouchers(
         vouchers.extend(list_vouchers(books, file, middle.plus_days(1).unwrap_or(last), last)?);
         return Ok(vouchers);
     }
-    let keys: Vec<u64> = ids.iter().copied().map(payment_purpose_key).collect();
+    let keys: Vec<u64> = main_legs.iter().map(|leg| payment_purpose_key(leg.id.get())).collect();
     let mut narratives =
         file.map(|file| file.lookup_payment_purposes(&keys)).transpose()?.unwrap_or_default().into_iter();
     let mut vouchers = Vec::new();
-    for id in ids {
-        let (legs, narrative) =
-            (lookup_voucher_legs(books, id)?, narratives.next().flatten().unwrap_or_default());
-        let Some(leg) = legs.first() else { continue };
+    for leg in &main_legs {
+        let (id, legs) = (leg.id.get(), lookup_voucher_legs(books, leg)?);
+        let narrative = narratives.next().flatten().unwrap_or_default();
         let mut voucher = Voucher { id, ledger: leg.ledger.get(), lines: lines_from_legs(&legs), narrative };
         if voucher.checksum() != leg.user_data_64 {
             voucher.narrative.clear();
@@ -200,7 +224,7 @@ pub fn list_vouchers(
         vouchers.push(PostedVoucher {
             voucher,
             booked_on: first,
-            is_reversed: find_voucher_reversal(books, id)?.is_some(),
+            is_reversed: find_reversal(books, leg)?.is_some(),
         });
     }
     Ok(vouchers)
@@ -317,7 +341,8 @@ mod tests {
         assert_eq!(submit_linked_transfers(books, &legs).unwrap().1.status, "created");
 
         assert_eq!(post_voucher(books, Some(&DiscardingCustomerFile), &voucher).unwrap().status, "exists");
-        assert_eq!(lines_from_legs(&lookup_voucher_legs(books, 7).unwrap()), lines);
+        let main_leg = books.transfer(TransferId::new(7)).unwrap().unwrap();
+        assert_eq!(lines_from_legs(&lookup_voucher_legs(books, &main_leg).unwrap()), lines);
         for expected in ["created", "exists"] {
             assert_eq!(reverse_voucher(books, 7).unwrap().1.status, expected);
         }
