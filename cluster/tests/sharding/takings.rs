@@ -89,7 +89,7 @@ async fn describe_loan_security(bank: &SingleNodeCluster, accounts: &[AccountId]
 }
 
 /// Waits until both banks show the same security.
-async fn wait_for_same_loan_security(
+pub(super) async fn wait_for_same_loan_security(
     clusters: &SingleAndShardedClusters,
     accounts: &[AccountId],
 ) -> Vec<String> {

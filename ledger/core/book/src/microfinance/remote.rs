@@ -116,6 +116,9 @@ pub(crate) struct SecurityProviderCommitment {
     pub(crate) link: SecurityLink,
     /// The link's last request, as far as the party's book could fulfil it.
     pub(crate) fulfilled_request: SecurityLinkRequest,
+    /// The amount called under the current guarantee. Unlike the link's total, it includes calls from before a split and
+    /// excludes those of a guarantee that was released.
+    pub(crate) paid_by_guarantor: Money,
 }
 
 /// The content of a message. The inquiries and [`Self::ListUndelivered`] are only sent as queries.

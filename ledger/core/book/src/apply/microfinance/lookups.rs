@@ -70,6 +70,11 @@ impl Book {
         takings.or_else(|| self.loans.borrower_account(id, &self.accounts))
     }
 
+    /// Returns the ids of all takings loans in ascending order, including those that have moved to another shard.
+    pub fn takings_loan_ids(&self) -> impl ExactSizeIterator<Item = LoanId> {
+        self.microfinance.takings_loans_by_id.keys().copied()
+    }
+
     /// Returns a takings loan's balances and classification, unless the loan has moved to another shard.
     fn takings_loan_summary(&self, key: TakingsLoanKey) -> Option<TakingsLoanSummary> {
         let (loan, account) = (self.microfinance.loan(key), self.accounts.get_copy(key.0));
@@ -278,17 +283,16 @@ impl Book {
     /// Describes a guarantee for a loan on another shard.
     fn remote_guarantee_view(
         &self,
-        SecurityProviderCommitment { link, fulfilled_request }: &SecurityProviderCommitment,
+        SecurityProviderCommitment { link, fulfilled_request, paid_by_guarantor }: &SecurityProviderCommitment,
     ) -> GuaranteeView {
-        let SecurityLinkRequest { amount, amount_on_hold: held, total_to_pay: paid_by_guarantor, .. } =
-            *fulfilled_request;
+        let SecurityLinkRequest { amount, amount_on_hold: held, .. } = *fulfilled_request;
         let held = self.locally_held_liability(link.provider_account, link.loan_id, held);
         GuaranteeView {
             loan_id: link.loan_id,
             guarantor_account_id: link.provider_account,
             amount,
             held,
-            paid_by_guarantor,
+            paid_by_guarantor: *paid_by_guarantor,
         }
     }
 

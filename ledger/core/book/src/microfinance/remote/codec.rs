@@ -172,6 +172,7 @@ impl CrossShardLoanSecurity {
         writer.map(&self.provider_commitments, |writer, (key, commitment)| {
             write_link(writer, &commitment.link);
             write_request(writer, &commitment.fulfilled_request);
+            write_amounts(writer, &[commitment.paid_by_guarantor]);
             writer.flag(self.revalued_pledges.contains(key));
         });
         writer.map(&self.group_versions, |writer, (leader, version)| {
@@ -206,6 +207,7 @@ impl CrossShardLoanSecurity {
             let commitment = SecurityProviderCommitment {
                 link: read_link(reader)?,
                 fulfilled_request: read_request(reader)?,
+                paid_by_guarantor: read_amount(reader)?,
             };
             let key = commitment.link.commitment_key();
             state.provider_commitments.insert(key, commitment);

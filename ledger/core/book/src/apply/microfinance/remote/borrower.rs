@@ -78,9 +78,12 @@ impl Book {
             .range(SecurityLink::first_key_for_loan(loan_id)..)
             .take_while(|(link, _)| link.loan_id == loan_id)
             .filter(|(link, state)| {
-                link.role == SecurityProviderRole::RefundPayee
-                    && state.payments_applied > state.request.total_to_pay
-                    && self.is_local_account(link.borrower)
+                let is_owed = if link.role == SecurityProviderRole::RefundPayee {
+                    state.payments_applied > state.request.total_to_pay
+                } else {
+                    state.payments_applied < state.request.total_to_pay
+                };
+                is_owed && self.is_local_account(link.borrower)
             })
             .map(|(link, _)| *link)
             .collect();
@@ -167,5 +170,18 @@ impl Book {
             self.schedule_provision_relief(link.loan_id, self.next_business_date());
         }
         self.queue_security_request(link, is_party_ahead || report.is_revalued);
+        self.schedule_retry_if_refund_rejected(link, report);
+    }
+
+    /// Handles a guarantor or group member whose account is closed, and who has therefore not received a refund. The money
+    /// stays in the clearing account, and the next day-end requests the refund again.
+    fn schedule_retry_if_refund_rejected(&mut self, link: SecurityLink, report: SecurityLinkReport) {
+        let remote = &mut self.microfinance.cross_shard_security;
+        let request = &mut remote.borrower_side_links.entry(link).or_default().request;
+        if report.total_paid > request.total_to_pay && !remote.unacknowledged_links.contains(&link) {
+            request.total_to_pay = report.total_paid;
+            let retry_on = self.next_business_date();
+            self.microfinance.relief_recalculations.insert((retry_on, link.loan_id));
+        }
     }
 }

@@ -7,6 +7,7 @@ use crate::loan::money::{MONEY_MAX, Money};
 use crate::microfinance::remote::{
     SecurityLink, SecurityLinkReport, SecurityLinkRequest, SecurityProviderCommitment, SecurityProviderRole,
 };
+use crate::microfinance::security::Guarantee;
 use crate::microfinance::{CROSS_SHARD_GUARANTEE_PAYMENT_CODE, CROSS_SHARD_REFUND_CODE};
 use crate::quantity::{AccountSlot, Timestamp};
 
@@ -19,13 +20,26 @@ impl Book {
         {
             return commitment.fulfilled_request;
         }
-        let security = self.microfinance.security_by_loan.get(&link.loan_id);
-        let guarantee = security.and_then(|security| security.guarantees.get(&link.provider_account));
-        let guarantee = guarantee.filter(|_| link.role == SecurityProviderRole::Guarantor);
         SecurityLinkRequest {
-            amount_on_hold: guarantee.map_or(Money::ZERO, |one| one.amount_on_hold),
+            amount_on_hold: self.guarantee_left_by_split(link).map_or(Money::ZERO, |one| one.amount_on_hold),
             ..SecurityLinkRequest::default()
         }
+    }
+
+    fn guarantee_left_by_split(&self, link: &SecurityLink) -> Option<&Guarantee> {
+        let security = self.microfinance.security_by_loan.get(&link.loan_id)?;
+        security
+            .guarantees
+            .get(&link.provider_account)
+            .filter(|_| link.role == SecurityProviderRole::Guarantor)
+    }
+
+    /// Returns the amount called under a link's current guarantee.
+    fn amount_called_from_guarantor(&self, link: &SecurityLink) -> Money {
+        let commitment =
+            self.microfinance.cross_shard_security.provider_commitments.get(&link.commitment_key());
+        let before_split = || self.guarantee_left_by_split(link).map(|one| one.paid_by_guarantor);
+        commitment.map(|one| one.paid_by_guarantor).or_else(before_split).unwrap_or_default()
     }
 
     /// Removes a party from the copy of a loan's security that a split left behind.
@@ -102,6 +116,7 @@ impl Book {
         if request.sequence <= before.sequence {
             return;
         }
+        let mut paid_by_guarantor = self.amount_called_from_guarantor(&link);
         self.remove_stale_security_copy(&link);
         let mut fulfilled_request = SecurityLinkRequest { total_to_pay: before.total_to_pay, ..request };
         match link.role {
@@ -124,6 +139,7 @@ impl Book {
                 );
                 fulfilled_request.amount_on_hold -= paid.clamp_to_non_negative();
                 fulfilled_request.total_to_pay += paid;
+                paid_by_guarantor = (paid_by_guarantor + paid).clamp_to_non_negative().min(request.amount);
             }
             SecurityProviderRole::GroupMember => {
                 fulfilled_request.total_to_pay += self.post_party_payment(
@@ -139,10 +155,10 @@ impl Book {
             }
             SecurityProviderRole::CollateralOwner(_) => {}
         }
-        self.microfinance
-            .cross_shard_security
-            .provider_commitments
-            .insert(link.commitment_key(), SecurityProviderCommitment { link, fulfilled_request });
+        self.microfinance.cross_shard_security.provider_commitments.insert(
+            link.commitment_key(),
+            SecurityProviderCommitment { link, fulfilled_request, paid_by_guarantor },
+        );
         if let SecurityProviderRole::CollateralOwner(id) = link.role
             && fulfilled_request.amount_on_hold != before.amount_on_hold
         {
