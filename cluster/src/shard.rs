@@ -23,6 +23,7 @@ pub mod books;
 pub(crate) mod caller;
 mod carried_reservation_cache;
 mod checkpoint_tables;
+pub(crate) mod conversion_ids;
 pub(crate) mod copy_start;
 pub mod cross_shard_transfer;
 pub(crate) mod customer_records;

@@ -1,10 +1,19 @@
 //! Customers on different shards concurrently request the same loan, receivable or decision id. Exactly one
 //! of them succeeds.
 
-use crate::test_cluster::{PRODUCT, TestCluster, customer, execute_status};
+use crate::failure_isolation::{ids_homed_on_shard, stop_shard};
+use crate::test_cluster::{BANK, PRODUCT, TestCluster, customer, execute_status};
 use fen_api::Client;
+use fen_book::loan::command::LoanCommand;
+use fen_book::{AccountId, BusinessDate};
+use fen_cluster::entry_batch::PackedCommand;
+use fen_cluster::peer_request::PeerRequest;
+use fen_cluster::shard::kind;
+use fen_raft::GroupId;
 use futures_util::FutureExt;
 use futures_util::future::join_all;
+use std::time::Duration;
+use tokio::time::Instant;
 
 /// Enough customers for each of the three shards to have some.
 const CUSTOMERS: u64 = 9;
@@ -97,4 +106,33 @@ async fn decision_id_is_unique_across_shards() {
             "{statuses:?}"
         );
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn converted_receivable_gets_another_id_only_if_its_home_shard_is_down() {
+    /// 2026-01-11, in days since 1970-01-01.
+    const DAY_AFTER_DUE_DATE: BusinessDate = BusinessDate::new(20_464);
+    let test_cluster = TestCluster::bootstrap(3, None).await;
+    let [lost_id, healthy_id, debtor] =
+        [1, 2, 3].map(|shard| ids_homed_on_shard(&test_cluster, shard, 100).next().unwrap());
+    test_cluster.open_accounts(&[BANK, AccountId::new(debtor)]).await;
+    let client = &test_cluster.client;
+    assert_eq!(execute_status(client, PRODUCT).await, "created");
+    assert_eq!(execute_status(client, r#"{"op":"day_end","through":"2026-01-05"}"#).await, "created");
+    for id in [lost_id, healthy_id] {
+        let confirmation = format!(
+            r#"{{"op":"confirm_receivable","id":"{id}","debtor_account_id":"{debtor}","supplier_account_id":"{BANK}","amount":"900","due_on":"2026-01-10","overdue_product_id":"7"}}"#
+        );
+        assert_eq!(execute_status(client, &confirmation).await, "created");
+    }
+    stop_shard(&test_cluster, 1).await;
+
+    let body = LoanCommand::DayEnd { through: DAY_AFTER_DUE_DATE, loans_max: 0 }.encode().into();
+    let chunk = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LOANS, body });
+    let router = &test_cluster.nodes[2].as_ref().unwrap().context().shard_router;
+    router.request_from_leader(GroupId(3), &chunk, Instant::now() + Duration::from_mins(1)).await.unwrap();
+
+    let loans = client.account_loan_ids(AccountId::new(debtor)).await.unwrap();
+    assert_eq!((loans.len(), loans[0] >> 64, loans[1]), (2, debtor, healthy_id));
+    assert!(client.lookup_loans(&loans).await.unwrap().iter().all(Option::is_some));
 }

@@ -412,6 +412,11 @@ impl Shard {
         self.book.mark_next_posts_as_from_client();
     }
 
+    /// See [`Book::declare_conversion_loan_ids`].
+    pub fn set_conversion_loan_ids(&mut self, ids: Option<std::collections::BTreeMap<u128, bool>>) {
+        self.book.declare_conversion_loan_ids(ids);
+    }
+
     /// See [`Book::declare_posts_to_closed_payees`].
     pub fn set_posts_to_closed_payees(&mut self, posts: std::collections::BTreeSet<TransferId>) {
         self.book.declare_posts_to_closed_payees(posts);

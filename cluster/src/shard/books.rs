@@ -330,6 +330,9 @@ impl ShardLedger {
         if number == IDENTIFIED_SETTING_KIND {
             return self.apply_identified_setting(proposed_time_ns, body);
         }
+        if number == super::conversion_ids::DAY_END_WITH_LOAN_IDS_KIND {
+            return self.apply_day_end_with_loan_ids(proposed_time_ns, body);
+        }
         if number == products::CONDITIONAL_PRODUCT_KIND {
             return self.apply_conditional_product(proposed_time_ns, body);
         }

@@ -13,7 +13,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation};
 use fen_book::microfinance::MicrofinanceAction;
 use fen_book::receivables::order::ReceivableAction;
-use fen_book::{AccountId, Book};
+use fen_book::{AccountId, Book, BusinessDate, EVENTS_MAX};
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::RangeInclusive;
@@ -86,7 +86,8 @@ impl IdKind {
         self.account_of_object(book, id).is_some()
     }
 
-    /// Returns the id at a position in a book's table of this kind, or `None` after the last one.
+    /// Returns the id at a position in a book's table of this kind, or `None` after the last one. Takings loans are not in
+    /// the table of loans.
     pub(crate) fn id_at(self, book: &Book, position: usize) -> Option<u128> {
         match self {
             Self::Loan => book.loans().id_at(position),
@@ -171,6 +172,13 @@ pub(crate) fn ids_created_by_command(command_kind: u16, body: &[u8]) -> Vec<IdWi
         },
         _other => Vec::new(),
     }
+}
+
+/// Returns the first loans into which a day-end through this date may convert receivables.
+pub(crate) fn ids_created_by_day_end(book: &Book, through: BusinessDate) -> Vec<IdWithOwner> {
+    let loan =
+        |(id, debtor)| IdWithOwner { kind: IdKind::Loan, id, owner: OwningCustomer::from_account(debtor) };
+    book.convertible_receivables(through).take(EVENTS_MAX).map(loan).collect()
 }
 
 /// The reference-counted ids announced on one shard. Cheap to clone.

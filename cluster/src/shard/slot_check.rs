@@ -20,8 +20,9 @@
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE};
 use crate::shard::caller::CALLER_BYTES_MAX;
+use crate::shard::conversion_ids::{DAY_END_WITH_LOAN_IDS_KIND, DayEndWithLoanIds};
 use crate::shard::cross_shard_transfer::steps::kind::RESERVE_ON_SOURCE;
-use crate::shard::kind::body_layout;
+use crate::shard::kind::{LOANS, body_layout};
 use crate::shard::setting_requests::{IDENTIFIED_SETTING_KIND, IdentifiedSetting};
 use bytes::Bytes;
 use fen_api::records::RECORD_BYTES;
@@ -50,7 +51,8 @@ impl<'a> SlotCheckedBody<'a> {
         let (body, kind) = rest.split_last_chunk::<2>()?;
         let (slot_count, kind) = (u32::from_le_bytes(*slot_count), u16::from_le_bytes(*kind));
         let is_from_client =
-            matches!(kind, RESERVE_ON_SOURCE | IDENTIFIED_SETTING_KIND) || body_layout(kind).is_some();
+            matches!(kind, RESERVE_ON_SOURCE | IDENTIFIED_SETTING_KIND | DAY_END_WITH_LOAN_IDS_KIND)
+                || body_layout(kind).is_some();
         is_from_client.then_some(Self { slot_count, kind, body })
     }
 }
@@ -64,7 +66,7 @@ pub fn wrap_command(command: PackedCommand, slot_count: Option<u32>) -> PackedCo
     PackedCommand { kind: SLOT_CHECKED_KIND, body: Bytes::from(body) }
 }
 
-/// Returns a command's kind and body without its slot check and its request id. A malformed one is not removed.
+/// Returns a command's kind and body without its slot check, its request id and its loan ids. A malformed one is not removed.
 pub fn unwrap_command(command: &PackedCommand) -> (u16, &[u8]) {
     let (mut kind, mut body) = (command.kind, &command.body[..]);
     if kind == SLOT_CHECKED_KIND
@@ -77,7 +79,18 @@ pub fn unwrap_command(command: &PackedCommand) -> (u16, &[u8]) {
     {
         return (setting.kind, setting.body);
     }
+    if kind == DAY_END_WITH_LOAN_IDS_KIND
+        && let Some(chunk) = DayEndWithLoanIds::decode(body)
+    {
+        return (LOANS, chunk.day_end);
+    }
     (kind, body)
+}
+
+/// Returns the count of a command's slot check, if it has one.
+pub(crate) fn checked_slot_count(command: &PackedCommand) -> Option<u32> {
+    let body = Some(&command.body).filter(|_| command.kind == SLOT_CHECKED_KIND)?;
+    SlotCheckedBody::decode(body).map(|checked| checked.slot_count)
 }
 
 /// Like [`wrap_command`], for a batch of cross-shard transfers on its way to the source's leader.

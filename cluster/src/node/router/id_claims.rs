@@ -10,6 +10,9 @@
 //! An id whose home is the creating shard itself needs no claim; see `shard/books/id_homes.rs`. If an id is
 //! taken, the command returns `Busy`. On the retry, the gateway finds the object, and its shard returns a status.
 //!
+//! **Day-end** can convert a receivable into a loan with the same id, so each chunk claims those ids. It does not fail if one
+//! is taken or its home shard is down: the loan then gets an id in its borrower's slot (`shard/conversion_ids.rs`).
+//!
 //! **Splits.** A split can move the home of an id that needed no claim, so such a command has a slot check
 //! (`shard/slot_check.rs`). An id in its owner's slot needs none, because a shard rejects commands for moved customers.
 //!
@@ -27,19 +30,22 @@ use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::join::try_join_all;
+use crate::join::{join_all, try_join_all};
 use crate::peer_request::ShardQuery;
 use crate::shard::books::ShardLedger;
+use crate::shard::conversion_ids::{ConversionIdStatus, DayEndWithLoanIds};
 use crate::shard::id_entries::{
     self, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence, IdQueryPurpose,
 };
+use crate::shard::kind;
 use crate::shard::new_ids::{self, IdWithOwner};
 use crate::shard::proposer::Proposer;
-use crate::shard::slot_check::{unwrap_command, wrap_command};
+use crate::shard::slot_check::{checked_slot_count, unwrap_command, wrap_command};
 use bytes::Bytes;
-use fen_book::Behaviour;
+use fen_book::loan::command::LoanCommand;
+use fen_book::{Behaviour, BusinessDate};
 use fen_raft::GroupId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::Instant;
 
@@ -47,6 +53,16 @@ use tokio::time::Instant;
 const ID_CLAIM_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for removing unused records. It delays the response, and a record that remains is harmless.
 const ID_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
+/// Time limit for claiming the ids of a day-end chunk. The chunk must still complete within the reconciler's timeout.
+const CONVERSION_CLAIM_TIMEOUT: Duration = Duration::from_millis(1_500);
+
+/// The objects that a command may create.
+enum CreatedObjects {
+    /// Those that the command names.
+    Named(Vec<IdWithOwner>),
+    /// The loans into which a day-end through this date converts receivables.
+    Conversions(BusinessDate),
+}
 
 /// The work that a command's new ids require before it is logged.
 struct IdClaimPlan {
@@ -99,6 +115,30 @@ impl IdClaimPlan {
     }
 }
 
+/// Returns whether a home shard's response is a forwarding record that names the object's slot.
+fn is_claim_for(result: &IdEntry<IdPresence>, object: &IdWithOwner) -> bool {
+    result.action_or_status == IdPresence::HasForwardingRecord
+        && object.owner.shares_slot(result.id_with_owner.owner)
+}
+
+/// Adds the loans that a day-end chunk may create to its command, each with whether its id is reserved.
+fn with_conversion_ids(
+    command: &PackedCommand,
+    loans: Vec<IdWithOwner>,
+    reserved: &BTreeSet<u128>,
+) -> PackedCommand {
+    let entry = |loan: IdWithOwner| {
+        let is_reserved = reserved.contains(&loan.id);
+        IdEntry::new(
+            loan,
+            if is_reserved { ConversionIdStatus::Reserved } else { ConversionIdStatus::Unavailable },
+        )
+    };
+    let chunk =
+        DayEndWithLoanIds { day_end: unwrap_command(command).1, ids: loans.into_iter().map(entry).collect() };
+    wrap_command(chunk.encode(), checked_slot_count(command))
+}
+
 impl ShardRouter {
     /// Claims a command's new ids, and appends it to the log of a shard that this node leads.
     pub(super) async fn submit_claiming_ids(
@@ -106,19 +146,25 @@ impl ShardRouter {
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        let (kind, body) = unwrap_command(&command);
-        let created = new_ids::ids_created_by_command(kind, body);
-        if created.is_empty() {
+        let (number, body) = unwrap_command(&command);
+        let named = new_ids::ids_created_by_command(number, body);
+        let created = if !named.is_empty() {
+            CreatedObjects::Named(named)
+        } else if number == kind::LOANS
+            && let Some(through) = LoanCommand::day_end_through(body)
+        {
+            CreatedObjects::Conversions(through)
+        } else {
             return proposer.submit(command).await;
-        }
+        };
         Box::pin(self.claim_ids_and_submit(proposer, command, created)).await
     }
 
     async fn claim_ids_and_submit(
         &self,
         proposer: &Proposer,
-        command: PackedCommand,
-        created: Vec<IdWithOwner>,
+        mut command: PackedCommand,
+        created: CreatedObjects,
     ) -> Result<Bytes, ServeError> {
         proposer.check_disk_space()?;
         let (group, directory) = (proposer.group(), self.directory());
@@ -132,12 +178,28 @@ impl ShardRouter {
         if initial.last_applied.is_none_or(|applied| applied.term < initial.term) {
             group.read_index().await?;
         }
-        let plan =
-            group.read_local(move |machine| IdClaimPlan::new(machine.books(), &directory, created)).await?;
+        let planning = group.read_local(move |machine| {
+            let books = machine.books();
+            match created {
+                CreatedObjects::Named(ids) => (IdClaimPlan::new(books, &directory, ids), None),
+                CreatedObjects::Conversions(through) => {
+                    let ids = new_ids::ids_created_by_day_end(books.shard().book(), through);
+                    (IdClaimPlan::new(books, &directory, ids.clone()), Some(ids))
+                }
+            }
+        });
+        let (plan, conversions) = planning.await?;
         let unrecorded = unrecorded.filter(|_| !plan.writes_forwarding_records);
         let announcement = proposer.announced_ids().announce(&plan.new_ids, initial.term, unrecorded);
         let mut claims = Vec::new();
-        if plan.queries_all_shards || !plan.ids_needing_forwarding.is_empty() {
+        if let Some(conversions) = conversions {
+            // Before forwarding records, the upgrade records these loans like all others.
+            if plan.writes_forwarding_records {
+                let reserved;
+                (reserved, claims) = self.reserve_available_ids(group.id(), &plan).await;
+                command = with_conversion_ids(&command, conversions, &reserved);
+            }
+        } else if plan.queries_all_shards || !plan.ids_needing_forwarding.is_empty() {
             let reserved = self.reserve_ids(group.id(), &plan).await;
             claims = reserved.map_err(|error| error.in_remote_step("cannot claim a new id"))?;
             // A split may have moved the home slot of an id that needed no record.
@@ -185,9 +247,7 @@ impl ShardRouter {
             return Err(ServeError::Busy);
         }
         let is_claimed = |result: &IdEntry<IdPresence>| {
-            result.action_or_status == IdPresence::HasForwardingRecord
-                && wanted_for(result)
-                    .is_some_and(|object| object.owner.shares_slot(result.id_with_owner.owner))
+            wanted_for(result).is_some_and(|object| is_claim_for(result, &object))
         };
         let claims: Vec<_> =
             wanted.values().map(|object| IdEntry::new(*object, ForwardingRecordChange::Claim)).collect();
@@ -210,6 +270,50 @@ impl ShardRouter {
         let replacements: Vec<_> = contested.iter().filter_map(replace).collect();
         claimed.extend(self.change_forwarding_records(replacements, deadline).await?);
         if claimed.iter().all(is_claimed) { Ok(claimed) } else { Err(ServeError::Busy) }
+    }
+
+    /// Like [`Self::reserve_ids`], but omits the ids that cannot be reserved at once. Returns the reserved ids and the records
+    /// that were written.
+    async fn reserve_available_ids(
+        &self,
+        local: GroupId,
+        plan: &IdClaimPlan,
+    ) -> (BTreeSet<u128>, Vec<IdEntry<IdPresence>>) {
+        let deadline = Instant::now() + CONVERSION_CLAIM_TIMEOUT;
+        if plan.queries_all_shards {
+            let check = tokio::time::timeout_at(deadline, self.wait_until_ids_are_free(local, &plan.new_ids));
+            if !matches!(check.await, Ok(Ok(()))) {
+                return Default::default();
+            }
+        }
+        let mut reserved: BTreeSet<u128> = plan.new_ids.iter().map(|loan| loan.id).collect();
+        let (directory, mut by_home) = (self.directory(), BTreeMap::<GroupId, Vec<IdWithOwner>>::new());
+        for loan in &plan.ids_needing_forwarding {
+            reserved.remove(&loan.id);
+            by_home.entry(directory.home_shard_of(loan.id)).or_default().push(*loan);
+        }
+        // Each home separately, so that one that is down does not affect the ids of the others.
+        let mut requests = Vec::with_capacity(by_home.len());
+        for loans in by_home.values() {
+            let claims = loans.iter().map(|loan| IdEntry::new(*loan, ForwardingRecordChange::Claim));
+            requests.push(self.change_forwarding_records(claims.collect(), deadline));
+        }
+        let mut claims = Vec::new();
+        for ((home, loans), results) in by_home.iter().zip(join_all(requests).await) {
+            let results = results.unwrap_or_else(|error| {
+                tracing::warn!(
+                    shard = local.0, home_shard = home.0, %error,
+                    "cannot reserve loan ids for due receivables; any that become loans get generated ids"
+                );
+                Vec::new()
+            });
+            let owners: BTreeMap<u128, IdWithOwner> = loans.iter().map(|loan| (loan.id, *loan)).collect();
+            claims.extend(results.into_iter().filter(|result| {
+                owners.get(&result.id_with_owner.id).is_some_and(|loan| is_claim_for(result, loan))
+            }));
+        }
+        reserved.extend(claims.iter().map(|claim| claim.id_with_owner.id));
+        (reserved, claims)
     }
 
     /// Returns `Busy` unless the owners' leaders confirm that they have neither created nor announced the
@@ -268,11 +372,9 @@ mod tests {
     use crate::shard::books::split_command::{SplitCommand, kind as split_kind};
     use crate::shard::cross_shard_transfer::steps::kind::ACTIVATE_BEHAVIOUR;
     use crate::shard::cross_shard_transfer::table::CrossShardTable;
-    use crate::shard::kind;
     use crate::shard::machine::tests::{customer_account_id, sample_account};
     use fen_book::AccountId;
     use fen_book::home::{SLOTS, Slots};
-    use fen_book::loan::command::LoanCommand;
     use fen_json::command::{ExecCommand, parse_command};
     use fen_json::loans::LoanEventRequest;
     use fen_ledger::shard::Shard;

@@ -230,9 +230,6 @@ impl SlotAdmissionCheck<'_> {
             .is_some_and(|leaving| leaving.slots.contains_account(account_id));
         // An account that has permanently moved to another shard is not found here, and the command gets that
         // status.
-        !is_leaving
-            && self
-                .slot_ownership
-                .accepts_writes(loans.borrower_account(loan, accounts).unwrap_or(account_id))
+        !is_leaving && self.slot_ownership.accepts_writes(book.borrower_of(loan).unwrap_or(account_id))
     }
 }

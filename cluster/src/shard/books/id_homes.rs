@@ -6,11 +6,13 @@
 //! another slot has claimed the id.
 
 use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error, split_command};
+use crate::shard::conversion_ids::{ConversionIdStatus, DayEndWithLoanIds};
 use crate::shard::id_entries::{
     self, ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence,
     IdQueryResponse, SingleByteEncoding,
 };
 use crate::shard::id_records::ForwardingRecords;
+use crate::shard::kind;
 use crate::shard::new_ids::{self, IdKind, IdWithOwner, OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
 use std::io;
@@ -86,16 +88,40 @@ impl ShardLedger {
         let end = start.saturating_add(OBJECTS_PER_PAGE);
         let entries =
             self.served_object_ids(start, end).map(|object| IdEntry::new(object, IdPresence::HasObject));
-        let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(self.storage.book(), end).is_some());
+        let book = self.storage.book();
+        let has_more = IdKind::ALL.iter().any(|kind| kind.id_at(book, end).is_some())
+            || book.takings_loan_ids().len() > end;
         IdQueryResponse { has_more, ..self.build_id_query_response(entries.collect()) }
     }
 
-    /// Iterates over the served objects of all kinds in a range of positions.
+    /// Iterates over the served objects of all kinds in a range of positions. Takings loans have their own positions, in
+    /// order of id. A new one shifts the later ones, so consecutive ranges can repeat a loan but never miss one.
     fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = IdWithOwner> {
-        IdKind::ALL.iter().copied().flat_map(move |kind| {
-            let ids = (start..end).map_while(move |position| kind.id_at(self.storage.book(), position));
-            ids.filter_map(move |id| self.object_if_served(kind, id))
-        })
+        let book = self.storage.book();
+        let takings_loans = book.takings_loan_ids().take(end).skip(start).map(|id| (IdKind::Loan, id));
+        let others = IdKind::ALL.iter().copied().flat_map(move |kind| {
+            (start..end).map_while(move |position| Some((kind, kind.id_at(book, position)?)))
+        });
+        others.chain(takings_loans).filter_map(|(kind, id)| self.object_if_served(kind, id))
+    }
+
+    pub(super) fn apply_day_end_with_loan_ids(
+        &mut self,
+        proposed_time_ns: u64,
+        body: &[u8],
+    ) -> io::Result<Bytes> {
+        let chunk =
+            DayEndWithLoanIds::decode(body).ok_or_else(|| invalid_entry_error("malformed loan ids"))?;
+        // Another slot may have claimed an id whose home is this shard since the leader checked.
+        let ids = chunk.ids.iter().map(|entry| {
+            let is_reserved = entry.action_or_status == ConversionIdStatus::Reserved;
+            let loan = &entry.id_with_owner;
+            (loan.id, is_reserved && !self.id_forwarding_records.conflicts_with(loan))
+        });
+        self.storage.set_conversion_loan_ids(Some(ids.collect()));
+        let response = self.apply(proposed_time_ns, kind::LOANS, chunk.day_end);
+        self.storage.set_conversion_loan_ids(None);
+        response
     }
 
     pub(super) fn apply_forwarding_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {

@@ -5,6 +5,7 @@ use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::shard::books::products::{CONDITIONAL_PRODUCT_KIND, ConditionalProduct, loan_or_agreement_kind};
 use crate::shard::books::split_command::{self, SplitCommand};
+use crate::shard::conversion_ids::DAY_END_WITH_LOAN_IDS_KIND;
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
 use crate::shard::customer_records::{self, CustomerRecordsCommand};
@@ -24,7 +25,7 @@ use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
 /// Rejects any command that the state machine could not decode.
 pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
-    if matches!(command.kind, SLOT_CHECKED_KIND | IDENTIFIED_SETTING_KIND) {
+    if matches!(command.kind, SLOT_CHECKED_KIND | IDENTIFIED_SETTING_KIND | DAY_END_WITH_LOAN_IDS_KIND) {
         return check_wrapped_command_decodes(command);
     }
     if steps::kind::is_cross_shard_step_kind(command.kind) {
@@ -108,7 +109,7 @@ fn check_body_size(command: &PackedCommand) -> Result<(), ServeError> {
     Ok(())
 }
 
-/// Like [`check_command_decodes`], for a command with a slot check or a request id.
+/// Like [`check_command_decodes`], for a command with a slot check, a request id or loan ids.
 fn check_wrapped_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
     let (number, body) = unwrap_command(command);
     if number == SLOT_CHECKED_KIND {
@@ -116,6 +117,9 @@ fn check_wrapped_command_decodes(command: &PackedCommand) -> Result<(), ServeErr
     }
     if number == IDENTIFIED_SETTING_KIND {
         return Err(ServeError::invalid_input("malformed request id"));
+    }
+    if number == DAY_END_WITH_LOAN_IDS_KIND {
+        return Err(ServeError::invalid_input("malformed loan ids"));
     }
     check_command_decodes(&PackedCommand { kind: number, body: command.body.slice_ref(body) })?;
     check_body_size(command)

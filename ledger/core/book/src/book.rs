@@ -58,6 +58,8 @@ pub struct Book {
     pub(crate) has_client_posts: bool,
     /// The current command's posts whose payee is on another shard and closed.
     pub(crate) posts_to_closed_payees: BTreeSet<TransferId>,
+    /// See [`Book::declare_conversion_loan_ids`].
+    pub(crate) conversion_loan_ids: Option<BTreeMap<u128, bool>>,
     /// Claims against accounts, and their holders.
     pub(crate) receivables: Receivables,
     /// Takings loans, and the security of all loans.
@@ -104,6 +106,7 @@ impl Book {
             is_cross_shard_command: false,
             has_client_posts: false,
             posts_to_closed_payees: BTreeSet::new(),
+            conversion_loan_ids: None,
             receivables: Receivables::default(),
             microfinance: MicrofinanceRegister::default(),
             payment_files: Batches::default(),

@@ -516,6 +516,7 @@ impl Restore {
             is_cross_shard_command: false,
             has_client_posts: false,
             posts_to_closed_payees: BTreeSet::new(),
+            conversion_loan_ids: None,
             receivables: Receivables::restore(self.receivables)?,
             deposits: Deposits::restore(
                 &self.deposit_bytes,

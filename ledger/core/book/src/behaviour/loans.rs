@@ -187,4 +187,6 @@ rules! {
     supports_waivers_and_sale_prices since V6;
     /// A product can have a floating rate, reprice its loans and amortise its disbursement fee.
     supports_pricing_rules since V6;
+    /// An unpaid receivable becomes a loan even if a takings loan has its id.
+    converts_despite_takings_loan_with_same_id since V6;
 }

@@ -107,6 +107,13 @@ impl LoanCommand {
         Self::read(body).ok_or_else(|| DecodeError::InvalidLoanCommand { bytes: body.len() }.to_string())
     }
 
+    /// Returns the last day to close if the bytes are a day-end command. It decodes no loan events.
+    pub fn day_end_through(body: &[u8]) -> Option<BusinessDate> {
+        let body = Some(body).filter(|body| LoanOperationDecoder::from_body(body).is_none())?;
+        let Self::DayEnd { through, .. } = Self::read(body)? else { return None };
+        Some(through)
+    }
+
     fn read(body: &[u8]) -> Option<Self> {
         if let Some(mut orders) = LoanOperationDecoder::from_body(body) {
             let all = orders.by_ref().collect();

@@ -406,6 +406,11 @@ impl Receivables {
         self.day_end_schedule.first().filter(|(on, _)| *on <= by.number()).map(|(_, index)| *index)
     }
 
+    /// Returns the claims that day-end processes up to the start of this day, in that order.
+    pub(crate) fn claims_due_by(&self, day: i32) -> impl Iterator<Item = u32> {
+        self.day_end_schedule.range(..=(day, u32::MAX)).map(|(_, index)| *index)
+    }
+
     pub(crate) fn schedule_processing_day(&mut self, index: u32, on: Option<Day>) {
         let before = self.claim_at(index).next_processing_day;
         self.day_end_schedule.remove(&(before, index));

@@ -112,6 +112,9 @@ impl Book {
         let in_flight = self.receivables.in_flight_count();
         while used < budget {
             let Some(claim_index) = self.receivables.next_due_claim(starting_day) else { break };
+            if self.lacks_conversion_loan_id(&self.receivables.claim_at(claim_index)) {
+                return budget;
+            }
             self.current_day_end_task = Some(DayEndItem::Receivable(claim_index).into());
             let parts = self.receivables.claim_at(claim_index).part_count;
             // Each part needs at most two payments, plus one for the bank's parts after conversion to a loan.
@@ -256,11 +259,10 @@ impl Book {
         }
         let id = bank_generated_transfer_id(Timestamp::new(timestamp.get().saturating_add(1))).get();
         *timestamp = Timestamp::new(timestamp.get().saturating_add(TIMESTAMPS_PER_EVENT));
-        // Use the receivable's id so that users can find the loan, unless a loan with that id exists.
-        let is_id_unused = self.loans.loan(claim.id, &self.accounts).is_none();
+        let Some(loan_id) = self.conversion_loan_id(&claim, id, *timestamp) else { return false };
         let mut operation = LoanOperation {
             id,
-            loan_id: if is_id_unused { claim.id } else { id },
+            loan_id,
             effective_on: BusinessDate::new(on.number()),
             act: LoanAction::Disburse(Box::new(Opening {
                 product_id: claim.overdue_loan_product_id,

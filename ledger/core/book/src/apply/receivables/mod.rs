@@ -3,6 +3,7 @@
 mod collect;
 mod commitments;
 mod discounts;
+mod loan_ids;
 mod sales;
 
 use crate::agreement::status::AgreementStatus;
