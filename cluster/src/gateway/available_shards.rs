@@ -6,10 +6,10 @@
 //! **Invariants.** The required shard is never omitted, and confirms that it has not been split. While all shards are
 //! up, the same ids are found as without the header. The gateway's own lookups ignore the header.
 //!
-//! **Limits.** The header is ignored before behaviour version 6, because a shard cannot confirm its slots. An account
-//! lookup ignores it if it includes one of the bank's own accounts, whose balance is the sum of all shards' parts.
+//! **Limits.** The header is ignored before behaviour version 6, because a shard cannot confirm its slots. The
+//! balances of one of the bank's own accounts omit the parts on the shards that are down.
 
-use super::all_shards::describe_accounts;
+use super::all_shards::{describe_accounts, sum_bank_account_parts};
 use super::cross_shard_transfers::to_client_views;
 use super::new_shards::{checks_slot_counts, shards_of_home};
 use super::scatter::home_of_wire_id;
@@ -19,10 +19,15 @@ use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::peer_request::{self, ShardQuery};
+use fen_access::Operation;
 use fen_api::{records, wire};
 use fen_book::Transfer;
 use fen_book::home::Home;
 use futures_util::future::BoxFuture;
+
+fn is_bank_account(id: wire::Uint128) -> bool {
+    home_of_wire_id(Some(id)) == Home::Everywhere
+}
 
 impl Gateway {
     /// Returns the call's permission to omit shards, if the cluster supports it.
@@ -37,14 +42,16 @@ impl Gateway {
         ids: &wire::Ids,
         call: &CallContext,
     ) -> Result<wire::Accounts, ServeError> {
-        if self.supported_partial_lookup(call).is_none()
-            || ids.ids.iter().any(|id| home_of_wire_id(Some(*id)) == Home::Everywhere)
-        {
+        if self.supported_partial_lookup(call).is_none() {
             return self.lookup_accounts(ids, call).await;
         }
         Self::set_audit_subject(|| describe_accounts(ids));
         let mut lookups = Vec::new();
-        for (group, indexes) in self.indexes_by_shard(ids)? {
+        for (group, mut indexes) in self.indexes_by_shard(ids)? {
+            indexes.retain(|index| !is_bank_account(ids.ids[*index]));
+            if indexes.is_empty() {
+                continue;
+            }
             lookups.push(async move {
                 let part = wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() };
                 let accounts = tokio::select! {
@@ -55,7 +62,12 @@ impl Gateway {
                 (indexes, accounts)
             });
         }
-        let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
+        let mut found = self.lookup_available_bank_accounts(ids, call).await?;
+        if let Some(scope) = self.caller_reading_scope(Operation::ReadAccounts) {
+            for found in &mut found {
+                found.account.take_if(|account| !scope.allows_ledger_and_product(account.ledger, 0));
+            }
+        }
         for (indexes, accounts) in join_all(lookups).await {
             match accounts {
                 Ok(accounts) => {
@@ -68,6 +80,34 @@ impl Gateway {
             }
         }
         Ok(wire::Accounts { found })
+    }
+
+    /// Returns one element for each id: for one of the bank's own accounts, the sum of its parts on the shards that are not
+    /// down. It does not apply the caller's grants.
+    pub(super) async fn lookup_available_bank_accounts(
+        &self,
+        ids: &wire::Ids,
+        call: &CallContext,
+    ) -> Result<Vec<wire::FoundAccount>, ServeError> {
+        let mut found = vec![wire::FoundAccount { account: None }; ids.ids.len()];
+        let indexes: Vec<usize> =
+            (0..ids.ids.len()).filter(|index| is_bank_account(ids.ids[*index])).collect();
+        if indexes.is_empty() {
+            return Ok(found);
+        }
+        let query =
+            ShardQuery::Accounts(wire::Ids { ids: indexes.iter().map(|index| ids.ids[*index]).collect() });
+        for (_, response) in self.query_reachable_shards(&query, call).await? {
+            let part: wire::Accounts = peer_request::decode_message(response)?;
+            for (index, part) in indexes.iter().zip(part.found) {
+                let sum = &mut found[*index].account;
+                *sum = match (sum.take(), part.account) {
+                    (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
+                    (one, other) => one.or(other),
+                };
+            }
+        }
+        Ok(found)
     }
 
     /// Looks up transfers on the required shard and on the others that are not down.

@@ -14,6 +14,7 @@ pub(super) mod lockstep;
 mod outage;
 mod resumption;
 
+use super::execute::to_wire_ids;
 use super::{CallContext, Gateway, cross_shard_transfers, malformed_response};
 use crate::command_subjects;
 use crate::directory::{Directory, batch_split};
@@ -256,21 +257,30 @@ impl Gateway {
         Ok(self.run_unfiltered_report(report_query::Receivables(vec![id]), &call).await?.pop().flatten())
     }
 
-    /// Returns the currency of each account by id, omitting accounts that do not exist.
+    /// Returns the currency of each account by id, omitting accounts that do not exist. For one of the bank's own
+    /// accounts, any shard that has a part of it is enough.
     pub(super) async fn fetch_account_currencies(
         &self,
-        accounts: BTreeSet<u128>,
+        mut accounts: BTreeSet<u128>,
         call: &CallContext,
     ) -> Result<BTreeMap<u128, u32>, ServeError> {
-        if accounts.is_empty() {
-            return Ok(BTreeMap::new());
+        let currencies = |accounts: BTreeSet<u128>, found: Vec<wire::FoundAccount>| {
+            accounts.into_iter().zip(found).filter_map(|(id, found)| Some((id, found.account?.ledger)))
+        };
+        let cluster = Arc::new(Caller::cluster_internal());
+        let ids = to_wire_ids(accounts.iter().copied());
+        let bank_accounts = Box::pin(self.lookup_available_bank_accounts(&ids, call));
+        let bank_accounts = cluster.clone().run_in_scope(bank_accounts).await?;
+        let mut ledgers: BTreeMap<u128, u32> = currencies(accounts.clone(), bank_accounts).collect();
+        accounts.retain(|id| !ledgers.contains_key(id));
+        if !accounts.is_empty() {
+            let ids = to_wire_ids(accounts.iter().copied());
+            ledgers.extend(currencies(
+                accounts,
+                cluster.run_in_scope(self.lookup_accounts(&ids, call)).await?.found,
+            ));
         }
-        let ids = accounts.iter().map(|id| records::u128_to_wire(*id).unwrap_or_default()).collect();
-        let ids = wire::Ids { ids };
-        let found =
-            Arc::new(Caller::cluster_internal()).run_in_scope(self.lookup_accounts(&ids, call)).await?.found;
-        let ledgers = accounts.into_iter().zip(found);
-        Ok(ledgers.filter_map(|(id, found)| Some((id, found.account?.ledger))).collect())
+        Ok(ledgers)
     }
 
     /// Pays for parts sold across shards, and sets each sale's result from the outcome of its payment.

@@ -10,6 +10,7 @@ use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::print;
 use fen_book::agreement::command::AgreementAction;
+use fen_book::home::{Home, home};
 use fen_book::{Account, AccountId};
 use fen_connection::Connection;
 use fen_workflows::formatting;
@@ -133,6 +134,16 @@ pub(crate) fn require_account(connection: &dyn Connection, id: u128) -> Result<A
         Failure::not_found(translate!("cli-common-account-does-not-exist", account = print::format_id(id)))
             .with_help(text!("cli-common-fen-search-accounts-lists-accounts"))
     })
+}
+
+/// Returns the ledger of an account that must exist. One of the bank's own accounts needs only one available shard.
+pub(crate) fn require_account_ledger(connection: &dyn Connection, id: u128) -> Result<u32, Failure> {
+    if home(AccountId::new(id)) == Home::Everywhere
+        && let Some(Some(part)) = connection.available_accounts(&[AccountId::new(id)])?.pop()
+    {
+        return Ok(part.ledger.get());
+    }
+    Ok(require_account(connection, id)?.ledger.get())
 }
 
 /// Parses an amount in major units of a ledger's currency, such as `1234.50`, and returns it in minor units.

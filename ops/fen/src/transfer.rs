@@ -6,7 +6,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure};
 use crate::ids::parse_id_or_iban;
 use crate::order::{
-    format_money, new_id, next_step, parse_amount, print_outcome, require_account, require_response,
+    format_money, new_id, next_step, parse_amount, print_outcome, require_account_ledger, require_response,
     require_response_for_id, require_success,
 };
 use crate::print;
@@ -170,8 +170,8 @@ fn submit_payment_transfer(
     payment: &PaymentArguments,
     build_transfer: impl Fn(&payment::PaymentOrder) -> Result<Transfer, CommandError>,
 ) -> Result<(u128, String, crate::order::CommandOutcome), Failure> {
-    let ledger = require_account(connection, payment.from)?.ledger.get();
-    require_account(connection, payment.to)?;
+    let ledger = require_account_ledger(connection, payment.from)?;
+    require_account_ledger(connection, payment.to)?;
     let minor = parse_amount(&payment.amount, ledger)?;
     if minor == 0 {
         return Err(Failure::usage(text!("cli-transfer-amount-is-zero"))

@@ -7,6 +7,7 @@ use serde_json::Value;
 use std::process::Output;
 
 const PRODUCT_FILE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../examples/products/consumer-loan.toml");
+const BANK_ACCOUNT: &str = "ffffffff-ffff-ffff-0000-0000000f1801";
 
 /// Commands about one customer, with placeholders for two accounts of one shard and a loan.
 const CUSTOMER_COMMANDS: [&str; 9] = [
@@ -139,6 +140,8 @@ fn prepare_payments(nodes: &Nodes, healthy: &[String; 2], lost: &[String; 2]) {
         "reverse 601".to_owned(),
         format!("pay {payer} {remote} 1.00 --id 602"),
         "loan repay 1 10.00 --id 603".to_owned(),
+        format!("account open {BANK_ACCOUNT} --currency CNY --bank"),
+        format!("receivable confirm {payer} {payee} 50.00 --due 2026-12-01 --id {payer}"),
         voucher_command(healthy, 604),
         voucher_command(lost, 605),
     ] {
@@ -195,6 +198,10 @@ fn only_commands_that_need_a_lost_shard_fail() {
             run_ok(nodes, command);
         }
         check_documents_and_vouchers(nodes, &healthy_parties);
+        let [payer, payee] = &healthy_parties;
+        run_ok(nodes, &format!("pay {BANK_ACCOUNT} {payer} 1.00"));
+        run_ok(nodes, &format!("pay {payer} {BANK_ACCOUNT} 1.00"));
+        run_ok(nodes, &format!("receivable sell {payer} {payee} {BANK_ACCOUNT} 5.00 --price 4.00"));
         run_ok(nodes, "cluster rebalance");
         let plan = run_ok(nodes, "cluster rebalance --dry-run");
         assert!(plan.contains("shard 2 has no quorum"), "{plan}");

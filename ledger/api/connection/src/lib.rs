@@ -90,8 +90,8 @@ pub trait Connection: Send + Sync {
         Ok(found)
     }
 
-    /// Looks up accounts like [`Query::Accounts`], but returns `None` for a customer's account whose shard is down. Use
-    /// it only for optional details, such as labels.
+    /// Looks up accounts like [`Query::Accounts`], but returns `None` for a customer's account whose shard is down. The
+    /// balances of the bank's own accounts omit the parts on such shards. Use it only for details such as labels and currencies.
     ///
     /// # Errors
     /// See [`Connection::read`].

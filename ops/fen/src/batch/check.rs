@@ -12,7 +12,7 @@ use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_export::LedgerAddress;
-use fen_workflows::files::{FileProgressEvent, check_offline};
+use fen_workflows::files::{FileProgressEvent, PaymentFilesError, check_offline};
 use std::path::PathBuf;
 
 /// Validate a file without executing it.
@@ -60,7 +60,13 @@ pub(super) fn run(arguments: &Arguments, as_json: bool) -> Result<Exit, Failure>
         None => check_offline(path, &processing_rules, message_id.as_deref(), &mut |bytes| bar.inc(bytes)),
     };
     bar.finish_and_clear();
-    let check = check.map_err(|error| file_failure(path, error))?;
+    let check = check.map_err(|error| {
+        // A check executes nothing, so there is no run to resume.
+        if let PaymentFilesError::RunInterrupted(error) = error {
+            return Failure::unreachable(error.to_string());
+        }
+        file_failure(path, error)
+    })?;
     print_stdout(&if as_json { format_check_json(&check) } else { format_check_text(path, &check) })?;
     Ok(if check.needs_review() { Exit::Rejected } else { Exit::Success })
 }
