@@ -45,11 +45,7 @@ impl Gateway {
                 if requires_every_part && shard_result.account.is_none() {
                     incomplete.push(index);
                 }
-                let merged = &mut found[index].account;
-                *merged = match (merged.take(), shard_result.account) {
-                    (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
-                    (one, other) => one.or(other),
-                };
+                add_account_part(&mut found[index], shard_result)?;
             }
         }
         for index in incomplete {
@@ -536,6 +532,18 @@ fn sum_totals(parts: &[wire::LedgerTotals]) -> Option<wire::LedgerTotals> {
         credits_pending: total(|part| &part.credits_pending)?.to_string(),
         own_accounts,
     })
+}
+
+/// Adds one shard's result for an account to that of the other shards.
+pub(super) fn add_account_part(
+    sum: &mut wire::FoundAccount,
+    part: wire::FoundAccount,
+) -> Result<(), ServeError> {
+    sum.account = match (sum.account.take(), part.account) {
+        (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
+        (one, other) => one.or(other),
+    };
+    Ok(())
 }
 
 /// Adds two parts of an internal bank account.

@@ -9,7 +9,7 @@
 //! **Limits.** The header is ignored before behaviour version 6, because a shard cannot confirm its slots. The
 //! balances of one of the bank's own accounts omit the parts on the shards that are down.
 
-use super::all_shards::{describe_accounts, sum_bank_account_parts};
+use super::all_shards::{add_account_part, describe_accounts};
 use super::cross_shard_transfers::to_client_views;
 use super::new_shards::{checks_slot_counts, shards_of_home};
 use super::scatter::home_of_wire_id;
@@ -100,11 +100,7 @@ impl Gateway {
         for (_, response) in self.query_reachable_shards(&query, call).await? {
             let part: wire::Accounts = peer_request::decode_message(response)?;
             for (index, part) in indexes.iter().zip(part.found) {
-                let sum = &mut found[*index].account;
-                *sum = match (sum.take(), part.account) {
-                    (Some(one), Some(other)) => Some(sum_bank_account_parts(&one, &other)?),
-                    (one, other) => one.or(other),
-                };
+                add_account_part(&mut found[*index], part)?;
             }
         }
         Ok(found)

@@ -143,9 +143,17 @@ impl Client {
         &self,
         ids: &[AccountId],
     ) -> Result<Vec<Option<Account>>, ClientError> {
+        self.lookup_accounts_in_mode(ids, "complete").await
+    }
+
+    async fn lookup_accounts_in_mode(
+        &self,
+        ids: &[AccountId],
+        read_mode: &'static str,
+    ) -> Result<Vec<Option<Account>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
         let send = |connection| {
-            let request = lookup_request(&message, "complete");
+            let request = lookup_request(&message, read_mode);
             async move { new_ledger_client(connection).lookup_accounts(request).await }
         };
         decode_found_accounts(&self.call_with_retry(send).await?)
@@ -165,12 +173,7 @@ impl Client {
         &self,
         ids: &[AccountId],
     ) -> Result<Vec<Option<Account>>, ClientError> {
-        let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
-        let send = |connection| {
-            let request = lookup_request(&message, "available");
-            async move { new_ledger_client(connection).lookup_accounts(request).await }
-        };
-        decode_found_accounts(&self.call_with_retry(send).await?)
+        self.lookup_accounts_in_mode(ids, "available").await
     }
 
     /// Returns the transfers with these ids from the shard of `required` and from the other shards that are not down. A
