@@ -25,6 +25,7 @@
 //! messages.
 
 pub(super) mod codec;
+pub(super) mod comparison;
 
 use super::status::MicrofinanceStatus;
 use crate::loan::money::Money;
@@ -145,6 +146,8 @@ pub(crate) enum SecurityMessagePayload {
     GroupUpdate(u64, Vec<AccountId>),
     /// The sender's shard has this version of the recipient's group.
     GroupStored(u64),
+    /// A version of the recipient's group that its shard has lost, from another shard's copy.
+    GroupRecovered(u64, Vec<AccountId>),
 }
 
 /// A message about security from one shard to another. Only a book creates one, and only a cluster delivers it.
@@ -187,6 +190,14 @@ impl CrossShardLoanSecurity {
     /// Returns a link's state, which is empty if nothing has been exchanged yet.
     pub(crate) fn security_link_state(&self, link: &SecurityLink) -> RemoteSecurityBorrowerState {
         self.borrower_side_links.get(link).copied().unwrap_or_default()
+    }
+
+    /// Returns the state that a party must have reached: the last acknowledged sequence number, and the payments that the
+    /// loan has booked.
+    pub(crate) fn acknowledged_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
+        let RemoteSecurityBorrowerState { request, payments_applied, .. } = self.security_link_state(link);
+        let sequence = request.sequence.saturating_sub(u64::from(self.unacknowledged_links.contains(link)));
+        SecurityLinkRequest { sequence, total_to_pay: payments_applied, ..request }
     }
 
     /// Returns the total of a loan's calls that are not collected yet.

@@ -1,5 +1,7 @@
 //! Security whose parties are in different books. A single book with all of them is the oracle.
 
+mod recovery;
+
 use super::bank::{Bank, CASH, day, product, square_loans_example_terms};
 use super::security::{disburse_ordinary, loan_event, set_cover_policy_action};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
@@ -7,7 +9,9 @@ use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanAction;
-use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
+use fen_book::microfinance::{
+    CollateralKind, MicrofinanceAction as Action, SecurityDifferenceKind, find_security_differences,
+};
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::{
     AccountId, Amount, BusinessDate, Command, LedgerCode, Reply, Transfer, TransferFlags, TransferId,
@@ -104,6 +108,15 @@ impl ShardedTestBooks {
         }
         assert_eq!(self.outbox(), [], "the exchange ends");
         assert_eq!(self.total(Role::Clearing), 0);
+        assert_eq!(self.differences(), []);
+    }
+
+    /// Compares both sides of every link, as the verification of a cluster does.
+    fn differences(&mut self) -> Vec<SecurityDifferenceKind> {
+        let requests: Vec<_> =
+            self.banks.iter().flat_map(|bank| bank.book.acknowledged_security_requests(0..100).0).collect();
+        let replies: Vec<_> = requests.iter().flat_map(|request| self.replies(request)).collect();
+        find_security_differences(&requests, &replies).iter().map(|difference| difference.kind).collect()
     }
 
     fn total(&self, role: Role) -> i128 {
@@ -200,14 +213,18 @@ fn operation(id: u128, choice: u128, amount: u128) -> (u128, Action) {
     }
 }
 
+/// Returns a generator of numbers below a bound.
+fn seeded_rng(mut state: u64) -> impl FnMut(usize) -> usize {
+    move |bound| {
+        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        usize::try_from(state >> 33).unwrap() % bound
+    }
+}
+
 #[test]
 fn two_shards_match_a_single_book_despite_duplicate_messages() {
     for seed in 1..=6_u64 {
-        let mut state = seed;
-        let mut random = |bound: usize| {
-            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
-            usize::try_from(state >> 33).unwrap() % bound
-        };
+        let mut random = seeded_rng(seed);
         let (mut one, mut two) = (ShardedTestBooks::new(1), ShardedTestBooks::new(2));
         // Odd seeds start with a group that secures both loans, which is rare once they are overdue.
         let start = [(9, 3), (10, 1), (10, 2)].into_iter().filter(|_| seed % 2 == 1);
@@ -469,6 +486,7 @@ fn refund_to_a_closed_account_waits_until_it_is_reopened() {
         books.apply(&report);
         assert_eq!(books.outbox(), [], "the refund is retried only by day-end");
         assert_eq!((books.balance_and_held_amount(BO).0, books.total(Role::Clearing)), (4_785_000, -215_000));
+        assert_eq!(books.differences(), [SecurityDifferenceKind::RefundOutstanding(Amount::new(215_000))]);
         books.restart_separated();
         books.close_days(1);
     }

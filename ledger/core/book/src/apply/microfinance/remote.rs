@@ -3,21 +3,28 @@
 mod borrower;
 mod inquiries;
 mod party;
+mod recovery;
 
 use crate::agreement::command::{AgreementAction, AgreementOperation};
 use crate::book::Book;
 use crate::loan::order::LoanId;
 use crate::microfinance::remote::{
-    SecurityCommitmentKey, SecurityLink, SecurityMessagePayload as Payload, SecurityProviderRole,
+    SecurityCommitmentKey, SecurityLink, SecurityLinkRequest, SecurityMessagePayload as Payload,
+    SecurityProviderRole,
 };
 use crate::microfinance::{MicrofinanceAction as Action, MicrofinanceStatus, SecurityMessage};
 use crate::prefetch::Prefetch;
 use crate::quantity::{AccountId, BusinessDate, Timestamp};
+use std::ops::Range;
 
 /// Builds the operation that delivers a message.
 fn message_delivery_operation(from: AccountId, to: AccountId, payload: Payload) -> AgreementOperation {
     let act = AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage { from, payload })));
     AgreementOperation { account_id: to, effective_on: BusinessDate::default(), act }
+}
+
+fn request_operation(link: &SecurityLink, request: SecurityLinkRequest) -> AgreementOperation {
+    message_delivery_operation(link.borrower, link.provider_account, Payload::LinkRequest(*link, request))
 }
 
 fn inquiry_result_to_payload(result: Result<(), MicrofinanceStatus>) -> Payload {
@@ -57,16 +64,18 @@ impl Book {
                 self.receive_security_report(*link, *report, context);
             }
             Payload::GroupUpdate(version, members) if members.first().is_none_or(|leader| leader == from) => {
-                let known = self.microfinance.cross_shard_security.group_versions.entry(*from).or_default();
-                if *version > *known {
-                    *known = *version;
-                    self.store_group(*from, members.clone());
-                }
+                self.store_group_if_newer(*from, *version, members);
             }
             Payload::GroupStored(version) if *version >= self.group_version(to) => {
                 self.microfinance.cross_shard_security.outdated_members.remove(&(to, *from));
             }
+            Payload::GroupRecovered(version, members)
+                if members.first().is_none_or(|leader| *leader == to) =>
+            {
+                self.recover_group(to, *version, members);
+            }
             Payload::ListUndelivered(_)
+            | Payload::GroupRecovered(..)
             | Payload::CoverInquiry(..)
             | Payload::ArrearsInquiry(_)
             | Payload::GroupInquiry { .. }
@@ -107,6 +116,7 @@ impl Book {
             Payload::InquiryPassed
             | Payload::Rejected(_)
             | Payload::LinkReport(..)
+            | Payload::GroupRecovered(..)
             | Payload::GroupStored(_) => {
                 return Some(Vec::new());
             }
@@ -126,6 +136,19 @@ impl Book {
             .chain(groups)
             .chain(remote.revalued_pledges.iter().filter_map(|key| self.security_report_message(key)))
             .collect()
+    }
+
+    /// Returns the state that the parties on other shards have acknowledged, for a range of this book's links, and whether
+    /// more links follow. Links with a request in flight are omitted. The operations are only for [`Self::security_replies`].
+    pub fn acknowledged_security_requests(&self, positions: Range<usize>) -> (Vec<AgreementOperation>, bool) {
+        let remote = &self.microfinance.cross_shard_security;
+        let links = remote.borrower_side_links.keys().take(positions.end).skip(positions.start);
+        let requests = links
+            .filter(|link| {
+                self.is_local_account(link.borrower) && !remote.unacknowledged_links.contains(link)
+            })
+            .map(|link| request_operation(link, remote.acknowledged_request(link)));
+        (requests.collect(), remote.borrower_side_links.len() > positions.end)
     }
 
     /// Returns `false` only if [`Self::security_outbox`] is empty. It takes constant time.
@@ -154,12 +177,8 @@ impl Book {
     // After a split, both books have a copy of the outbox. Each sends only the messages of its own customers.
 
     fn security_request_message(&self, link: &SecurityLink) -> Option<AgreementOperation> {
-        let payload = Payload::LinkRequest(
-            *link,
-            self.microfinance.cross_shard_security.security_link_state(link).request,
-        );
-        self.is_local_account(link.borrower)
-            .then(|| message_delivery_operation(link.borrower, link.provider_account, payload))
+        let request = self.microfinance.cross_shard_security.security_link_state(link).request;
+        self.is_local_account(link.borrower).then(|| request_operation(link, request))
     }
 
     fn group_membership_message(
@@ -182,6 +201,14 @@ impl Book {
 
     fn group_version(&self, leader: AccountId) -> u64 {
         self.microfinance.cross_shard_security.group_versions.get(&leader).copied().unwrap_or(0)
+    }
+
+    fn store_group_if_newer(&mut self, leader: AccountId, version: u64, members: &[AccountId]) {
+        let known = self.microfinance.cross_shard_security.group_versions.entry(leader).or_default();
+        if version > *known {
+            *known = version;
+            self.store_group(leader, members.to_vec());
+        }
     }
 
     /// Sends a changed group to those of its former and current members who are on other shards.

@@ -124,8 +124,8 @@ impl SecurityMessage {
                 write_amounts(writer, &[report.total_paid, report.available_cover]);
                 writer.flag(report.is_revalued);
             }
-            Payload::GroupUpdate(version, members) => {
-                writer.u8(9);
+            Payload::GroupUpdate(version, members) | Payload::GroupRecovered(version, members) => {
+                writer.u8(if matches!(self.payload, Payload::GroupUpdate(..)) { 9 } else { 11 });
                 writer.u64(*version);
                 writer.list(members, |writer, member| writer.u128(member.get()));
             }
@@ -153,6 +153,9 @@ impl SecurityMessage {
             8 => Payload::LinkReport(read_link(reader)?, read_report(reader)?),
             9 => Payload::GroupUpdate(reader.u64()?, reader.list(GROUP_MEMBERS_MAX, FieldReader::account)?),
             10 => Payload::GroupStored(reader.u64()?),
+            11 => {
+                Payload::GroupRecovered(reader.u64()?, reader.list(GROUP_MEMBERS_MAX, FieldReader::account)?)
+            }
             _ => return None,
         };
         Some(Self { from, payload })

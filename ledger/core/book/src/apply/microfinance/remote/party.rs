@@ -14,7 +14,7 @@ use crate::quantity::{AccountSlot, Timestamp};
 impl Book {
     /// Returns the last request that was applied for a link. If there is none yet, returns the state that a shard
     /// split left here when it moved the loan away, or an empty request.
-    fn last_applied_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
+    pub(super) fn last_applied_request(&self, link: &SecurityLink) -> SecurityLinkRequest {
         if let Some(commitment) =
             self.microfinance.cross_shard_security.provider_commitments.get(&link.commitment_key())
         {
