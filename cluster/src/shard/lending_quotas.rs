@@ -182,6 +182,15 @@ impl LendingQuotas {
         })
     }
 
+    /// Returns the commands that freeze every quota, so that the next loan of each product needs a new round.
+    pub(crate) fn freeze_commands(&self) -> impl Iterator<Item = QuotaCommand> {
+        self.0.iter().map(|(product, quota)| QuotaCommand {
+            product: *product,
+            round_number: quota.round_number + 1,
+            grant: None,
+        })
+    }
+
     /// Revokes all quotas, and the grants that are in flight.
     pub(crate) fn revoke_all(&mut self) {
         for quota in self.0.values_mut() {

@@ -2,7 +2,8 @@
 //!
 //! ```text
 //! 1. rebuild     the shard's ledger from the backup, its archived log, and the log on this node, if there is one
-//! 2. collect     the cross-shard steps that the other shards saw after that log ends (`steps.rs`)
+//! 2. collect     the cross-shard steps that the other shards saw after that log ends (`steps.rs`), and the
+//!                lending state that they rely on (`lending.rs`)
 //! 3. reconcile   repeat the shard's side of those steps (`reconcile.rs`)
 //! 4. install     the ledger on this stopped node, as the only voter of a log that continues after a gap
 //! ```
@@ -16,6 +17,7 @@
 //! **Limits.** Commands that involved no other shard and reached neither the archive nor this node leave no trace. The
 //! directory needs its quorum. A shard that was being split cannot be recovered this way.
 
+mod lending;
 mod reconcile;
 mod steps;
 
@@ -29,6 +31,7 @@ use crate::directory::{Directory, DirectoryBackup};
 use crate::entry_batch::{EntryBatchPacker, PackedCommand};
 use crate::node::customers::key_archive::ArchiveSource;
 use crate::node::write_ahead_log;
+use crate::shard::books::ShardLedger;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::snapshot::install;
 use crate::shard::{CHECKPOINT_TIME_PAGE, ShardMachine, decode_latest_log_time, restore_ledger, shard_dir};
@@ -262,8 +265,6 @@ impl ShardRecoveryJob<'_> {
                 "shard {group} was being split when its log ended: restore the whole cluster with fen cluster restore --until"
             )));
         }
-        let steps = self
-            .collect_cross_shard_steps(lossless_until_log_time.saturating_sub(STEP_COLLECTION_OVERLAP_NS))?;
         let open = || {
             let journal = Arc::new(ledger.open_journal()?);
             restore_ledger(
@@ -274,6 +275,10 @@ impl ShardRecoveryJob<'_> {
                 None,
             )
         };
+        let steps = self.collect_cross_shard_steps(
+            open().map_err(self.io_error())?,
+            lossless_until_log_time.saturating_sub(STEP_COLLECTION_OVERLAP_NS),
+        )?;
         let updates = reconcile::directory_update_commands(group, &earlier, &self.cluster_directory);
         let plan = reconcile::plan_reconciliation(&open, &updates, &steps, self.request.suspense_accounts)
             .map_err(self.io_error())?;
@@ -379,7 +384,12 @@ impl ShardRecoveryJob<'_> {
 
     /// Replays the other shards' logs one at a time, and returns the cross-shard steps that they exchanged with the
     /// lost shard after the log time `after`.
-    fn collect_cross_shard_steps(&self, after: u64) -> Result<Vec<steps::LostShardStep>, BackupError> {
+    fn collect_cross_shard_steps(
+        &self,
+        recovered_ledger: ShardLedger,
+        after: u64,
+    ) -> Result<Vec<steps::LostShardStep>, BackupError> {
+        let mut lending = lending::LendingRecovery::new(&self.cluster_directory, recovered_ledger);
         let mut collector =
             steps::LostShardStepCollector::new(&self.cluster_directory, self.request.group, after);
         for group in self
@@ -400,12 +410,13 @@ impl ShardRecoveryJob<'_> {
                         }
                     }
                     collector.add_unacknowledged_steps(machine.books());
+                    lending.compare_with(machine.books());
                     Ok(())
                 },
             )?;
             self.remove_scratch_dir(&Self::scratch_dir(&group.to_string()))?;
         }
-        Ok(collector.finish())
+        Ok(collector.finish(lending.into_commands()))
     }
 
     /// Applies the plan to the rebuilt ledger, and makes that the node's replica.

@@ -96,7 +96,7 @@ impl ShardLedger {
 
     /// Iterates over the served objects of all kinds in a range of positions. Takings loans have their own positions, in
     /// order of id. A new one shifts the later ones, so consecutive ranges can repeat a loan but never miss one.
-    fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = IdWithOwner> {
+    pub(crate) fn served_object_ids(&self, start: usize, end: usize) -> impl Iterator<Item = IdWithOwner> {
         let book = self.storage.book();
         let takings_loans = book.takings_loan_ids().take(end).skip(start).map(|id| (IdKind::Loan, id));
         let others = IdKind::ALL.iter().copied().flat_map(move |kind| {

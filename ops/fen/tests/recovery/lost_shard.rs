@@ -69,6 +69,11 @@ impl ShardedBank {
         Nodes::exec(&["--endpoint", &self.nodes.endpoints(&[1, 2]).join(",")], lines)
     }
 
+    fn execute_status(&self, command: &Value) -> Value {
+        let response: Value = serde_json::from_str(&self.exec(&format!("{command}\n"))).unwrap();
+        response["results"][0].get("status").unwrap_or_else(|| panic!("{response}")).clone()
+    }
+
     /// Sends one command for each id.
     fn pay(&self, ids: std::ops::Range<u32>, (debit, credit): (&str, &str), amount: u64) {
         let command = |id: u32| {
@@ -272,4 +277,55 @@ async fn a_reversal_is_recovered_although_its_rejected_attempt_is_lost() {
     bank.await_health().await;
     bank.succeed("verify");
     assert_eq!([payer, payee].map(|account| bank.balance(account)), [0, 0]);
+}
+
+#[tokio::test]
+async fn a_recovered_shard_keeps_the_loan_ids_guarantees_and_limits_of_other_shards() {
+    let mut bank = ShardedBank::new();
+    let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
+    let (borrower, guarantor, loan) = (healthy[0].as_str(), lost[0].as_str(), lost[1].as_str());
+    for account in [borrower, guarantor] {
+        bank.succeed(&format!("account open {account} --currency JPY"));
+    }
+    let disburse = |id: u32, loan: &str, account: &str, amount: u32| json!({"op": "disburse", "id": id, "loan_id": loan, "product_id": 7, "account_id": account, "amount": amount});
+    let payment = |id: u32, amount: u32| {
+        json!({"op": "create_transfers", "events": [{"id": id, "debit_account_id": guarantor,
+            "credit_account_id": borrower, "amount": amount, "ledger": 392, "code": 1}]})
+    };
+    for command in [
+        json!({"op": "put_product", "id": 7, "ledger": 392, "annual_rate": "0", "periods": 10,
+            "period": {"unit": "day", "every": 1}, "limits": {"exposure": 10_000}}),
+        json!({"op": "day_end", "through": "2026-04-30"}),
+        disburse(1, guarantor, guarantor, 2_000),
+    ] {
+        assert_eq!(bank.execute_status(&command), "created", "{command}");
+    }
+
+    // Shard 2 loses the loan's forwarding record, the guarantor's hold and payment, and the revocation of its quota.
+    bank.back_up("first").await;
+    for command in [
+        disburse(2, loan, borrower, 8_000),
+        json!({"op": "add_guarantee", "account_id": borrower, "loan_id": loan, "guarantor_account_id": guarantor, "amount": 1_500}),
+        json!({"op": "day_end", "through": "2026-05-02"}),
+        json!({"op": "call_guarantee", "id": 3, "account_id": borrower, "loan_id": loan, "guarantor_account_id": guarantor}),
+    ] {
+        assert_eq!(bank.execute_status(&command), "created", "{command}");
+    }
+    assert_eq!(bank.balance(guarantor), 1_200);
+    bank.lose_archived_tail("first");
+    bank.replace_lost_node().await;
+    bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
+    bank.nodes.start(4);
+    bank.await_health().await;
+    bank.succeed("verify");
+
+    assert_eq!(bank.balance(guarantor), 1_200);
+    assert_ne!(bank.execute_status(&payment(4, 501)), "created");
+    assert_eq!(bank.execute_status(&payment(5, 500)), "created");
+    assert_eq!(bank.execute_status(&disburse(6, &lost[2], guarantor, 801)), "exceeds_exposure");
+    assert_eq!(bank.execute_status(&disburse(7, &lost[2], guarantor, 800)), "created");
+    // The new node has not cached the loan's owner.
+    let lookup = format!("{}\n", json!({"op": "lookup_loans", "ids": [loan]}));
+    let found = Nodes::exec(&["--endpoint", &bank.nodes.endpoints(&[4]).join(",")], &lookup);
+    assert_eq!(serde_json::from_str::<Value>(&found).unwrap()["results"][0]["account_id"], borrower);
 }

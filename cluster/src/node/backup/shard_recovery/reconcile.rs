@@ -226,6 +226,9 @@ impl ReconciliationAttempt<'_> {
                 self.replay_outgoing_transfer(target, &transfer, amount, reversed_post.as_ref())
             }
             LostShardStep::PostedOrVoidedReservation(end) => self.end_reservation(end),
+            LostShardStep::ChangedLendingState(ref command) => {
+                self.apply(command.kind, command.body.clone()).map(drop)
+            }
         }
     }
 

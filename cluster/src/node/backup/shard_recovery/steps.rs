@@ -25,7 +25,7 @@ use zerocopy::FromBytes;
 
 /// A cross-shard step that the lost shard took. `pair` holds the source and target shards, which identify the
 /// clearing account.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 pub(super) enum LostShardStep {
     /// The lost shard received a transfer. `amount` is `None` if the source shard is still waiting for the decision.
     ReceivedTransfer { pair: (u32, u32), transfer: Transfer, amount: Option<Amount> },
@@ -36,6 +36,8 @@ pub(super) enum LostShardStep {
     SentTransfer { target: u32, transfer: Transfer, amount: Amount, reversed_post: Option<Transfer> },
     /// The lost shard posted or voided a reservation, if the id belongs to one of its own.
     PostedOrVoidedReservation(LegEnd),
+    /// The lost shard changed lending state that this command restores.
+    ChangedLendingState(PackedCommand),
 }
 
 pub(super) struct LostShardStepCollector<'a> {
@@ -179,8 +181,14 @@ impl<'a> LostShardStepCollector<'a> {
         }
     }
 
-    /// Returns the steps in the order in which to repeat them: credits first, because debits may depend on them.
-    pub(super) fn finish(mut self) -> Vec<LostShardStep> {
+    /// Returns the steps in the order in which to repeat them: credits first, because debits may depend on them. The
+    /// lending commands go in between, because they can release holds and have no suspense account to fall back on.
+    pub(super) fn finish(mut self, lending_commands: Vec<PackedCommand>) -> Vec<LostShardStep> {
+        self.steps.extend(
+            lending_commands
+                .into_iter()
+                .map(|command| (u64::MAX, LostShardStep::ChangedLendingState(command))),
+        );
         let is_debit = |step: &LostShardStep| {
             matches!(step, LostShardStep::SentTransfer { .. } | LostShardStep::PostedOrVoidedReservation(_))
         };
