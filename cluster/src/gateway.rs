@@ -66,6 +66,7 @@ mod split_authorisation;
 mod submit;
 mod transfer_search;
 mod verify;
+mod verify_references;
 
 pub(crate) use execute::ExecuteError;
 

@@ -2,7 +2,7 @@
 //! one fails and names the shard. The requests come from the tables of write operations and of reports, so a new
 //! row is covered without a change here.
 
-use crate::test_cluster::{CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status, wait_until};
+use crate::test_cluster::{BANK, CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status, pay, wait_until};
 use fen_api::error::with_error_code;
 use fen_api::wire::FeedRequest;
 use fen_api::{Client, ClientError};
@@ -649,4 +649,17 @@ async fn reversal_beyond_a_quota_succeeds_in_an_outage_and_counts_after_it() {
     wait_for_excess(false).await;
     let loan = disburse(lost[1], lost[0], 700).to_string();
     assert_eq!(execute_status(&cluster.client, &loan).await, "exceeds_exposure");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn export_of_an_account_needs_no_unrelated_shard() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let accounts: Vec<AccountId> =
+        ids_homed_on_shard(&cluster, HEALTHY_SHARD, 100).take(2).map(AccountId::new).collect();
+    cluster.open_accounts(&[BANK, accounts[0], accounts[1]]).await;
+    cluster.client.create_transfers(&[pay(1, BANK, accounts[1], 5)]).await.unwrap();
+    stop_shard(&cluster, LOST_SHARD).await;
+    let request = fen_ledger::export::ExportRequest { accounts, ..Default::default() };
+    let page = cluster.client.export(&request, "").await.unwrap();
+    assert_eq!(page.lines.len(), 1);
 }

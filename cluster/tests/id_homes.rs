@@ -4,6 +4,7 @@
 use crate::failure_isolation::{ids_homed_on_shard, send, stop_shard};
 use crate::test_cluster::{CLIENT_OPTIONS, PRODUCT, TestCluster, execute_status};
 use bytes::{BufMut, Bytes};
+use fen_api::findings::FindingCode;
 use fen_api::wire;
 use fen_book::AccountId;
 use fen_cluster::NodeResourceLimits;
@@ -19,6 +20,9 @@ const TIMEOUT: Duration = Duration::from_mins(1);
 /// How long a leader tries to remove the forwarding record of a rejected creation.
 const RECORD_REMOVAL_TIMEOUT: Duration = Duration::from_millis(500);
 const CUSTOMERS: u128 = 24;
+// The numbers of two changes to a forwarding record.
+const CLAIM: u8 = 0;
+const OVERWRITE: u8 = 2;
 
 fn disbursement(event: u128, loan: u128, borrower: u128) -> Value {
     json!({"id": event.to_string(), "loan_id": loan.to_string(), "product_id": "7",
@@ -104,10 +108,15 @@ async fn wait_for_reconciler(cluster: &TestCluster, shards: usize) {
 /// Writes the record that a leader leaves behind if it crashes between claiming a loan id and using it. The
 /// bytes are those of the log format.
 async fn write_orphan_forwarding_record(cluster: &TestCluster, home: u32, loan: u128, owner: u128) {
+    change_forwarding_record(cluster, (home, loan, owner), CLAIM).await;
+}
+
+async fn change_forwarding_record(cluster: &TestCluster, (home, loan, owner): (u32, u128, u128), change: u8) {
     let mut body = Vec::new();
     body.put_u128_le(loan);
     body.put_u64_le(u64::try_from(owner).unwrap());
-    body.put_slice(&[0; 10]);
+    body.put_slice(&[0; 9]);
+    body.put_u8(change);
     let request = PeerRequest::SubmitCommand(PackedCommand { kind: 330, body: Bytes::from(body) });
     let context = cluster.nodes[0].as_ref().unwrap().context();
     let response = context
@@ -116,6 +125,41 @@ async fn write_orphan_forwarding_record(cluster: &TestCluster, home: u32, loan: 
         .await
         .unwrap();
     assert_eq!(response.bytes.last(), Some(&1), "the home shard has a forwarding record");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn verification_reports_a_misdirected_id_and_then_its_duplicate() {
+    let cluster = TestCluster::bootstrap(3, None).await;
+    create_accounts_and_product(&cluster).await;
+    wait_for_reconciler(&cluster, 3).await;
+    let [borrower, other] = [1, 2].map(|shard| ids_homed_on_shard(&cluster, shard, 1).next().unwrap());
+    // The last loan is on the second page.
+    let loans: Vec<u128> = ids_homed_on_shard(&cluster, 3, 100).take(2_050).collect();
+    let last = loans[2_049];
+    let execute_on = async |node: usize, command: Value| {
+        assert_eq!(send(&cluster, node, &command, TIMEOUT).await.unwrap()["status"], "created");
+    };
+    for chunk in loans.chunks(1_000) {
+        let events: Vec<Value> = chunk.iter().map(|loan| disbursement(*loan, *loan, borrower)).collect();
+        execute_on(0, json!({"op": "disburse", "events": events})).await;
+    }
+    let verify = async || {
+        let (_, notes, findings) = cluster.client.verify_with_findings(&|_loans| ()).await.unwrap();
+        (notes, findings)
+    };
+    assert_eq!(verify().await, (vec![], vec![]));
+
+    change_forwarding_record(&cluster, (3, last, other), OVERWRITE).await;
+    let (_, findings) = verify().await;
+    let [finding] = &findings[..] else { panic!("{findings:?}") };
+    assert_eq!((finding.code, finding.shard), (FindingCode::ReferenceBroken, Some(1)));
+    assert!(finding.message.contains(&format!("loan {last} of customer {borrower}")), "{finding:?}");
+
+    // This node has not cached the loan's owner.
+    execute_on(1, json!({"op": "disburse", "events": [disbursement(1, last, other)]})).await;
+    let (notes, findings) = verify().await;
+    assert_eq!((notes.len(), findings), (1, vec![]));
+    assert!(notes[0].contains(&format!("the same id as one of customer {other}")), "{notes:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

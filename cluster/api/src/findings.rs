@@ -43,11 +43,13 @@ pub enum FindingCode {
     DiskStalled,
     /// A replica cannot start, is waiting for archived history or has an unreadable page. Its node keeps retrying.
     ReplicaBlocked,
+    /// Another shard lacks the forwarding record of one of this shard's ids, or the security of one of its loans.
+    ReferenceBroken,
     /// The node sent no code, or one that this release does not know.
     Other,
 }
 
-const FINDING_CODE_NAMES: [(FindingCode, &str); 12] = [
+const FINDING_CODE_NAMES: [(FindingCode, &str); 13] = [
     (FindingCode::RejectedByPeer, "rejected_by_peer"),
     (FindingCode::PeerRejectedByThisNode, "peer_rejected"),
     (FindingCode::ReplicaStopped, "replica_stopped"),
@@ -60,6 +62,7 @@ const FINDING_CODE_NAMES: [(FindingCode, &str); 12] = [
     (FindingCode::NodeUnresponsive, "node_unresponsive"),
     (FindingCode::DiskStalled, "disk_stalled"),
     (FindingCode::ReplicaBlocked, "replica_blocked"),
+    (FindingCode::ReferenceBroken, "reference_broken"),
 ];
 
 impl FindingCode {

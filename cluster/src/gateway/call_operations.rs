@@ -90,7 +90,7 @@ fn classify_grpc(call: &str) -> CallAccess {
         "Cluster/TransferLeader" => Op::TransferLeader,
         "Cluster/Restart" => Op::Restart,
         "Cluster/Promote" | "Cluster/Fence" => Op::SwitchSites,
-        "Cluster/Verify" | "Cluster/VerifyLoans" => Op::Verify,
+        "Cluster/Verify" | "Cluster/VerifyLoans" | "Cluster/VerifyReferences" => Op::Verify,
         "Cluster/Archive" | "Cluster/ArchiveTo" => Op::Archive,
         "Cluster/Upgrade" => Op::Upgrade,
         "Cluster/BeginBackup" | "Cluster/ReadBackup" | "Cluster/NoteBackup" => Op::BackUp,

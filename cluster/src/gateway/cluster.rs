@@ -147,6 +147,15 @@ async_service! {
             Ok(Response::new(reply.map_err(to_grpc_status)?))
         }
 
+        async fn verify_references(
+            &self,
+            request: Request<wire::VerifyReferencesRequest>,
+        ) -> RpcReply<wire::VerifyReferencesReply> {
+            let call = CallContext::from_metadata(request.metadata()).with_leader_only_reads();
+            let reply = Self::verify_references(self, request.into_inner(), &call).await;
+            Ok(Response::new(reply.map_err(to_grpc_status)?))
+        }
+
         async fn archive(&self, request: Request<wire::ArchiveJournalRequest>) -> RpcReply<wire::ArchiveJournalReply> {
             // Copying is slow. Work that does not finish within this call continues, and the next call reports
             // it.

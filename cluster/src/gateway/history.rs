@@ -9,6 +9,7 @@
 
 use super::transfer_search::{is_payer_record, search_responding_shards};
 use super::{CallContext, Gateway, malformed_response, to_grpc_status};
+use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::gateway::all_shards::sum_bank_account_parts;
 use crate::gateway::scatter::home_of_wire_id;
@@ -162,7 +163,7 @@ impl ExportCursor {
 }
 
 impl Gateway {
-    fn require_known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
+    pub(super) fn require_known_shard(&self, shard: u32) -> Result<GroupId, ServeError> {
         let group = GroupId(shard);
         match self.context().shard_router.directory().shard_entry(group) {
             Some(_) => Ok(group),
@@ -365,8 +366,14 @@ impl Gateway {
             let Some(slots) = slots.filter(|slots| !slots.is_empty()) else {
                 return self.read_parts(&directory, Home::Everywhere, &|_| query.clone(), call).await;
             };
-            let shards: BTreeSet<GroupId> =
-                slots.into_iter().flat_map(|slot| directory.possible_past_shards_of_slot(slot)).collect();
+            let mut shards = BTreeSet::new();
+            for slot in slots {
+                for group in directory.possible_past_shards_of_slot(slot) {
+                    if !shards.insert(group) || !self.may_have_parent(&directory, group, call).await? {
+                        break;
+                    }
+                }
+            }
             let mut reads = Vec::with_capacity(shards.len());
             for group in &shards {
                 reads.push(self.read_part(&directory, *group, query.clone(), call));
@@ -374,6 +381,20 @@ impl Gateway {
             let responses = require_all_shard_results(join_all(reads).await)?;
             Ok(shards.into_iter().zip(responses).collect())
         })
+    }
+
+    /// Returns `false` if a shard is known to have existed since the cluster was initialised.
+    async fn may_have_parent(
+        &self,
+        directory: &Directory,
+        group: GroupId,
+        call: &CallContext,
+    ) -> Result<bool, ServeError> {
+        // Nodes of earlier releases do not have the query.
+        if !directory.supports_forwarding_records() {
+            return Ok(true);
+        }
+        peer_request::decode_message(self.read_shard(group, &ShardQuery::HasParent, call).await?)
     }
 
     pub(crate) async fn read_export_page(

@@ -265,7 +265,7 @@ impl Gateway {
         Ok(search.located_ids)
     }
 
-    async fn query_id_presence(
+    pub(super) async fn query_id_presence(
         &self,
         group: GroupId,
         query: ShardQuery,
@@ -298,7 +298,7 @@ pub(super) fn should_locate_by_home_shard(directory: &Directory) -> bool {
     directory.shards.len() > 1 && directory.supports_forwarding_records()
 }
 
-fn build_locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {
+pub(super) fn build_locate_query(kind: IdKind, ids: &[u128]) -> ShardQuery {
     let entry = |id: &u128| {
         IdEntry::new(IdWithOwner { kind, id: *id, owner: OwningCustomer::BANK }, IdQueryPurpose::Locate)
     };

@@ -32,7 +32,8 @@ fn is_served_when_fenced(call: &str) -> bool {
 /// that needs the current list of shards. `fen cluster remove-node` can wait through it.
 fn is_served_after_departure(call: &str) -> bool {
     is_served_when_fenced(call)
-        && !["Cluster/Verify", "Cluster/VerifyLoans", "Cluster/BeginBackup"].contains(&call)
+        && !["Cluster/Verify", "Cluster/VerifyLoans", "Cluster/VerifyReferences", "Cluster/BeginBackup"]
+            .contains(&call)
 }
 
 /// Returns whether the directory can record that a promotion is a switchover. If it cannot, a switchover that needs approval

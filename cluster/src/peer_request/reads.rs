@@ -195,6 +195,12 @@ queries! {
     Quick LocateIds(entries: Bytes);
     /// One page of the objects that may predate forwarding records. Since behaviour version 6.
     Quick UnrecordedIds(page: u64);
+    /// One page of all objects that this shard serves. Since behaviour version 6.
+    Slow ObjectIds(page: u64);
+    /// One page of the security that other shards have acknowledged; see `shard/reads/security.rs`. Since behaviour version 6.
+    Slow SecurityLinks(page: u64);
+    /// Whether a split created this shard. Returns a protobuf `bool`. Since behaviour version 6.
+    Quick HasParent;
     /// Returns [`wire::TrialBalance`].
     BlocksStateMachine Totals = 73;
     /// Recomputes the ledger's totals. Returns [`wire::ReplicaVerification`].

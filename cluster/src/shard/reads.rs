@@ -168,6 +168,9 @@ impl ShardReader<'_> {
             }
             ShardQuery::LocateIds(query) => self.locate_ids(query).boxed(),
             ShardQuery::UnrecordedIds(page) => self.read_id_backfill_page(page).boxed(),
+            ShardQuery::ObjectIds(page) => self.read_object_id_page(page).boxed(),
+            ShardQuery::SecurityLinks(page) => self.read_security_link_page(page).boxed(),
+            ShardQuery::HasParent => self.read_has_parent().boxed(),
             ShardQuery::LoansOf(ids) => self.read_loans_of_accounts(ids).boxed(),
             ShardQuery::Verdicts(ids) => self.read_leg_decisions(ids).boxed(),
             ShardQuery::Moved(query) => self.read_loan_event_amounts(query).boxed(),

@@ -298,7 +298,10 @@ impl SingleAndShardedClusters {
         tokio::time::timeout(Duration::from_mins(3), split).await.expect("the shard split completes");
     }
 
+    /// Asserts that the sharded cluster passes verification, and stops the clusters.
     pub(super) async fn stop(self) {
+        let (_, _, findings) = self.sharded_cluster.client.verify_with_findings(&|_loans| ()).await.unwrap();
+        assert_eq!(findings, []);
         tokio::join!(self.single_shard_cluster.node.stop(), self.sharded_cluster.node.stop());
     }
 

@@ -4,15 +4,16 @@
 use super::retry::SLOW_CALL_ATTEMPT_TIMEOUT;
 use super::{Client, ClientFuture, call};
 use crate::error::ClientError;
-use crate::findings::{self, Finding};
+use crate::findings::{self, Finding, FindingCode};
 use crate::membership_status::MembershipStatus;
 use crate::services::new_cluster_client;
 use crate::token::AuthChannel;
 use crate::{MESSAGE_BYTES_MAX, wire};
 use fen_book::BusinessDate;
 use futures_util::future::join_all;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tonic::{Response, Status};
+use tonic::{Code, Response, Status};
 
 /// Timeout for verifying the cluster's ledgers. Replicas read their entire history, which takes a few minutes for a few
 /// hundred million transfers, regardless of retries.
@@ -171,7 +172,7 @@ impl Client {
             self.call_with_timeouts(VERIFY_TIMEOUT, SLOW_CALL_ATTEMPT_TIMEOUT, call).await?;
         let loan_checks = reply.members.iter().map(|replica| self.verify_loans(replica, on_progress));
         let found = join_all(loan_checks).await;
-        let (mut shard_notes, mut incomplete) = (std::collections::BTreeMap::new(), Vec::new());
+        let (mut shard_notes, mut incomplete) = (BTreeMap::new(), Vec::new());
         for (replica, found) in reply.members.iter_mut().zip(found) {
             match found {
                 Ok(found) => {
@@ -183,7 +184,7 @@ impl Client {
                 }
                 Err(error) => {
                     let message = format!("not all of its loans were checked: {error}");
-                    let finding = Finding::new(findings::FindingCode::ComparisonIncomplete, message);
+                    let finding = Finding::new(FindingCode::ComparisonIncomplete, message);
                     incomplete.push(finding.on_node(replica.node).in_shard(replica.group));
                 }
             }
@@ -195,7 +196,52 @@ impl Client {
             replica.faults.extend(own.map(|finding| finding.message.clone()));
         }
         findings.extend(incomplete);
-        Ok((reply, shard_notes.into_values().flatten().collect(), findings))
+        let mut notes: Vec<String> = shard_notes.into_values().flatten().collect();
+        let shards: BTreeSet<u32> = reply.members.iter().map(|replica| replica.group).collect();
+        // After another finding, a shard may be down, and the check would wait for it.
+        if shards.len() > 1 && findings.is_empty() {
+            for (errors, shard_notes) in
+                join_all(shards.into_iter().map(|shard| self.verify_references(shard))).await
+            {
+                reply.faults.extend(errors.iter().map(|finding| finding.message.clone()));
+                findings.extend(errors);
+                notes.extend(shard_notes);
+            }
+        }
+        Ok((reply, notes, findings))
+    }
+
+    /// Checks a shard's references to other shards, one page per call. Returns the findings and the notes.
+    async fn verify_references(&self, shard: u32) -> (Vec<Finding>, Vec<String>) {
+        let finding = |code, message| Finding::new(code, message).in_shard(shard);
+        let (mut findings, mut notes) = (Vec::new(), Vec::new());
+        for page in 0.. {
+            let call = |channel| async move {
+                match new_cluster_client(channel)
+                    .verify_references(wire::VerifyReferencesRequest { shard, page })
+                    .await
+                {
+                    // A cluster with a node of release 0.3.0 has no such references.
+                    Err(status) if status.code() == Code::Unimplemented => {
+                        Ok(Response::new(wire::VerifyReferencesReply::default()))
+                    }
+                    result => result,
+                }
+            };
+            let reply = self.call_with_retry(call).await.unwrap_or_else(|error| {
+                let message =
+                    format!("shard {shard}: not all references to other shards were checked: {error}");
+                findings.push(finding(FindingCode::ComparisonIncomplete, message));
+                wire::VerifyReferencesReply::default()
+            });
+            findings
+                .extend(reply.errors.into_iter().map(|error| finding(FindingCode::ReferenceBroken, error)));
+            notes.extend(reply.notes);
+            if !reply.has_more {
+                break;
+            }
+        }
+        (findings, notes)
     }
 
     /// Checks all loans of a replica, one chunk per call.

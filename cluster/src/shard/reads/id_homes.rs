@@ -72,6 +72,12 @@ impl ShardReader<'_> {
         Ok(listing.await?.ok_or(ServeError::Busy)?.encode())
     }
 
+    pub(super) async fn read_object_id_page(&self, page: u64) -> Result<Bytes, ServeError> {
+        let page = usize::try_from(page).unwrap_or(usize::MAX);
+        self.read_if_serving_accounts(Vec::new(), move |books, _| books.list_served_object_ids(page).encode())
+            .await
+    }
+
     /// Returns a page of the objects that may lack a forwarding record.
     pub(super) async fn read_id_backfill_page(&self, page: u64) -> Result<Bytes, ServeError> {
         // A command that was checked before the upgrade could create its objects after the scan.

@@ -99,6 +99,15 @@ impl ShardReader<'_> {
         Ok(encode_protobuf(&search::encode_turnover_totals(&sums)))
     }
 
+    pub(super) async fn read_has_parent(&self) -> Result<Bytes, ServeError> {
+        self.read_if_serving_accounts(Vec::new(), |books, _| {
+            encode_protobuf(
+                &books.slot_ownership().is_some_and(|ownership| ownership.own_history_start.is_some()),
+            )
+        })
+        .await
+    }
+
     pub(super) async fn read_shard_export_page(
         &self,
         message: wire::ShardExportRequest,

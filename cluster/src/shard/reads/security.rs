@@ -1,4 +1,4 @@
-//! The query with which a node exchanges messages about guarantees, pledges and groups between shards.
+//! The queries with which a node exchanges and verifies messages about guarantees, pledges and groups between shards.
 
 use super::ShardReader;
 use crate::error::ServeError;
@@ -6,6 +6,17 @@ use bytes::Bytes;
 use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
 
 impl ShardReader<'_> {
+    /// Returns one byte that states whether another page follows, then the page's acknowledged requests as a list of operations.
+    pub(super) async fn read_security_link_page(&self, page: u64) -> Result<Bytes, ServeError> {
+        let start = usize::try_from(page).unwrap_or(usize::MAX).saturating_mul(AGREEMENT_OPERATIONS_MAX);
+        let positions = start..start.saturating_add(AGREEMENT_OPERATIONS_MAX);
+        let page = self.read_if_serving_accounts(Vec::new(), move |books, _accounts| {
+            books.shard().book().acknowledged_security_requests(positions)
+        });
+        let (requests, has_more) = page.await?;
+        Ok([vec![u8::from(has_more)], AgreementCommand::Orders(requests).encode()].concat().into())
+    }
+
     /// Returns the book's replies to a list of operations, as another list.
     pub(super) async fn read_loan_security_replies(&self, command: Bytes) -> Result<Bytes, ServeError> {
         let Ok(AgreementCommand::Orders(operations)) = AgreementCommand::decode(&command) else {

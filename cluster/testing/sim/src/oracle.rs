@@ -19,6 +19,7 @@ pub mod backups;
 pub mod grants;
 pub mod loans;
 pub mod receivables;
+pub mod references;
 pub mod registers;
 pub mod responses;
 pub mod shadow_book;

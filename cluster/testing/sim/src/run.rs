@@ -541,5 +541,22 @@ impl SimRun {
         oracle::registers::check_account_linearizability(&self.trace, &history);
         oracle::grants::check_revoked_payers(&self.trace, &history);
         *self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner) = history;
+        for shard in replays.keys() {
+            self.check_references(*shard).await;
+        }
+    }
+
+    async fn check_references(&mut self, shard: u32) {
+        let (mut rng, deadline) = (Rng::new(self.seed, "references"), Instant::now() + RECOVERY_TIMEOUT);
+        while !self.trace.has_failed() {
+            match oracle::references::find_broken_references(&self.client_context, shard, &mut rng).await {
+                Some(problems) if problems.is_empty() => return,
+                Some(problems) => self.trace.record_failure(&problems.join("; ")),
+                None if Instant::now() > deadline => {
+                    self.trace.record_failure(&format!("no node verified the references of shard {shard}"));
+                }
+                None => self.run_supervision_round().await,
+            }
+        }
     }
 }

@@ -32,6 +32,11 @@ const ONE_SIDED_TRANSFER_ADVICE: &str = "CROSS-SHARD TRANSFERS ARE BOOKED ON ONL
      missing side is added. If the cluster was not restored, keep all nodes' disks as they are and \
      report the problem.";
 
+/// The advice printed if a shard lacks state on which another shard relies.
+const BROKEN_REFERENCE_ADVICE: &str = "A SHARD LACKS LENDING DATA THAT ANOTHER SHARD RELIES ON. Replacing a node does not repair this. If a \
+     shard was recovered, follow \"Settle what was lost\" in the runbook LostShard. Otherwise keep all nodes' disks as they \
+     are and report the problem.";
+
 /// The advice printed if replicas could not be compared while a disk hangs.
 const STALLED_DISK_ADVICE: &str = "VERIFICATION IS INCOMPLETE. A replica whose disk hangs falls behind and cannot be compared with the \
      others. Follow the runbook FenLogWritesSlow, then verify again.";
@@ -46,6 +51,8 @@ fn advice_for_findings(findings: &[Finding], error_count: usize) -> &'static str
     let incomplete_count = count(FindingCode::ComparisonIncomplete) + count(FindingCode::ReplicaUnresponsive);
     if count(FindingCode::ClearingUnbalanced) > 0 {
         ONE_SIDED_TRANSFER_ADVICE
+    } else if count(FindingCode::ReferenceBroken) > 0 {
+        BROKEN_REFERENCE_ADVICE
     } else if count(FindingCode::DiskStalled) > 0 && incomplete_count == error_count {
         STALLED_DISK_ADVICE
     } else {
