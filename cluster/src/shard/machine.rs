@@ -285,6 +285,9 @@ impl ShardMachine {
         self.proposer_hints.set_exceeds_lending_quota(self.shard_ledger.exceeded_quotas().next().is_some());
         self.proposer_hints.set_may_have_security_messages(self.shard().book().may_have_security_messages());
         self.cross_shard_tracker.publish_table_state(&self.shard_ledger.cross_shard_transfers());
+        let ownership = self.shard_ledger.slot_ownership();
+        self.cross_shard_tracker
+            .publish_split_count(ownership.map_or(0, |ownership| ownership.reporting_epochs.len()));
     }
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {

@@ -141,7 +141,7 @@ async fn wait_until_aborted(
     let deadline = *deadline.get_or_insert_with(|| Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT);
     let expected_latency = if priority == Priority::Bulk { BULK_LATENCY_EXPECTED } else { Duration::ZERO };
     let first_poll_at = Instant::now() + expected_latency + LEADERSHIP_POLL_INTERVAL;
-    let interruption = wait_for_leader_change_or_timeout(proposer, first_poll_at, deadline);
+    let interruption = wait_for_interruption(proposer, round.split_count, first_poll_at, deadline);
     let Some(outages) = outages else { return interruption.await };
     let rejection = async {
         outages.wait_for_any_outage().await;
@@ -154,11 +154,13 @@ async fn wait_until_aborted(
     }
 }
 
-/// Completes when this node loses leadership and can deliver no more results, or when the timeout expires.
+/// Completes when this node may deliver no more results, because it has lost leadership or a split has moved payers away, or
+/// when the timeout expires.
 ///
 /// It never completes before `poll_at`, because the router takes an immediate `NotLeader` to mean that nothing was applied.
-async fn wait_for_leader_change_or_timeout(
+async fn wait_for_interruption(
     proposer: &Proposer,
+    split_count: usize,
     mut poll_at: Instant,
     deadline: Instant,
 ) -> ServeError {
@@ -167,6 +169,9 @@ async fn wait_for_leader_change_or_timeout(
         let status = proposer.group().status();
         if !status.is_leader {
             return ServeError::NotLeader(status.leader);
+        }
+        if proposer.outcomes().split_count() != split_count {
+            return ServeError::incomplete("the shard was split while a cross-shard transfer was in flight");
         }
         if Instant::now() >= deadline {
             return in_flight_timeout_error();
@@ -182,6 +187,8 @@ struct AppliedRound<'a> {
     /// The position in `events` for each result.
     indexes: &'a [usize],
     results: &'a [(PackedResult, EventDisposition)],
+    /// The tracker's count of splits before the command was submitted.
+    split_count: usize,
 }
 
 impl AppliedRound<'_> {
@@ -227,6 +234,7 @@ async fn submit_and_await_final_results(
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
         let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining, priority);
+        let split_count = proposer.outcomes().split_count();
         let body = if remaining.len() == events.len() {
             batch.clone()
         } else {
@@ -246,7 +254,7 @@ async fn submit_and_await_final_results(
             return Err(malformed());
         }
         let indexes = std::mem::take(&mut remaining);
-        let round = AppliedRound { events, indexes: &indexes, results: &results };
+        let round = AppliedRound { events, indexes: &indexes, results: &results, split_count };
         let aborted = wait_until_aborted(proposer, priority, &mut deadline, outages, round);
         tokio::pin!(aborted);
         for (&index, &(result, disposition)) in indexes.iter().zip(&results) {

@@ -153,6 +153,8 @@ impl WaitingListeners {
 pub struct CrossShardTracker {
     open_transfer_count: AtomicUsize,
     last_step_queue_sequence: AtomicU64,
+    /// Increases when a split moves customers away. Their listeners receive no result.
+    split_count: AtomicUsize,
     /// The target shards to which no new transfer is admitted.
     congested_target_shards: Mutex<Vec<u32>>,
     work_available: Notify,
@@ -173,6 +175,14 @@ impl CrossShardTracker {
         {
             self.work_available.notify_one();
         }
+    }
+
+    pub(crate) fn publish_split_count(&self, count: usize) {
+        self.split_count.store(count, Ordering::Relaxed);
+    }
+
+    pub(crate) fn split_count(&self) -> usize {
+        self.split_count.load(Ordering::Relaxed)
     }
 
     /// Returns the table's [last sequence number](CrossShardTable::last_sequence).

@@ -322,9 +322,10 @@ impl BalancerTimers {
 
     /// Returns whether a node has been down for so long that a split should stop waiting for it. Copying the parent can
     /// itself stall or fill a disk, and would do so again after a restart. A split that blocks no customers therefore waits for
-    /// such a disk until its node is lost.
+    /// such a disk until its node is lost. One that blocks customers does not wait for an unresponsive node at all.
     pub(in crate::node::reconciler) fn has_stalled_split(&self, node: u64, blocks_customers: bool) -> bool {
-        self.is_down_for(node, self.config.split_node_timeout_seconds)
+        let is_urgent = blocks_customers && !self.has_unwritable_disk(node);
+        self.is_down_for(node, if is_urgent { 0 } else { self.config.split_node_timeout_seconds })
             && (blocks_customers || !self.has_unwritable_disk(node) || self.is_lost(node))
     }
 

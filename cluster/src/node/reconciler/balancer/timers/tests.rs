@@ -123,3 +123,11 @@ async fn relayed_voter_is_replaced_only_after_a_continuous_lag() {
     assert!(!timers.record_relayed_voter_check(2, NODE, false));
     assert!(timers.record_relayed_voter_check(1, NODE, false));
 }
+
+#[tokio::test(start_paused = true)]
+async fn split_that_blocks_customers_does_not_wait_for_an_unresponsive_node() {
+    let mut timers = BalancerTimers::new(BalancerConfig::default());
+    observe(&mut timers, NodeHealth::Unresponsive);
+    assert!(timers.has_stalled_split(NODE, true));
+    assert!(!timers.has_stalled_split(NODE, false));
+}
