@@ -6,6 +6,7 @@
 use super::new_shards::with_slot_check;
 use super::{malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
+use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::{records, wire};
@@ -27,7 +28,7 @@ pub(super) fn is_payer_record(record: &Transfer) -> bool {
 }
 
 /// Returns the matches of each id. Once every id has a record that `is_wanted` accepts, the remaining shards
-/// have `grace` to respond, and those that fail or take longer are left out.
+/// have `grace` to respond, and those that fail, are down or take longer are left out.
 pub(super) async fn search_transfers(
     router: &ShardRouter,
     ids: &[TransferId],
@@ -75,7 +76,15 @@ pub(super) async fn search_responding_shards(
     let (mut first_error, mut grace_end, mut may_lack_shard) = (None, None::<Instant>, false);
     loop {
         let next = match grace_end {
-            Some(end) => timeout_at(end, responses.next()).await.unwrap_or_default(),
+            Some(end) => {
+                let outages: Vec<_> =
+                    omitted.iter().map(|group| router.wait_until_shard_is_down(*group)).collect();
+                tokio::select! {
+                    biased;
+                    next = timeout_at(end, responses.next()) => next.unwrap_or_default(),
+                    _ = join_all(outages) => None,
+                }
+            }
             None => responses.next().await,
         };
         match next {
