@@ -485,6 +485,16 @@ impl Shard {
         self.book.split_loans(moving, side);
     }
 
+    /// See [`Book::link_separated_security`].
+    pub fn link_separated_security(&mut self) {
+        self.book.link_separated_security();
+    }
+
+    /// See [`Book::record_recovered_receivable_payment`].
+    pub fn record_recovered_receivable_payment(&mut self, payment: &Transfer) {
+        self.book.record_recovered_receivable_payment(payment);
+    }
+
     /// Starts a checkpoint of the current state and returns its header and first pages. `segment` contains
     /// the last applied entry.
     pub fn freeze(&mut self, segment: SegmentNumber) -> (CheckpointHeader, Vec<TablePage>) {

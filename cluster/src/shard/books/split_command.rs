@@ -345,6 +345,7 @@ impl ShardLedger {
             highest_split_partner_shard,
         });
         self.apply_slot_ownership();
+        self.storage.link_separated_security();
         Ok(())
     }
 
@@ -482,6 +483,7 @@ impl ShardLedger {
             ..slot_ownership
         });
         self.apply_slot_ownership();
+        self.storage.link_separated_security();
         Ok(())
     }
 

@@ -75,7 +75,13 @@ impl Book {
                     self.place_hold(operation.account_id, *reference, *amount, released_by)
                 }
                 AgreementAction::Release { reference, left, by } => {
-                    self.release_hold(operation.account_id, *reference, *left, *by)
+                    let status = self.release_hold(operation.account_id, *reference, *left, *by);
+                    if status == Status::Created {
+                        self.microfinance
+                            .cross_shard_security
+                            .queue_guarantee_cover_report(operation.account_id, *reference);
+                    }
+                    status
                 }
                 AgreementAction::Receivable(receivable) => {
                     self.apply_receivable_operation(operation.account_id, receivable, timestamp, prefetch)

@@ -99,6 +99,10 @@ rules! {
     collects_bank_debts_on_one_shard since V6;
     /// An unpaid receivable becomes a loan when a recourse party on another shard has not paid.
     converts_after_rejected_recourse since V6;
+    /// A receivable's cross-shard payment that cannot succeed does not withhold funds from other creditors or prevent recourse.
+    collects_past_rejected_payments since V6;
+    /// A payment that day-end made across shards cannot be reversed, like one within a shard.
+    protects_cross_shard_day_end_payments since V6;
     /// A split divides the holds and spending rules of the bank's own accounts between the two shards.
     divides_restrictions_of_bank_accounts since V6;
     /// A loan payment can be refunded to a payer on another shard.

@@ -178,7 +178,7 @@ pub(crate) struct CrossShardLoanSecurity {
     /// The links whose latest request has no report yet.
     pub(crate) unacknowledged_links: BTreeSet<SecurityLink>,
     pub(crate) provider_commitments: BTreeMap<SecurityCommitmentKey, SecurityProviderCommitment>,
-    /// The pledges whose cover may have changed since their last request.
+    /// The pledges and guarantees whose cover may have changed since their last request.
     pub(crate) revalued_pledges: BTreeSet<SecurityCommitmentKey>,
     /// The version of each group that has had members on several shards, by leader.
     pub(crate) group_versions: BTreeMap<AccountId, u64>,
@@ -214,6 +214,14 @@ impl CrossShardLoanSecurity {
     ) -> impl Iterator<Item = &SecurityProviderCommitment> {
         let commitments = self.provider_commitments.range((party, role, 0)..=(party, role, LoanId::MAX));
         commitments.map(|(_, commitment)| commitment).filter(|one| one.fulfilled_request.amount.is_positive())
+    }
+
+    /// Queues a report of a guarantee's cover, if the hold with this reference secures a loan on another shard.
+    pub(crate) fn queue_guarantee_cover_report(&mut self, guarantor: AccountId, reference: LoanId) {
+        let key = (guarantor, SecurityProviderRole::Guarantor, reference);
+        if self.provider_commitments.contains_key(&key) {
+            self.revalued_pledges.insert(key);
+        }
     }
 
     /// Queues reports of a collateral item's cover for the borrowers on other shards whose loans it secures.

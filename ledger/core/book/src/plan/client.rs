@@ -18,6 +18,7 @@ use crate::account::AccountFlags;
 use crate::bank_ids::{Originator, is_bank_generated_id};
 use crate::clearing::is_clearing;
 use crate::customer::CustomerState;
+use crate::loan::bank_days::is_cross_shard_day_end_payment;
 use crate::microfinance::TIMESTAMPS_PER_TRANSFER_WITH_TAKINGS;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountSlot, TransferId};
@@ -49,7 +50,9 @@ impl PlanningView<'_> {
         let Some(payment) = reversed_payment_id(request.transfer) else { return Ok(plan) };
         // Transfers replayed from an export refer to the ids of another ledger.
         let is_known = || !request.has_flags(TransferFlags::IMPORTED) || self.find_record(payment).is_some();
-        if is_bank_generated_id(payment.get()) && is_known() {
+        if (is_bank_generated_id(payment.get()) && is_known())
+            || self.reverses_day_end_payment(request, payment)
+        {
             return request.reject_with(Status::TakesBackTheBanksOwn);
         }
         if !request.has_flags(TransferFlags::IMPORTED)
@@ -77,6 +80,15 @@ impl PlanningView<'_> {
             return request.reject_with(Status::PayeeNotAllowed);
         }
         Ok(plan)
+    }
+
+    /// Returns whether `payment` is a receivable, recourse or remainder that day-end paid across shards. Its id does not
+    /// show that the bank made it.
+    #[cold]
+    fn reverses_day_end_payment(&self, request: TransferRequest<'_>, payment: TransferId) -> bool {
+        self.book.behaviour().protects_cross_shard_day_end_payments()
+            && !request.has_flags(TransferFlags::IMPORTED)
+            && self.find_record(payment).is_some_and(is_cross_shard_day_end_payment)
     }
 
     /// Returns whether a transfer has the id of a later attempt to reverse a payment, although an earlier attempt has

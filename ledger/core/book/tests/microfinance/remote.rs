@@ -273,6 +273,7 @@ fn books_with_overdue_loan(count: u128) -> ShardedTestBooks {
     assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 400_000)), "created");
     books.deliver_all_messages();
     books.close_days(35);
+    books.deliver_all_messages();
     books
 }
 
@@ -569,5 +570,25 @@ fn payer_who_was_closed_at_a_split_is_refunded_after_reopening() {
         });
         books.deliver_all_messages();
         assert_eq!(books.balance_and_held_amount(BO).0, 220_000);
+    }
+}
+
+#[test]
+fn call_does_not_restore_a_released_hold() {
+    for count in [1, 2] {
+        let mut books = ShardedTestBooks::new(count);
+        assert_eq!(books.submit(ANNA, &guarantee(LOAN, BO, 3_000_000)), "created");
+        books.close_days(35);
+        books.deliver_all_messages();
+        let act = AgreementAction::Release { reference: LOAN, left: Amount::new(50_000), by: None };
+        books.apply(&AgreementOperation {
+            account_id: AccountId::new(BO),
+            effective_on: BusinessDate::default(),
+            act,
+        });
+        books.deliver_all_messages();
+        assert_eq!(books.submit(ANNA, &call_guarantee_action(1)), "created");
+        books.deliver_all_messages();
+        assert_eq!(books.balance_and_held_amount(BO), (4_950_000, 0), "{count} books");
     }
 }

@@ -131,6 +131,7 @@ impl Book {
             if is_local { link.provider_account } else { control_account(loan.product_id, Role::Clearing) };
         let payer = self.accounts.slot_of(account_id).ok_or(AgreementStatus::AccountNotFound)?;
         let liability = self.guarantor_liability(&link).unwrap_or_default();
+        let held_before = self.locally_held_liability(link.provider_account, loan.id, liability);
         let id = bank_generated_transfer_id(Timestamp::new(after.get().saturating_add(1))).get();
         if let Some(key) = self.microfinance.takings_loans_by_id.get(&loan.id).copied() {
             self.post_takings_repayment(key, (payer, amount), after);
@@ -149,6 +150,11 @@ impl Book {
         }
         self.record_remote_party_clearing(link, amount);
         self.record_guarantee_call_payment(link, liability, amount);
+        // The repayment lowered the hold in proportion to the debt, at most to zero, and recording the payment raised it
+        // again. That must not restore a part that the bank has released.
+        let held = self.locally_held_liability(link.provider_account, loan.id, liability);
+        let restored = (held - (held_before - amount).clamp_to_non_negative()).clamp_to_non_negative();
+        self.adjust_guarantee_hold(link.provider_account, loan.id, -restored);
         Ok(())
     }
 

@@ -93,7 +93,14 @@ impl Book {
         evaluation_date: Day,
         preceding_timestamp: Timestamp,
     ) -> Timestamp {
-        let relief = self.secured_loan_summary(id).map_or(Money::ZERO, |loan| {
+        let loan = self.secured_loan_summary(id);
+        if loan.as_ref().is_some_and(|loan| {
+            loan.provision.is_positive()
+                && self.microfinance.provision_cover_policies.contains_key(&loan.product_id)
+        }) {
+            self.refresh_remote_guarantees(id);
+        }
+        let relief = loan.map_or(Money::ZERO, |loan| {
             pro_rata(loan.provision, self.principal_exempt_from_provision(&loan), loan.principal)
         });
         let Some(security) = self.microfinance.security_by_loan.get_mut(&id) else {

@@ -189,7 +189,12 @@ impl Book {
     }
 
     /// Returns the part of a guarantor's liability that is on hold in this book.
-    fn locally_held_liability(&self, guarantor: AccountId, loan_id: LoanId, liability: Money) -> Money {
+    pub(super) fn locally_held_liability(
+        &self,
+        guarantor: AccountId,
+        loan_id: LoanId,
+        liability: Money,
+    ) -> Money {
         let restrictions =
             self.accounts.slot_of(guarantor).and_then(|slot| self.account_restrictions.get(slot));
         let hold = restrictions.and_then(|restrictions| restrictions.holds.get(&loan_id));

@@ -127,6 +127,11 @@ impl Book {
     /// Returns all messages that other shards have not acknowledged. Each is an operation for the shard of its
     /// account.
     pub fn security_outbox(&self) -> Vec<AgreementOperation> {
+        self.undelivered_security_messages().collect()
+    }
+
+    /// Iterates over the messages of [`Self::security_outbox`].
+    pub fn undelivered_security_messages(&self) -> impl Iterator<Item = AgreementOperation> {
         let remote = &self.microfinance.cross_shard_security;
         let requests =
             remote.unacknowledged_links.iter().filter_map(|link| self.security_request_message(link));
@@ -135,7 +140,6 @@ impl Book {
         requests
             .chain(groups)
             .chain(remote.revalued_pledges.iter().filter_map(|key| self.security_report_message(key)))
-            .collect()
     }
 
     /// Returns the state that the parties on other shards have acknowledged, for a range of this book's links, and whether
@@ -149,6 +153,11 @@ impl Book {
             })
             .map(|link| request_operation(link, remote.acknowledged_request(link)));
         (requests.collect(), remote.borrower_side_links.len() > positions.end)
+    }
+
+    /// Returns whether a loan of this book has ever had a party on another shard.
+    pub fn has_security_links(&self) -> bool {
+        !self.microfinance.cross_shard_security.borrower_side_links.is_empty()
     }
 
     /// Returns `false` only if [`Self::security_outbox`] is empty. It takes constant time.

@@ -48,18 +48,23 @@ struct ClaimPartPayment {
 
 /// The penalty interest terms of a claim on the payment date.
 #[derive(Clone, Copy)]
-struct LatePenalty {
+pub(super) struct LatePenalty {
     terms: LatePaymentTerms,
     days_late: u32,
 }
 
 impl LatePenalty {
+    pub(super) fn for_payment_on(claim: &Claim, on: Day) -> Self {
+        let days_late = u32::try_from(day_from_number(claim.due_on).days_until(on)).unwrap_or(0);
+        Self { terms: claim.late_terms(), days_late }
+    }
+
     fn penalty_on(self, amount: u128) -> u128 {
         self.terms.penalty(amount, self.days_late)
     }
 
     /// Returns the largest part of `amount` that `money` covers, including penalty interest.
-    fn max_amount_payable_after_penalty(self, money: u128, amount: u128) -> u128 {
+    pub(super) fn max_amount_payable_after_penalty(self, money: u128, amount: u128) -> u128 {
         let total_cost = |amount: u128| amount.saturating_add(self.penalty_on(amount));
         if total_cost(amount) <= money {
             return amount;
@@ -158,10 +163,7 @@ impl Book {
             .map(|part| (part.holder, part.guarantor_link, part.amount))
             .collect();
         let total = parts.iter().fold(0_u128, |sum, (_, _, amount)| sum.saturating_add(*amount));
-        let late = LatePenalty {
-            terms: claim.late_terms(),
-            days_late: u32::try_from(day_from_number(claim.due_on).days_until(on)).unwrap_or(0),
-        };
+        let late = LatePenalty::for_payment_on(&claim, on);
         let payable = late.max_amount_payable_after_penalty(self.debtor_funds_for_claim(&claim), total);
         // Each share is the difference between two cumulative amounts, so nothing is lost to rounding.
         let cumulative_share = |sum: u128| payable.saturating_mul(sum).checked_div(total).unwrap_or(0);
@@ -330,10 +332,30 @@ impl Book {
     /// including the remainder of its spending rule.
     fn in_flight_amount_due_from(&self, payer: AccountId) -> u128 {
         let in_flight = self.receivables.in_flight_assignments();
-        let ordered =
-            in_flight.filter(|payment| payment.to == payer && payment.has_state_flag(FLAG_VALUE_DATED));
+        let ordered = in_flight.filter(|payment| {
+            payment.to == payer
+                && payment.has_state_flag(FLAG_VALUE_DATED)
+                && !self.repeats_rejected_payment(payment)
+        });
         let remainder = self.accounts.slot_of(payer).map_or(0, |slot| self.queued_remainder_amount(slot));
         ordered.fold(remainder, |sum: u128, payment| sum.saturating_add(payment.price))
+    }
+
+    /// Returns whether the previous attempt of a payment was rejected. The new one then withholds no funds: it is ordered again
+    /// every day, so a holder with a closed account would block the payer's other creditors for good.
+    fn repeats_rejected_payment(&self, payment: &Assignment) -> bool {
+        let earlier = self.receivables.assignments_of(payment.claim_index).filter(|other| {
+            (other.kind, other.from, other.to) == (payment.kind, payment.from, payment.to)
+                && !other.has_state_flag(FLAG_PAYMENT_IN_FLIGHT)
+        });
+        self.behaviour().collects_past_rejected_payments()
+            && earlier.last().is_some_and(|previous| previous.has_state_flag(FLAG_PAYMENT_REJECTED))
+    }
+
+    fn is_closed_local_account(&self, account: AccountId) -> bool {
+        self.accounts
+            .slot_of(account)
+            .is_some_and(|slot| self.accounts.get(slot).flags.contains(AccountFlags::CLOSED))
     }
 
     /// Pays for a part of a claim, or reserves it until the gateway has made the cross-shard payment. Returns
@@ -376,6 +398,10 @@ impl Book {
             if paid.first().is_none_or(|outcome| outcome.status != CreateTransferStatus::Created) {
                 return false;
             }
+        } else if self.behaviour().collects_past_rejected_payments()
+            && self.is_closed_local_account(due.payer)
+        {
+            return false;
         }
         let value_dated =
             if self.behaviour().pays_remote_holders_on_the_due_date() { FLAG_VALUE_DATED } else { 0 };

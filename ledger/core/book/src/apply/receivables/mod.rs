@@ -4,6 +4,7 @@ mod collect;
 mod commitments;
 mod discounts;
 mod loan_ids;
+mod recovery;
 mod sales;
 
 use crate::agreement::status::AgreementStatus;

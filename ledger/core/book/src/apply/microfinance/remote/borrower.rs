@@ -38,6 +38,31 @@ impl Book {
         }
     }
 
+    /// Sends the first request to every party that a split has just separated from its borrower. Until then, the party's book
+    /// would not report a new valuation or a released hold.
+    pub fn link_separated_security(&mut self) {
+        let served = self
+            .microfinance
+            .security_by_loan
+            .iter()
+            .filter(|(_, security)| self.is_local_account(security.borrower));
+        let links: Vec<SecurityLink> = served.flat_map(|(id, security)| security.links(*id)).collect();
+        for link in links {
+            self.sync_remote_security_link(link);
+        }
+    }
+
+    /// Requests a new report from a loan's guarantors on other shards. Their books do not report when the bank collects
+    /// other debts from the held funds.
+    pub(in crate::apply::microfinance) fn refresh_remote_guarantees(&mut self, loan_id: LoanId) {
+        let Some(security) = self.microfinance.security_by_loan.get(&loan_id) else { return };
+        for link in security.links(loan_id) {
+            if link.role == SecurityProviderRole::Guarantor && !self.is_local_account(link.provider_account) {
+                self.queue_security_request(link, true);
+            }
+        }
+    }
+
     /// Requests a payment of `amount` from a party on another shard.
     pub(in crate::apply::microfinance) fn request_remote_party_payment(
         &mut self,
