@@ -63,7 +63,12 @@ use sha2::{Digest, Sha256};
 use source::CrossShardFlags;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use zerocopy::FromBytes as _;
 use zerocopy::IntoBytes;
+
+/// The command kind that records a receivable's payment in a recovered ledger. The body is the transfer. It is applied offline
+/// and never logged.
+pub(crate) const RECOVERED_RECEIVABLE_PAYMENT_KIND: u16 = 390;
 
 /// The account code of clearing accounts.
 const CLEARING_ACCOUNT_CODE: Code = Code::new(1);
@@ -326,6 +331,12 @@ impl ShardLedger {
         }
         if number == customer_records::RECORDS_COMMAND_KIND {
             return self.apply_customer_command(proposed_time_ns, body);
+        }
+        if number == RECOVERED_RECEIVABLE_PAYMENT_KIND {
+            let payment =
+                Transfer::read_from_bytes(body).map_err(|_| invalid_entry_error("malformed payment"))?;
+            self.storage.record_recovered_receivable_payment(&payment);
+            return Ok(Bytes::new());
         }
         if number == IDENTIFIED_SETTING_KIND {
             return self.apply_identified_setting(proposed_time_ns, body);

@@ -411,7 +411,7 @@ impl ShardRecoveryJob<'_> {
                     }
                     collector.add_unacknowledged_steps(machine.books());
                     lending.compare_with(machine.books());
-                    Ok(())
+                    collector.add_day_end_payments(machine.books()).map_err(self.io_error())
                 },
             )?;
             self.remove_scratch_dir(&Self::scratch_dir(&group.to_string()))?;

@@ -329,3 +329,42 @@ async fn a_recovered_shard_keeps_the_loan_ids_guarantees_and_limits_of_other_sha
     let found = Nodes::exec(&["--endpoint", &bank.nodes.endpoints(&[4]).join(",")], &lookup);
     assert_eq!(serde_json::from_str::<Value>(&found).unwrap()["results"][0]["account_id"], borrower);
 }
+
+/// The debtor pays 300 of 500 across shards. The seller pays the rest under recourse, within the healthy shard.
+#[tokio::test]
+async fn a_repeated_day_end_pays_no_receivable_or_recourse_twice() {
+    let mut bank = ShardedBank::new();
+    let (healthy, lost) = (bank.account_ids_on_shard(1), bank.account_ids_on_shard(2));
+    let accounts @ [debtor, seller, holder] = [&lost[0], &healthy[0], &healthy[1]].map(String::as_str);
+    for account in accounts {
+        bank.succeed(&format!("account open {account} --currency JPY"));
+    }
+    bank.succeed(&format!("account open {CASH_ACCOUNT} --currency JPY --bank"));
+    bank.pay(1..2, (CASH_ACCOUNT, debtor), 300);
+    bank.pay(2..3, (CASH_ACCOUNT, seller), 1_000);
+    let day_end = |through: &str| json!({"op": "day_end", "through": through});
+    for command in [
+        day_end("2026-04-30"),
+        json!({"op": "confirm_receivable", "id": 10, "debtor_account_id": debtor, "supplier_account_id": seller,
+            "amount": 500, "due_on": "2026-05-01"}),
+        json!({"op": "pass_receivable", "id": 11, "receivable_id": 10, "from_account_id": seller, "to_account_id": holder,
+            "amount": 500, "recourse": true}),
+    ] {
+        assert_eq!(bank.execute_status(&command), "created", "{command}");
+    }
+
+    bank.back_up("first").await;
+    assert_eq!(bank.execute_status(&day_end("2026-05-01")), "created");
+    assert_eq!(accounts.map(|account| bank.balance(account)), [0, 800, 500]);
+    bank.lose_archived_tail("first");
+    bank.replace_lost_node().await;
+    bank.succeed("cluster recover-shard backup node-4.toml --shard 2 --accept-data-loss");
+    bank.nodes.start(4);
+    bank.await_health().await;
+    assert_eq!(bank.execute_status(&day_end("2026-05-02")), "created");
+    assert_eq!(accounts.map(|account| bank.balance(account)), [0, 800, 500]);
+    bank.pay(3..4, (CASH_ACCOUNT, debtor), 1_000);
+    assert_eq!(bank.execute_status(&day_end("2026-05-03")), "created");
+    assert_eq!(accounts.map(|account| bank.balance(account)), [800, 1_000, 500]);
+    bank.succeed("verify");
+}

@@ -9,10 +9,10 @@
 //! An outgoing reservation on a suspense account is voided unless it was posted. Its customer cannot post it, and on a
 //! split shard it would never expire, because no slot owns it.
 
-use super::steps::LostShardStep;
+use super::steps::{LostShardStep, has_posted};
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
-use crate::shard::books::ShardLedger;
+use crate::shard::books::{RECOVERED_RECEIVABLE_PAYMENT_KIND, ShardLedger};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use bytes::Bytes;
@@ -226,6 +226,15 @@ impl ReconciliationAttempt<'_> {
                 self.replay_outgoing_transfer(target, &transfer, amount, reversed_post.as_ref())
             }
             LostShardStep::PostedOrVoidedReservation(end) => self.end_reservation(end),
+            LostShardStep::OrderedDayEndPayment { payment, is_posted } => {
+                if is_posted || has_posted(&self.shard_ledger, payment.id)? {
+                    self.apply(
+                        RECOVERED_RECEIVABLE_PAYMENT_KIND,
+                        Bytes::copy_from_slice(payment.as_bytes()),
+                    )?;
+                }
+                Ok(())
+            }
             LostShardStep::ChangedLendingState(ref command) => {
                 self.apply(command.kind, command.body.clone()).map(drop)
             }

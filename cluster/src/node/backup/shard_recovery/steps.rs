@@ -6,6 +6,7 @@
 //! | `end` | posted or voided its reservation |
 //! | `decide`, accepted | received the transfer |
 //! | `ended` | posted or voided the leg of that shard's reservation |
+//! | a payment for one of its receivables | ordered that payment at a day-end |
 //!
 //! Each of these entries has a later log time than the lost shard's step that caused it, so earlier entries can be
 //! ignored.
@@ -16,6 +17,7 @@ use crate::shard::ShardMachine;
 use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use crate::shard::slot_check::unwrap_command;
 use fen_book::home::{Home, home};
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{AccountId, Amount, CreateTransferStatus, Transfer, TransferId};
@@ -38,6 +40,8 @@ pub(super) enum LostShardStep {
     PostedOrVoidedReservation(LegEnd),
     /// The lost shard changed lending state that this command restores.
     ChangedLendingState(PackedCommand),
+    /// A day-end, possibly the lost shard's, ordered a payment. Unless another shard has posted it, the lost shard decides it.
+    OrderedDayEndPayment { payment: Transfer, is_posted: bool },
 }
 
 pub(super) struct LostShardStepCollector<'a> {
@@ -46,6 +50,8 @@ pub(super) struct LostShardStepCollector<'a> {
     after_log_time: u64,
     /// The steps with their log times.
     steps: Vec<(u64, LostShardStep)>,
+    /// The day-end payments in the log that is being replayed, with their log times.
+    day_end_payments: Vec<(u64, Transfer)>,
 }
 
 /// Decodes records from unaligned bytes.
@@ -53,8 +59,28 @@ fn decode_unaligned_records<T: FromBytes>(bytes: &[u8]) -> Vec<T> {
     bytes.chunks_exact(size_of::<T>()).filter_map(|record| T::read_from_bytes(record).ok()).collect()
 }
 
+/// Returns the payments of a command that a day-end has ordered. Recourse need not involve the debtor's shard at all.
+fn day_end_payments_in(command: &PackedCommand) -> impl Iterator<Item = Transfer> {
+    let transfers = match unwrap_command(command) {
+        (kind::RESERVE_ON_SOURCE, body) => decode_unaligned_records(body),
+        (kind::APPLY_LEG_ON_TARGET, body) => {
+            decode_unaligned_records(body.get(steps::STEP_HEADER_BYTES..).unwrap_or_default())
+        }
+        _ => Vec::new(),
+    };
+    transfers.into_iter().filter(steps::pays_due_receivable)
+}
+
 fn is_accepted(decision: &LegDecision) -> bool {
     decision.status() == Some(CreateTransferStatus::Created)
+}
+
+pub(super) fn has_posted(books: &ShardLedger, id: TransferId) -> io::Result<bool> {
+    Ok(books
+        .shard()
+        .find_record(id)
+        .map_err(io::Error::other)?
+        .is_some_and(|record| record.is_money_transfer()))
 }
 
 /// Returns the post of a cross-shard reservation that an incoming transfer reverses, if any.
@@ -66,7 +92,13 @@ fn find_reversed_post(books: &ShardLedger, transfer: &Transfer) -> io::Result<Op
 
 impl<'a> LostShardStepCollector<'a> {
     pub(super) fn new(cluster_directory: &'a Directory, lost_shard: u32, after_log_time: u64) -> Self {
-        Self { cluster_directory, lost_shard, after_log_time, steps: Vec::new() }
+        Self {
+            cluster_directory,
+            lost_shard,
+            after_log_time,
+            steps: Vec::new(),
+            day_end_payments: Vec::new(),
+        }
     }
 
     /// Returns whether the lost shard serves an account, which was on shard `then` when the transfer started.
@@ -92,6 +124,7 @@ impl<'a> LostShardStepCollector<'a> {
         // Inspect the commands before they are applied, because they remove the open transfers that they refer to.
         for command in &commands {
             self.add_steps_from_outcomes(machine.books(), command, time);
+            self.day_end_payments.extend(day_end_payments_in(command).map(|payment| (time, payment)));
         }
         let responses =
             entry_batch::split_responses(machine.apply(position, batch, ResponseRecipient::Client)?.0);
@@ -154,6 +187,15 @@ impl<'a> LostShardStepCollector<'a> {
         }
     }
 
+    /// Adds the day-end payments of a shard's log, given its final ledger.
+    pub(super) fn add_day_end_payments(&mut self, books: &ShardLedger) -> io::Result<()> {
+        for (time, payment) in self.day_end_payments.drain(..) {
+            let is_posted = has_posted(books, payment.id)?;
+            self.steps.push((time, LostShardStep::OrderedDayEndPayment { payment, is_posted }));
+        }
+        Ok(())
+    }
+
     /// Records the step that an open transfer needs next from the lost shard, if any.
     fn add_next_step(
         &mut self,
@@ -189,10 +231,13 @@ impl<'a> LostShardStepCollector<'a> {
                 .into_iter()
                 .map(|command| (u64::MAX, LostShardStep::ChangedLendingState(command))),
         );
-        let is_debit = |step: &LostShardStep| {
-            matches!(step, LostShardStep::SentTransfer { .. } | LostShardStep::PostedOrVoidedReservation(_))
+        let phase = |step: &LostShardStep| match step {
+            LostShardStep::ReceivedTransfer { .. } | LostShardStep::PostedOrVoidedIncomingLeg { .. } => 0,
+            LostShardStep::ChangedLendingState(_) => 1,
+            LostShardStep::SentTransfer { .. } | LostShardStep::PostedOrVoidedReservation(_) => 2,
+            LostShardStep::OrderedDayEndPayment { .. } => 3,
         };
-        self.steps.sort_by_key(|(time, step)| (is_debit(step), *time));
+        self.steps.sort_by_key(|(time, step)| (phase(step), *time));
         self.steps.into_iter().map(|(_, step)| step).collect()
     }
 }
