@@ -663,3 +663,22 @@ async fn export_of_an_account_needs_no_unrelated_shard() {
     let page = cluster.client.export(&request, "").await.unwrap();
     assert_eq!(page.lines.len(), 1);
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn new_guarantee_does_not_wait_for_another_guarantors_shard() {
+    let cluster = TestCluster::bootstrap(2, None).await;
+    let [borrower, healthy, lost] = [(HEALTHY_SHARD, 100), (HEALTHY_SHARD, 200), (LOST_SHARD, 100)]
+        .map(|(shard, first)| AccountId::new(ids_homed_on_shard(&cluster, shard, first).next().unwrap()));
+    cluster.open_accounts(&[BANK, borrower, healthy, lost]).await;
+    cluster.client.create_transfers(&[pay(1, BANK, healthy, 900), pay(2, BANK, lost, 900)]).await.unwrap();
+    let loan = borrower.to_string();
+    let guarantee = |guarantor: AccountId| json!({"op": "add_guarantee", "account_id": loan, "loan_id": loan, "guarantor_account_id": guarantor.to_string(), "amount": 900});
+    let disburse = json!({"op": "disburse", "id": 3, "loan_id": loan, "product_id": 7, "account_id": loan, "amount": 5000});
+    for command in [PRODUCT.to_owned(), disburse.to_string(), guarantee(lost).to_string()] {
+        assert_eq!(execute_status(&cluster.client, &command).await, "created", "{command}");
+    }
+    stop_shard(&cluster, LOST_SHARD).await;
+    for command in [json!({"op": "repay", "id": 4, "loan_id": loan, "amount": 2000}), guarantee(healthy)] {
+        assert_eq!(send(&cluster, 2, &command, EXPECTED_SUCCESS_TIMEOUT).await.unwrap()["status"], "created");
+    }
+}

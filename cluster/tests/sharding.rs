@@ -4,6 +4,7 @@
 mod approvals;
 mod cluster_pair;
 mod collections;
+mod day_end_effects;
 mod decisions;
 mod feed;
 mod first_date;

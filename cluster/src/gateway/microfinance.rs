@@ -18,16 +18,31 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// The number of delivery rounds needed to complete a call on a guarantee: one for a request that was already
-/// in flight, one for the call itself, and one for the new hold.
-const OUTBOX_DELIVERY_ROUNDS: usize = 3;
-
 /// How long a release or a valuation waits for other shards. It succeeds without them.
 const BEST_EFFORT_DELIVERY_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Returns whether an operation can concern accounts on other shards than its own.
 pub(super) fn may_involve_other_shards(operation: &AgreementOperation) -> bool {
     operation.act.as_microfinance().is_some_and(Action::may_involve_other_accounts)
+}
+
+fn is_safe_if_late(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::ReleaseGuarantee { .. } | Action::ReleaseCollateral { .. } | Action::PutCollateral { .. }
+    )
+}
+
+/// Returns whether an operation fails unless a party of its loan receives its messages. An operation on one guarantee or pledge
+/// does not depend on the loan's other parties.
+fn must_reach_party(action: &Action, party: AccountId) -> bool {
+    if let Action::AddGuarantee { guarantor: named, .. }
+    | Action::CallGuarantee { guarantor: named, .. }
+    | Action::PledgeCollateral { owner: named, .. } = action
+    {
+        return *named == party;
+    }
+    !is_safe_if_late(action)
 }
 
 fn loan_security_message_of(operation: &AgreementOperation) -> Option<&SecurityMessage> {
@@ -80,15 +95,7 @@ impl Gateway {
         operation: &AgreementOperation,
         call: &CallContext,
     ) -> Result<(), ServeError> {
-        let is_safe_if_late = matches!(
-            operation.act.as_microfinance(),
-            Some(
-                Action::ReleaseGuarantee { .. }
-                    | Action::ReleaseCollateral { .. }
-                    | Action::PutCollateral { .. }
-            )
-        );
-        if is_safe_if_late {
+        if operation.act.as_microfinance().is_some_and(is_safe_if_late) {
             let deadline = call.deadline.min(Instant::now() + BEST_EFFORT_DELIVERY_TIMEOUT);
             return self.deliver_outbox(operation, deadline).await.or(Ok(()));
         }
@@ -105,13 +112,20 @@ impl Gateway {
         let act =
             AgreementAction::Microfinance(Action::Message(Box::new(SecurityMessage::outbox_query(loan_id))));
         let outbox = AgreementOperation { act, ..operation.clone() };
-        for _ in 0..OUTBOX_DELIVERY_ROUNDS {
+        for _ in 0..courier::OUTBOX_DELIVERY_ROUNDS {
             let messages =
                 courier::preview_loan_security_replies(router, vec![outbox.clone()], deadline).await?;
-            if messages.is_empty() {
+            let (required, others): (Vec<_>, Vec<_>) = messages.into_iter().partition(|message| {
+                operation
+                    .act
+                    .as_microfinance()
+                    .is_some_and(|action| must_reach_party(action, message.account_id))
+            });
+            let has_required = !required.is_empty();
+            courier::deliver_loan_security_messages(router, required, deadline).await?;
+            if !courier::deliver_to_available_shards(router, others, deadline).await && !has_required {
                 break;
             }
-            courier::deliver_loan_security_messages(router, messages, deadline).await?;
         }
         Ok(())
     }

@@ -1,7 +1,7 @@
 //! Delivers the messages that keep loan security (guarantees, pledges and groups) consistent across shards.
 //!
 //! Each book has an outbox, which it empties when the replies arrive. A gateway delivers the messages that its
-//! client's operation caused. Each shard's leader delivers all others: those that repayments and day-end cause,
+//! client's operation caused, and those that are waiting before a day is closed. Each shard's leader delivers all others: those that repayments and day-end cause,
 //! and those that a gateway left behind.
 //!
 //! **Invariant.** The delivery task has no state, and books ignore repeated and outdated messages. Any number of
@@ -18,7 +18,7 @@ use crate::shard::new_ids::OwningCustomer;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::Behaviour;
-use fen_book::agreement::command::{AgreementCommand, AgreementOperation};
+use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -31,6 +31,9 @@ const OUTBOX_POLL_INTERVAL: Duration = Duration::from_secs(1);
 const DELIVERY_TIMEOUT: Duration = Duration::from_secs(5);
 /// The number of messages in one command.
 const MESSAGES_PER_COMMAND_MAX: usize = 256;
+/// The number of delivery rounds needed to complete a call on a guarantee: one for a request that was already
+/// in flight, one for the call itself, and one for the new hold.
+pub(crate) const OUTBOX_DELIVERY_ROUNDS: usize = 3;
 
 /// Runs until the node stops.
 pub(crate) async fn run_outbox_delivery(router: ShardRouter) {
@@ -76,6 +79,40 @@ pub(crate) async fn deliver_loan_security_messages(
         Ok::<(), ServeError>(())
     });
     join_all(deliveries).await.into_iter().collect()
+}
+
+/// Delivers messages without waiting for the shards that are down. Returns whether any shard has received all of its messages.
+pub(crate) async fn deliver_to_available_shards(
+    router: &ShardRouter,
+    messages: Vec<AgreementOperation>,
+    deadline: Instant,
+) -> bool {
+    let deliveries = group_by_shard(router, messages).into_iter().map(|(group, messages)| async move {
+        tokio::select! {
+            biased;
+            result = deliver_loan_security_messages(router, messages, deadline) => result.is_ok(),
+            () = router.wait_until_shard_is_down(group) => false,
+        }
+    });
+    join_all(deliveries).await.contains(&true)
+}
+
+/// Delivers the outboxes of these shards, for at most half of the time until `deadline`. Their leaders deliver any rest.
+pub(crate) async fn drain_outboxes(router: &ShardRouter, shards: Vec<GroupId>, deadline: Instant) {
+    let deadline = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+    let drains = shards.into_iter().map(|group| async move {
+        // Clients can add messages all the time, so an empty outbox is not required.
+        let mut short_pages = 0;
+        while short_pages < OUTBOX_DELIVERY_ROUNDS
+            && let Ok(messages) = query_messages(router, group, ShardQuery::SecurityOutbox, deadline).await
+        {
+            short_pages += usize::from(messages.len() < AGREEMENT_OPERATIONS_MAX);
+            if !deliver_to_available_shards(router, messages, deadline).await {
+                break;
+            }
+        }
+    });
+    let _timed_out = tokio::time::timeout_at(deadline, join_all(drains)).await;
 }
 
 /// Returns the replies of the shards that the operations are addressed to, without applying anything.
@@ -144,7 +181,16 @@ async fn preview_security_on_shard(
     operations: &[AgreementOperation],
     deadline: Instant,
 ) -> Result<Vec<AgreementOperation>, ServeError> {
-    let request = PeerRequest::Read(ShardQuery::SecurityReplies(encode(operations)));
+    query_messages(router, group, ShardQuery::SecurityReplies(encode(operations)), deadline).await
+}
+
+async fn query_messages(
+    router: &ShardRouter,
+    group: GroupId,
+    query: ShardQuery,
+    deadline: Instant,
+) -> Result<Vec<AgreementOperation>, ServeError> {
+    let request = PeerRequest::Read(query);
     let response = Arc::new(Caller::cluster_internal())
         .run_in_scope(router.request_from_leader(group, &request, deadline))
         .await?;

@@ -11,6 +11,9 @@
 //! shard 2   --- through 2 May, in more chunks ------|      |--- through 6 May ---|
 //! ```
 //!
+//! If a loan has a guarantor or another party on a different shard, every day is a round, and the messages about loan security are
+//! delivered before it. A hold that one day's repayment releases is then free on the next day.
+//!
 //! **Invariant.** A day's payments are made only when each shard has closed that day or has stopped within it for its
 //! own payments, and so has run the day's loans and deposits. No shard starts the next day before they are made. Each
 //! round is derived from the shards' state alone, so callers, retries and the reconciler can alternate or overlap.
@@ -27,6 +30,7 @@ use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway};
 use crate::join::join_all;
 use crate::node::router::gather::ShardResponses;
+use crate::node::security_courier::drain_outboxes;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::kind;
 use crate::shard::reads::{DayEndProgress, RECEIVABLE_PAYMENTS_MAX, is_day_end_payment};
@@ -186,7 +190,11 @@ impl Gateway {
         through: BusinessDate,
         call: &CallContext,
     ) -> Result<DayEndRound, ServeError> {
-        let directory = self.node_context.shard_router.directory();
+        let router = &self.node_context.shard_router;
+        let senders: Vec<GroupId> =
+            shards.iter().filter(|(_, shard)| shard.has_security_messages).map(|(group, _)| *group).collect();
+        Box::pin(drain_outboxes(router, senders, call.deadline)).await;
+        let directory = router.directory();
         let mut down: BTreeSet<GroupId> = directory.shards.iter().map(|shard| GroupId(shard.group)).collect();
         down.retain(|group| !shards.contains_key(group));
         let (query, leader_call) = (ShardQuery::DayEndProgress, call.with_leader_only_reads());
@@ -257,7 +265,12 @@ mod tests {
     use fen_book::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE, SALE_CODE};
 
     fn shard(date: i32, unpaid_day: Option<i32>, next_collection_day: Option<i32>) -> DayEndProgress {
-        DayEndProgress { business_date: Some(date), unpaid_day, next_collection_day }
+        DayEndProgress {
+            business_date: Some(date),
+            unpaid_day,
+            next_collection_day,
+            has_security_messages: false,
+        }
     }
 
     /// Plans a round of a day-end through day 6 on shards 1 and 2.

@@ -32,9 +32,12 @@ pub(crate) struct DayEndProgress {
     /// The earliest day at whose end the shard has ordered a cross-shard payment that is still outstanding.
     #[prost(int32, optional, tag = "2")]
     pub(crate) unpaid_day: Option<i32>,
-    /// The first open day at whose end the shard may order a cross-shard payment.
+    /// The first open day at whose end the shard may order a cross-shard payment or change a hold on another shard.
     #[prost(int32, optional, tag = "3")]
     pub(crate) next_collection_day: Option<i32>,
+    /// Whether the shard may have undelivered messages about loan security.
+    #[prost(bool, tag = "4")]
+    pub(crate) has_security_messages: bool,
 }
 
 impl DayEndProgress {
@@ -51,7 +54,12 @@ impl DayEndProgress {
         Self {
             business_date,
             unpaid_day,
-            next_collection_day: book.next_collection_day().map(BusinessDate::get),
+            next_collection_day: if book.has_security_links() {
+                business_date
+            } else {
+                book.next_collection_day().map(BusinessDate::get)
+            },
+            has_security_messages: book.may_have_security_messages(),
         }
     }
 

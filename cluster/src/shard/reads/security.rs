@@ -17,6 +17,13 @@ impl ShardReader<'_> {
         Ok([vec![u8::from(has_more)], AgreementCommand::Orders(requests).encode()].concat().into())
     }
 
+    pub(super) async fn read_security_outbox(&self) -> Result<Bytes, ServeError> {
+        let messages = self.read_state(|machine| {
+            machine.shard().book().undelivered_security_messages().take(AGREEMENT_OPERATIONS_MAX).collect()
+        });
+        Ok(AgreementCommand::Orders(messages.await?).encode().into())
+    }
+
     /// Returns the book's replies to a list of operations, as another list.
     pub(super) async fn read_loan_security_replies(&self, command: Bytes) -> Result<Bytes, ServeError> {
         let Ok(AgreementCommand::Orders(operations)) = AgreementCommand::decode(&command) else {
