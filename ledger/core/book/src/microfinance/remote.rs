@@ -179,7 +179,7 @@ pub(crate) struct CrossShardLoanSecurity {
     pub(crate) unacknowledged_links: BTreeSet<SecurityLink>,
     pub(crate) provider_commitments: BTreeMap<SecurityCommitmentKey, SecurityProviderCommitment>,
     /// The pledges and guarantees whose cover may have changed since their last request.
-    pub(crate) revalued_pledges: BTreeSet<SecurityCommitmentKey>,
+    pub(crate) revalued_commitments: BTreeSet<SecurityCommitmentKey>,
     /// The version of each group that has had members on several shards, by leader.
     pub(crate) group_versions: BTreeMap<AccountId, u64>,
     /// The group leaders, each with a member whose shard lacks the group's latest version.
@@ -220,7 +220,7 @@ impl CrossShardLoanSecurity {
     pub(crate) fn queue_guarantee_cover_report(&mut self, guarantor: AccountId, reference: LoanId) {
         let key = (guarantor, SecurityProviderRole::Guarantor, reference);
         if self.provider_commitments.contains_key(&key) {
-            self.revalued_pledges.insert(key);
+            self.revalued_commitments.insert(key);
         }
     }
 
@@ -230,6 +230,6 @@ impl CrossShardLoanSecurity {
             .commitments_of(owner, SecurityProviderRole::CollateralOwner(id))
             .filter(|one| one.fulfilled_request.amount_on_hold.is_positive());
         let keys: Vec<SecurityCommitmentKey> = owed.map(|one| one.link.commitment_key()).collect();
-        self.revalued_pledges.extend(keys);
+        self.revalued_commitments.extend(keys);
     }
 }

@@ -25,6 +25,9 @@ pub(crate) const FLAG_BOUGHT_BY_BANK: u16 = 8;
 pub(crate) const FLAG_VALUE_DATED: u16 = 16;
 /// The assignment reverses a sale to the bank, and cancels that sale's discount.
 pub(crate) const FLAG_CANCELS_DISCOUNT: u16 = 32;
+/// The cross-shard payment follows a rejected one, and withholds no funds. It is ordered again every day, so a holder with a
+/// closed account would otherwise block the payer's other creditors for good.
+pub(crate) const FLAG_FOLLOWS_REJECTION: u16 = 64;
 
 named! {
     /// The way in which a part changed holders.
@@ -125,7 +128,7 @@ pub(crate) struct Assignment {
     /// The kind of assignment, as the number of a `Hand`.
     pub(crate) kind: u16,
     /// The assignment's flags: a bit set of [`FLAG_WITH_RECOURSE`], [`FLAG_PAYMENT_IN_FLIGHT`], [`FLAG_PAYMENT_REJECTED`],
-    /// [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`].
+    /// [`FLAG_BOUGHT_BY_BANK`], [`FLAG_VALUE_DATED`], [`FLAG_CANCELS_DISCOUNT`], [`FLAG_FOLLOWS_REJECTION`].
     pub(crate) flags: u16,
 }
 

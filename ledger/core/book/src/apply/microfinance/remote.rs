@@ -139,7 +139,7 @@ impl Book {
             remote.outdated_members.iter().filter_map(|accounts| self.group_membership_message(*accounts));
         requests
             .chain(groups)
-            .chain(remote.revalued_pledges.iter().filter_map(|key| self.security_report_message(key)))
+            .chain(remote.revalued_commitments.iter().filter_map(|key| self.security_report_message(key)))
     }
 
     /// Returns the state that the parties on other shards have acknowledged, for a range of this book's links, and whether
@@ -165,7 +165,7 @@ impl Book {
         let remote = &self.microfinance.cross_shard_security;
         !(remote.unacknowledged_links.is_empty()
             && remote.outdated_members.is_empty()
-            && remote.revalued_pledges.is_empty())
+            && remote.revalued_commitments.is_empty())
     }
 
     /// Returns the part of the outbox that an operation on an account and a loan can have added.
@@ -175,7 +175,7 @@ impl Book {
         let links = links.take_while(|link| link.loan_id == loan_id);
         let members = remote.outdated_members.range((account, AccountId::ZERO)..);
         let members = members.take_while(|(leader, _)| *leader == account);
-        let pledges = remote.revalued_pledges.range((account, SecurityProviderRole::Guarantor, 0)..);
+        let pledges = remote.revalued_commitments.range((account, SecurityProviderRole::Guarantor, 0)..);
         let pledges = pledges.take_while(|(owner, ..)| *owner == account);
         (links.filter_map(|link| self.security_request_message(link)))
             .chain(members.filter_map(|accounts| self.group_membership_message(*accounts)))

@@ -22,7 +22,8 @@ use crate::quantity::{AccountId, Amount, BusinessDate, Code, Timestamp, Transfer
 use crate::receivables::order::LatePaymentTerms;
 use crate::receivables::register::day_from_number;
 use crate::receivables::tables::{
-    Assignment, Claim, ClaimPart, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED, FLAG_VALUE_DATED, Hand,
+    Assignment, Claim, ClaimPart, FLAG_FOLLOWS_REJECTION, FLAG_PAYMENT_IN_FLIGHT, FLAG_PAYMENT_REJECTED,
+    FLAG_VALUE_DATED, Hand,
 };
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
@@ -335,21 +336,24 @@ impl Book {
         let ordered = in_flight.filter(|payment| {
             payment.to == payer
                 && payment.has_state_flag(FLAG_VALUE_DATED)
-                && !self.repeats_rejected_payment(payment)
+                && !payment.has_state_flag(FLAG_FOLLOWS_REJECTION)
         });
         let remainder = self.accounts.slot_of(payer).map_or(0, |slot| self.queued_remainder_amount(slot));
         ordered.fold(remainder, |sum: u128, payment| sum.saturating_add(payment.price))
     }
 
-    /// Returns whether the previous attempt of a payment was rejected. The new one then withholds no funds: it is ordered again
-    /// every day, so a holder with a closed account would block the payer's other creditors for good.
-    fn repeats_rejected_payment(&self, payment: &Assignment) -> bool {
-        let earlier = self.receivables.assignments_of(payment.claim_index).filter(|other| {
-            (other.kind, other.from, other.to) == (payment.kind, payment.from, payment.to)
+    /// Returns the flags of a payment that is ordered across shards.
+    fn cross_shard_payment_flags(&self, due: &ClaimPartPayment) -> u16 {
+        let earlier = self.receivables.assignments_of(due.claim_index).filter(|other| {
+            (other.kind(), other.from, other.to) == (Some(due.assignment_kind), due.holder, due.payer)
                 && !other.has_state_flag(FLAG_PAYMENT_IN_FLIGHT)
         });
-        self.behaviour().collects_past_rejected_payments()
-            && earlier.last().is_some_and(|previous| previous.has_state_flag(FLAG_PAYMENT_REJECTED))
+        let follows_rejection = self.behaviour().collects_past_rejected_payments()
+            && earlier.last().is_some_and(|previous| previous.has_state_flag(FLAG_PAYMENT_REJECTED));
+        let retry = if follows_rejection { FLAG_FOLLOWS_REJECTION } else { 0 };
+        let value_dated =
+            if self.behaviour().pays_remote_holders_on_the_due_date() { FLAG_VALUE_DATED } else { 0 };
+        FLAG_PAYMENT_IN_FLIGHT | value_dated | retry
     }
 
     fn is_closed_local_account(&self, account: AccountId) -> bool {
@@ -403,8 +407,7 @@ impl Book {
         {
             return false;
         }
-        let value_dated =
-            if self.behaviour().pays_remote_holders_on_the_due_date() { FLAG_VALUE_DATED } else { 0 };
+        let flags = if is_same_shard { 0 } else { self.cross_shard_payment_flags(due) };
         let assignment = self.receivables.append_assignment_to_history(Assignment {
             id,
             from: due.holder,
@@ -414,7 +417,7 @@ impl Book {
             claim_index: due.claim_index,
             assigned_on: on.number(),
             kind: u16::from(due.assignment_kind.number()),
-            flags: if is_same_shard { 0 } else { FLAG_PAYMENT_IN_FLIGHT | value_dated },
+            flags,
             ..Assignment::default()
         });
         self.reserve_claim_parts(assignment, Some(due.guarantor_link));

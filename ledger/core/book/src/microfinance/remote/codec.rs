@@ -176,7 +176,7 @@ impl CrossShardLoanSecurity {
             write_link(writer, &commitment.link);
             write_request(writer, &commitment.fulfilled_request);
             write_amounts(writer, &[commitment.paid_by_guarantor]);
-            writer.flag(self.revalued_pledges.contains(key));
+            writer.flag(self.revalued_commitments.contains(key));
         });
         writer.map(&self.group_versions, |writer, (leader, version)| {
             writer.u128(leader.get());
@@ -214,7 +214,7 @@ impl CrossShardLoanSecurity {
             };
             let key = commitment.link.commitment_key();
             state.provider_commitments.insert(key, commitment);
-            state.revalued_pledges.extend(reader.flag()?.then_some(key));
+            state.revalued_commitments.extend(reader.flag()?.then_some(key));
         }
         state.group_versions = reader.map(|reader| Some((reader.account()?, reader.u64()?)))?;
         for _ in 0..reader.u32()? {

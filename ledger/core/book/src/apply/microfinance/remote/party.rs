@@ -95,7 +95,7 @@ impl Book {
         let SecurityLinkRequest { sequence, amount_on_hold, total_to_pay: paid, .. } =
             self.last_applied_request(link);
         let is_revalued =
-            self.microfinance.cross_shard_security.revalued_pledges.contains(&link.commitment_key());
+            self.microfinance.cross_shard_security.revalued_commitments.contains(&link.commitment_key());
         SecurityLinkReport {
             sequence,
             total_paid: paid,
@@ -164,7 +164,7 @@ impl Book {
         {
             self.schedule_relief_for_collateral((link.provider_account, id));
         }
-        self.microfinance.cross_shard_security.revalued_pledges.remove(&link.commitment_key());
+        self.microfinance.cross_shard_security.revalued_commitments.remove(&link.commitment_key());
     }
 
     /// Moves up to `due` from a party to the product's clearing account, or back if it is negative. Returns the
