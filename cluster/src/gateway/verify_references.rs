@@ -22,7 +22,9 @@ use crate::shard::id_entries::{BackfillStage, IdEntry, IdPresence, IdQueryRespon
 use crate::shard::new_ids::{IdKind, IdWithOwner};
 use fen_api::wire;
 use fen_book::agreement::command::AgreementCommand;
-use fen_book::microfinance::{SecurityDifference, SecurityDifferenceKind, find_security_differences};
+use fen_book::read::security_differences::{
+    SecurityDifference, SecurityDifferenceKind, find_security_differences,
+};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 

@@ -30,7 +30,6 @@ pub mod view;
 pub use action::{CollateralKind, GROUP_MEMBERS_MAX, MicrofinanceAction, ProvisionCoverPolicy};
 pub use register::MicrofinanceRegister;
 pub use remote::SecurityMessage;
-pub use remote::comparison::{SecurityDifference, SecurityDifferenceKind, find_security_differences};
 pub use status::MicrofinanceStatus;
 pub use terms::TakingsTerms;
 

@@ -25,7 +25,6 @@
 //! messages.
 
 pub(super) mod codec;
-pub(super) mod comparison;
 
 use super::status::MicrofinanceStatus;
 use crate::loan::money::Money;

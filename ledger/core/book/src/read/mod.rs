@@ -4,6 +4,7 @@
 
 mod deposits;
 mod receivables;
+pub mod security_differences;
 
 use crate::account::{Account, Balances};
 use crate::accounts::{account_without_internal_fields, slot_to_index};

@@ -9,10 +9,9 @@ use fen_book::customer::{CustomerRecord, CustomerState};
 use fen_book::home::{Home, SLOTS, ShardSplitSide, Slots, home};
 use fen_book::loan::control::Role;
 use fen_book::loan::order::LoanAction;
-use fen_book::microfinance::{
-    CollateralKind, MicrofinanceAction as Action, SecurityDifferenceKind, find_security_differences,
-};
+use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action};
 use fen_book::purpose::rule::SpendingRule;
+use fen_book::read::security_differences::{SecurityDifferenceKind, find_security_differences};
 use fen_book::{
     AccountId, Amount, BusinessDate, Command, LedgerCode, Reply, Transfer, TransferFlags, TransferId,
 };

@@ -4,7 +4,7 @@ use super::{
     ANNA, BO, Bank, CASH, CHEN, DORA, LOAN, ShardedTestBooks, TAKINGS_LOAN_ID, books_with_overdue_loan,
     call_guarantee_action, guarantee, operation, seeded_rng,
 };
-use fen_book::microfinance::SecurityDifferenceKind;
+use fen_book::read::security_differences::SecurityDifferenceKind;
 use fen_book::{AccountId, Amount};
 
 impl ShardedTestBooks {

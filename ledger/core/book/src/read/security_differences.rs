@@ -3,10 +3,12 @@
 //! The two sides are read at different times, the party's last. A party whose sequence number is higher has received another
 //! request in between, and is not compared.
 
-use super::{SecurityLink, SecurityLinkReport, SecurityMessagePayload as Payload, SecurityProviderRole};
 use crate::agreement::command::AgreementOperation;
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;
+use crate::microfinance::remote::{
+    SecurityLink, SecurityLinkReport, SecurityMessagePayload as Payload, SecurityProviderRole,
+};
 use crate::quantity::{AccountId, Amount};
 use std::collections::BTreeMap;
 
