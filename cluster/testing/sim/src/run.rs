@@ -496,15 +496,10 @@ impl SimRun {
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
         oracle::check_clearing_sums_to_zero(&self.sim_cluster).await;
         oracle::check_replicas(&self.sim_cluster, &models, &self.accounts).await;
-        for index in 0..self.sim_cluster.hosts.len() {
-            self.stop(index, true, Duration::ZERO).await;
-        }
-        let deadline = Instant::now() + RECOVERY_TIMEOUT;
-        while !self.replicas_agree() && !self.trace.has_failed() {
-            if Instant::now() > deadline {
-                return self.trace.record_failure("the replicas did not converge after all nodes restarted");
-            }
-            self.run_supervision_round().await;
+        self.restart_all_nodes().await;
+        if self.trace.has_failed() {
+            // The nodes may still be down, and the remaining oracles would report their data as lost.
+            return;
         }
         self.replica_digests.inspect_replicas(&self.sim_cluster).await;
         oracle::check_stored_transfers(&self.sim_cluster, &history, &trail).await;
@@ -543,6 +538,20 @@ impl SimRun {
         *self.client_context.history.lock().unwrap_or_else(PoisonError::into_inner) = history;
         for shard in replays.keys() {
             self.check_references(*shard).await;
+        }
+    }
+
+    /// Cuts the power of all nodes, and waits until their replicas agree again or the run has failed.
+    async fn restart_all_nodes(&mut self) {
+        for index in 0..self.sim_cluster.hosts.len() {
+            self.stop(index, true, Duration::ZERO).await;
+        }
+        let deadline = Instant::now() + RECOVERY_TIMEOUT;
+        while !self.replicas_agree() && !self.trace.has_failed() {
+            if Instant::now() > deadline {
+                return self.trace.record_failure("the replicas did not converge after all nodes restarted");
+            }
+            self.run_supervision_round().await;
         }
     }
 

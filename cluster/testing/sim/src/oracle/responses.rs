@@ -9,7 +9,7 @@ use crate::trace::RunTrace;
 use fen_book::clearing::clearing_account;
 use fen_book::{
     Account, AccountFlags, AccountId, Code, Command, CreateTransferStatus, LedgerCode, Reply, Timestamp,
-    Transfer, TransferFlags,
+    TransferFlags,
 };
 use fen_model::Model;
 use std::collections::BTreeMap;
@@ -104,16 +104,17 @@ fn is_blocked_by_in_flight_funds(model: &Model, event: &ReconstructedEvent, sent
     };
     let in_flight: u128 = sent.iter().filter(is_in_flight).map(|sent| sent.amount).sum();
     let balances = model.balances(payer);
-    let sum = |account_of: fn(&Transfer) -> AccountId| -> u128 {
-        before
-            .iter()
-            .filter(|transfer| account_of(transfer) == payer)
-            .map(|transfer| transfer.amount.get())
-            .sum()
-    };
-    let credits = balances.credits_posted.get() + sum(|transfer| transfer.credit_account_id);
-    let debits = balances.debits_posted.get() + balances.debits_pending.get();
-    let debits = debits + sum(|transfer| transfer.debit_account_id) + requested.amount.get();
+    let mut credits = balances.credits_posted.get();
+    let mut debits = balances.debits_posted.get() + balances.debits_pending.get() + requested.amount.get();
+    for transfer in before {
+        if transfer.debit_account_id == payer {
+            debits += transfer.amount.get();
+        }
+        // A pending credit cannot be spent.
+        if transfer.credit_account_id == payer && !transfer.flags.contains(TransferFlags::PENDING) {
+            credits += transfer.amount.get();
+        }
+    }
     debits <= credits && debits + in_flight > credits
 }
 
@@ -142,6 +143,9 @@ fn check_shard_against_model(
         else {
             continue;
         };
+        if !outcomes.iter().map(|outcome| &outcome.status).eq(&event.expected_statuses) {
+            trace.log(&format!("the model disagrees about {event:?}"));
+        }
         for ((outcome, expected), transfer) in
             outcomes.iter().zip(&event.expected_statuses).zip(&event.transfers)
         {

@@ -218,7 +218,8 @@ impl SimRun {
     }
 
     /// Simulates the loss of a node and its disk, and returns the request to replace it. Does nothing while
-    /// another replacement is in progress, so that a quorum of every shard keeps its disks.
+    /// another replacement is in progress, or if the node has one of a shard's only two replicas, so that a quorum
+    /// of every shard keeps its disks.
     async fn lose_and_replace_node(&mut self, node: usize, restarts_empty: bool) -> Option<OperatorRequest> {
         let id = self.sim_cluster.hosts[node].node_id;
         let directory = self.cluster_directory()?;
@@ -229,6 +230,12 @@ impl SimRun {
         // The plan accounts for a lost node only after the directory has been notified.
         let can_replace = directory.nodes.contains_key(&id) && !self.has_unreplaced_node(&directory);
         if !can_replace || !self.is_reconciled().await {
+            return None;
+        }
+        // A split of a three-node cluster leaves out the node with silent corruption.
+        let needs_node =
+            |shard: &ShardEntry| shard.desired_voters.len() < 3 && shard.desired_voters.contains(&id);
+        if self.cluster_directory()?.shards.iter().any(needs_node) {
             return None;
         }
         self.sim_cluster.stop(node, true).await;
