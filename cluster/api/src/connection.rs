@@ -359,6 +359,10 @@ impl Connection for ClusterConnection {
         })
     }
 
+    fn find_unused_account_id(&self, candidates: &[AccountId]) -> Result<Option<AccountId>, ConnectionError> {
+        Ok(self.block_on(with_error_code(self.client().find_unused_account_id(candidates)))?)
+    }
+
     fn execute_line(&self, line: &str) -> Result<String, ConnectionError> {
         Ok(self.block_on(with_error_code(self.client().execute(line)))?)
     }

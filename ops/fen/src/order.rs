@@ -160,14 +160,17 @@ pub(crate) fn format_money(ledger: u32, minor: u128) -> String {
     format!("{} {}", print::unsigned_money(ledger, minor), print::currency(ledger))
 }
 
-/// Generates an unused short id for an account.
+/// Generates an unused short id for an account. `find_unused` chooses among several candidates.
 pub(crate) fn new_account_id(
-    mut is_taken: impl FnMut(u128) -> Result<bool, Failure>,
+    mut find_unused: impl FnMut(&[AccountId]) -> Result<Option<AccountId>, Failure>,
 ) -> Result<u128, Failure> {
+    /// Enough to include an id on an available shard, even if half of the shards are down.
+    const CANDIDATES: usize = 32;
     loop {
-        let number = short_number_from_id(new_id());
-        if !is_taken(number)? {
-            return Ok(number);
+        let candidates: Vec<_> =
+            (short_number_from_id(new_id())..).take(CANDIDATES).map(AccountId::new).collect();
+        if let Some(id) = find_unused(&candidates)? {
+            return Ok(id.get());
         }
     }
 }
@@ -262,8 +265,8 @@ mod tests {
 
     #[test]
     fn generated_ids_are_short_and_increasing() {
-        let first = new_account_id(|_| Ok(false)).unwrap();
-        let second = new_account_id(|number| Ok(number == first)).unwrap();
+        let first = new_account_id(|ids| Ok(Some(ids[0]))).unwrap();
+        let second = new_account_id(|ids| Ok(ids.iter().copied().find(|id| id.get() != first))).unwrap();
         assert!(
             first / 100 <= second / 100 && first != second && second < 10_u128.pow(15),
             "{first} {second}"

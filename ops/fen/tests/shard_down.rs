@@ -197,6 +197,10 @@ fn only_commands_that_need_a_lost_shard_fail() {
         for command in &healthy {
             run_ok(nodes, command);
         }
+        // Half of the generated ids belong on the lost shard.
+        for _account in 0..8 {
+            run_ok(nodes, "account open --currency CNY");
+        }
         check_documents_and_vouchers(nodes, &healthy_parties);
         let [payer, payee] = &healthy_parties;
         run_ok(nodes, &format!("pay {BANK_ACCOUNT} {payer} 1.00"));

@@ -17,6 +17,8 @@ use fen_book::{
     OpenPending, TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::TransferIdState;
+use futures_util::StreamExt as _;
+use futures_util::stream::FuturesUnordered;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::Request;
@@ -174,6 +176,28 @@ impl Client {
         ids: &[AccountId],
     ) -> Result<Vec<Option<Account>>, ClientError> {
         self.lookup_accounts_in_mode(ids, "available").await
+    }
+
+    /// Returns the first candidate that its shard reports as unused. The lookups are hedged, so that a shard that is down
+    /// delays the result only briefly.
+    pub(crate) async fn find_unused_account_id(
+        &self,
+        candidates: &[AccountId],
+    ) -> Result<Option<AccountId>, ClientError> {
+        const HEDGING_INTERVAL: Duration = Duration::from_millis(100);
+        let mut lookups = FuturesUnordered::new();
+        for (position, &id) in (0..).zip(candidates) {
+            lookups.push(async move {
+                tokio::time::sleep(HEDGING_INTERVAL * position).await;
+                (id, self.lookup_accounts(&[id]).await)
+            });
+        }
+        while let Some((id, found)) = lookups.next().await {
+            if found? == [None] {
+                return Ok(Some(id));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the transfers with these ids from the shard of `required` and from the other shards that are not down. A

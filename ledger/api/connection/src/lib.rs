@@ -102,6 +102,17 @@ pub trait Connection: Send + Sync {
         Ok(found)
     }
 
+    /// Returns a candidate that is not the id of an account, if there is one. A cluster prefers those whose shards respond.
+    ///
+    /// # Errors
+    /// See [`Connection::read`].
+    fn find_unused_account_id(&self, candidates: &[AccountId]) -> Result<Option<AccountId>, ConnectionError> {
+        let QueryResponse::Accounts(found) = self.read(Query::Accounts { ids: candidates.to_vec() })? else {
+            return Err(response_mismatch());
+        };
+        Ok(candidates.iter().zip(found).find_map(|(id, account)| account.is_none().then_some(*id)))
+    }
+
     /// Executes one line of `fen exec` input and returns the response line.
     ///
     /// # Errors

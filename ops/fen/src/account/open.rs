@@ -59,7 +59,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let connection = arguments.books.open_or_create()?;
     let id = match arguments.account {
         Some(id) => id,
-        None => new_account_id(|id| Ok(connection.account(AccountId::new(id))?.is_some()))?,
+        None => new_account_id(|candidates| Ok(connection.find_unused_account_id(candidates)?))?,
     };
     let account = Account {
         id: AccountId::new(id),
