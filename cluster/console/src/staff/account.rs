@@ -69,16 +69,22 @@ struct StatementPageRequest {
     page_cursor: Option<String>,
 }
 
-/// Fetches an account's pending transfers. They are `None` if that fails or takes too long, so that a counterparty's
-/// unavailable shard does not block the page.
-async fn load_reservations(session: &Session, position: &AccountWithReservations) -> Vec<Option<Transfer>> {
+/// Fetches an account's pending transfers. They are `None` if a shard is unavailable or takes too long, so that a
+/// counterparty's shard does not block the page.
+async fn load_reservations(
+    session: &Session,
+    position: &AccountWithReservations,
+) -> Result<Vec<Option<Transfer>>, Error> {
     let ids: Vec<TransferId> = position.pendings.iter().map(|pending| pending.id).collect();
     if ids.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
-    let lookup = session.query_ledger(move |connection| connection.transfers(ids));
-    let found = tokio::time::timeout(RESERVATION_LOOKUP_TIMEOUT, lookup).await;
-    found.ok().and_then(Result::ok).unwrap_or_else(|| vec![None; position.pendings.len()])
+    let lookup = session.query_ledger(move |connection| match connection.transfers(ids) {
+        Err(error) if error.code().shard().is_some() => Ok(None),
+        result => result.map(Some),
+    });
+    let found = tokio::time::timeout(RESERVATION_LOOKUP_TIMEOUT, lookup).await.unwrap_or(Ok(None))?;
+    Ok(found.unwrap_or_else(|| vec![None; position.pendings.len()]))
 }
 
 /// Fetches all data for the page concurrently, because in a cluster each query is a round trip to another
@@ -106,7 +112,7 @@ async fn load_account_view(
     let Some((account_position, (statement, next_page_cursor))) = account_state.zip(statement_page) else {
         return Ok(None);
     };
-    let reservations = load_reservations(session, &account_position).await;
+    let reservations = load_reservations(session, &account_position).await?;
     let latest_entries = latest_entries.map(|(statement, _)| statement.lines).unwrap_or_default();
     Ok(Some(AccountView {
         account_position,
