@@ -6,14 +6,14 @@
 use super::new_shards::with_slot_check;
 use super::{malformed_response, not_bootstrapped_error};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::{records, wire};
 use fen_book::{Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
-use futures_util::StreamExt as _;
+use futures_util::future::{AbortHandle, Aborted, abortable};
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt as _, StreamExt as _};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 use tokio::time::{Instant, timeout_at};
@@ -74,17 +74,19 @@ pub(super) async fn search_responding_shards(
         });
     }
     let (mut first_error, mut grace_end, mut may_lack_shard) = (None, None::<Instant>, false);
+    let (mut outages, mut down_shards) = (FuturesUnordered::new(), BTreeSet::new());
+    let mut outage_checks = BTreeMap::<GroupId, AbortHandle>::new();
     loop {
         let next = match grace_end {
-            Some(end) => {
-                let outages: Vec<_> =
-                    omitted.iter().map(|group| router.wait_until_shard_is_down(*group)).collect();
-                tokio::select! {
-                    biased;
-                    next = timeout_at(end, responses.next()) => next.unwrap_or_default(),
-                    _ = join_all(outages) => None,
+            Some(_) if omitted.is_subset(&down_shards) => None,
+            Some(end) => tokio::select! {
+                biased;
+                next = timeout_at(end, responses.next()) => next.unwrap_or_default(),
+                Some(group) = outages.next() => {
+                    down_shards.extend(Result::<GroupId, Aborted>::ok(group));
+                    continue;
                 }
-            }
+            },
             None => responses.next().await,
         };
         match next {
@@ -95,12 +97,18 @@ pub(super) async fn search_responding_shards(
                 let part = peer_request::decode_message(response.bytes)?;
                 add_matches(&mut found, group, part)?;
                 omitted.remove(&group);
+                outage_checks.get(&group).inspect(|check| check.abort());
             }
         }
         if grace_end.is_none() && found.iter().all(|matches| matches.values().any(is_wanted)) {
             // Wait for at most half of the remaining time, because the caller needs the rest to act on the result.
             let now = Instant::now();
             grace_end = Some(now + grace.min(deadline.saturating_duration_since(now) / 2));
+            for &group in &omitted {
+                let (outage, check) = abortable(router.wait_until_shard_is_down(group).map(move |()| group));
+                outages.push(outage);
+                outage_checks.insert(group, check);
+            }
         }
     }
     match first_error {
