@@ -390,8 +390,7 @@ impl Gateway {
         group: GroupId,
         call: &CallContext,
     ) -> Result<bool, ServeError> {
-        // Nodes of earlier releases do not have the query.
-        if !directory.supports_forwarding_records() {
+        if !fen_book::Behaviour::new(directory.behaviour_version).reports_whether_shard_has_parent() {
             return Ok(true);
         }
         peer_request::decode_message(self.read_shard(group, &ShardQuery::HasParent, call).await?)

@@ -7,6 +7,8 @@ rules! {
 
     /// Takings loans, guarantees, collateral and groups are supported.
     supports_microfinance since V6;
+    /// A shard responds to the query whether a split created it.
+    reports_whether_shard_has_parent since V6;
     /// A shard's authorisation counts every money movement, including posting a reservation, a linked chain
     /// as one, and the daily total; accounts without a limit and removing limits require permission to set
     /// limits.
