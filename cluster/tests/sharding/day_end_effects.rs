@@ -7,6 +7,7 @@ use fen_api::{records, statements, wire};
 use fen_book::receivables::CLAIM_DUE_PAYMENT_CODE;
 use fen_book::reversal::reversal_id;
 use fen_book::{AccountId, Transfer, TransferFlags};
+use fen_raft::GroupId;
 use serde_json::{Value, json};
 use std::time::Duration;
 
@@ -122,7 +123,14 @@ async fn hold_is_released_within_a_day_end_of_several_days() {
     let (mut clusters, [borrower, _, guarantor]) = start(2).await;
     run(&mut clusters, loan(borrower, true)).await;
     let rule = json!({"op": "set_rule", "account_id": guarantor.to_string(), "until": "2026-05-04", "rest_to": BANK.to_string()});
-    run(&mut clusters, [guarantee(borrower, guarantor), rule, day_end("2026-05-04")]).await;
+    let shard = clusters.sharded_cluster.node.context().shard_router.proposer(GroupId(1)).unwrap();
+    let needs_daily_rounds =
+        || shard.group().read_local(|machine| machine.shard().book().has_active_security_links());
+    run(&mut clusters, [guarantee(borrower, guarantor), rule]).await;
+    assert!(needs_daily_rounds().await.unwrap());
+    run(&mut clusters, [day_end("2026-05-04")]).await;
+    assert!(!needs_daily_rounds().await.unwrap());
+    drop(shard);
     finish(clusters, guarantor, 0).await;
 }
 

@@ -54,7 +54,7 @@ impl DayEndProgress {
         Self {
             business_date,
             unpaid_day,
-            next_collection_day: if book.has_security_links() {
+            next_collection_day: if book.has_active_security_links() {
                 business_date
             } else {
                 book.next_collection_day().map(BusinessDate::get)

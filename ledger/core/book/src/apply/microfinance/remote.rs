@@ -155,9 +155,23 @@ impl Book {
         (requests.collect(), remote.borrower_side_links.len() > positions.end)
     }
 
-    /// Returns whether a loan of this book has ever had a party on another shard.
-    pub fn has_security_links(&self) -> bool {
-        !self.microfinance.cross_shard_security.borrower_side_links.is_empty()
+    /// Returns whether a day-end can send a request to a party on another shard: the party secures a debt, or a request or
+    /// refund is outstanding. If there is no such party, this reads every link.
+    pub fn has_active_security_links(&self) -> bool {
+        let remote = &self.microfinance.cross_shard_security;
+        let has_debt = |loan_id| {
+            self.microfinance
+                .security_by_loan
+                .get(loan_id)
+                .is_some_and(|security| security.has_outstanding_debt)
+        };
+        // Loan ids usually increase, so the open loans are last.
+        remote.borrower_side_links.iter().rev().any(|(link, state)| {
+            let is_active = state.payments_applied != state.request.total_to_pay
+                || remote.unacknowledged_links.contains(link)
+                || (state.request.amount.is_positive() && has_debt(&link.loan_id));
+            is_active && self.is_local_account(link.borrower)
+        })
     }
 
     /// Returns `false` only if [`Self::security_outbox`] is empty. It takes constant time.
