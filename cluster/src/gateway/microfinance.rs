@@ -123,7 +123,7 @@ impl Gateway {
             });
             let has_required = !required.is_empty();
             courier::deliver_loan_security_messages(router, required, deadline).await?;
-            if !courier::deliver_to_available_shards(router, others, deadline).await && !has_required {
+            if courier::deliver_to_available_shards(router, others, deadline).await == 0 && !has_required {
                 break;
             }
         }

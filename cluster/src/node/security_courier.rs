@@ -21,6 +21,7 @@ use fen_book::Behaviour;
 use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -81,33 +82,59 @@ pub(crate) async fn deliver_loan_security_messages(
     join_all(deliveries).await.into_iter().collect()
 }
 
-/// Delivers messages without waiting for the shards that are down. Returns whether any shard has received all of its messages.
+/// Delivers messages without waiting for the shards that are down. Returns the number of messages for the shards that
+/// have received all of theirs.
 pub(crate) async fn deliver_to_available_shards(
     router: &ShardRouter,
     messages: Vec<AgreementOperation>,
     deadline: Instant,
-) -> bool {
+) -> usize {
     let deliveries = group_by_shard(router, messages).into_iter().map(|(group, messages)| async move {
+        let count = messages.len();
         tokio::select! {
             biased;
-            result = deliver_loan_security_messages(router, messages, deadline) => result.is_ok(),
-            () = router.wait_until_shard_is_down(group) => false,
+            result = deliver_loan_security_messages(router, messages, deadline) => result.map_or(0, |()| count),
+            () = router.wait_until_shard_is_down(group) => 0,
         }
     });
-    join_all(deliveries).await.contains(&true)
+    join_all(deliveries).await.into_iter().sum()
+}
+
+/// The position in an outbox that is delivered page by page. Messages for unavailable shards stay in it, and are skipped.
+#[derive(Default)]
+struct DrainProgress {
+    offset: usize,
+    delivered_in_round: usize,
+    completed_rounds: usize,
+}
+
+impl DrainProgress {
+    fn record_page(&mut self, page_length: usize, delivered: usize) -> ControlFlow<()> {
+        self.offset += page_length - delivered;
+        self.delivered_in_round += delivered;
+        if page_length < AGREEMENT_OPERATIONS_MAX {
+            // Clients can add messages all the time, so an empty outbox is not required.
+            let completed_rounds = self.completed_rounds + 1;
+            if self.delivered_in_round == 0 || completed_rounds == OUTBOX_DELIVERY_ROUNDS {
+                return ControlFlow::Break(());
+            }
+            *self = Self { completed_rounds, ..Self::default() };
+        }
+        ControlFlow::Continue(())
+    }
 }
 
 /// Delivers the outboxes of these shards, for at most half of the time until `deadline`. Their leaders deliver any rest.
 pub(crate) async fn drain_outboxes(router: &ShardRouter, shards: Vec<GroupId>, deadline: Instant) {
     let deadline = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
     let drains = shards.into_iter().map(|group| async move {
-        // Clients can add messages all the time, so an empty outbox is not required.
-        let mut short_pages = 0;
-        while short_pages < OUTBOX_DELIVERY_ROUNDS
-            && let Ok(messages) = query_messages(router, group, ShardQuery::SecurityOutbox, deadline).await
+        let mut progress = DrainProgress::default();
+        while let Ok(messages) =
+            query_messages(router, group, ShardQuery::SecurityOutbox(progress.offset as u64), deadline).await
         {
-            short_pages += usize::from(messages.len() < AGREEMENT_OPERATIONS_MAX);
-            if !deliver_to_available_shards(router, messages, deadline).await {
+            let page_length = messages.len();
+            let delivered = deliver_to_available_shards(router, messages, deadline).await;
+            if progress.record_page(page_length, delivered).is_break() {
                 break;
             }
         }
@@ -198,4 +225,30 @@ async fn query_messages(
         return Err(ServeError::malformed("a shard returned malformed security messages"));
     };
     Ok(replies)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn messages_for_a_lost_shard_do_not_block_later_ones() {
+        // Each link needs this many deliveries, or `None` if its shard is down.
+        let mut outbox = vec![None; AGREEMENT_OPERATIONS_MAX];
+        outbox.extend([Some(1), None, Some(OUTBOX_DELIVERY_ROUNDS)].repeat(AGREEMENT_OPERATIONS_MAX));
+        let mut progress = DrainProgress::default();
+        loop {
+            let page = outbox.iter_mut().skip(progress.offset).take(AGREEMENT_OPERATIONS_MAX);
+            let (page_length, mut delivered) = (page.len(), 0);
+            for remaining in page.flatten() {
+                *remaining -= 1;
+                delivered += 1;
+            }
+            outbox.retain(|remaining| *remaining != Some(0));
+            if progress.record_page(page_length, delivered).is_break() {
+                break;
+            }
+        }
+        assert_eq!(outbox, vec![None; 2 * AGREEMENT_OPERATIONS_MAX]);
+    }
 }

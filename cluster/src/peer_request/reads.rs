@@ -180,8 +180,8 @@ queries! {
     /// Previews the shard's replies to messages about loan security. Request and response are encoded agreement
     /// commands. Since behaviour version 6.
     Quick SecurityReplies(command: Bytes);
-    /// The first undelivered messages about loan security, as an encoded agreement command. Since behaviour version 6.
-    Quick SecurityOutbox;
+    /// A page of the undelivered messages about loan security, as an encoded agreement command. Since behaviour version 6.
+    Quick SecurityOutbox(offset: u64);
     /// Returns [`wire::Ids`] with those of the given loans that this shard holds.
     Quick LoansHere(ids: wire::Ids) = 72;
     /// Returns [`wire::Ids`] with the loan of each given event, or zero if this shard does not have the event.

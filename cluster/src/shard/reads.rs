@@ -170,7 +170,7 @@ impl ShardReader<'_> {
             ShardQuery::UnrecordedIds(page) => self.read_id_backfill_page(page).boxed(),
             ShardQuery::ObjectIds(page) => self.read_object_id_page(page).boxed(),
             ShardQuery::SecurityLinks(page) => self.read_security_link_page(page).boxed(),
-            ShardQuery::SecurityOutbox => self.read_security_outbox().boxed(),
+            ShardQuery::SecurityOutbox(offset) => self.read_security_outbox(offset).boxed(),
             ShardQuery::HasParent => self.read_has_parent().boxed(),
             ShardQuery::LoansOf(ids) => self.read_loans_of_accounts(ids).boxed(),
             ShardQuery::Verdicts(ids) => self.read_leg_decisions(ids).boxed(),

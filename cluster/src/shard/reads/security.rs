@@ -17,9 +17,16 @@ impl ShardReader<'_> {
         Ok([vec![u8::from(has_more)], AgreementCommand::Orders(requests).encode()].concat().into())
     }
 
-    pub(super) async fn read_security_outbox(&self) -> Result<Bytes, ServeError> {
-        let messages = self.read_state(|machine| {
-            machine.shard().book().undelivered_security_messages().take(AGREEMENT_OPERATIONS_MAX).collect()
+    pub(super) async fn read_security_outbox(&self, offset: u64) -> Result<Bytes, ServeError> {
+        let offset = usize::try_from(offset).unwrap_or(usize::MAX);
+        let messages = self.read_state(move |machine| {
+            machine
+                .shard()
+                .book()
+                .undelivered_security_messages()
+                .skip(offset)
+                .take(AGREEMENT_OPERATIONS_MAX)
+                .collect()
         });
         Ok(AgreementCommand::Orders(messages.await?).encode().into())
     }
