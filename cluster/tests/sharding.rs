@@ -12,6 +12,7 @@ mod guarantee_calls;
 mod lending;
 mod loan_ids;
 mod random;
+mod random_security;
 mod random_splits;
 mod receivables;
 mod reservations;

@@ -11,6 +11,7 @@ use fen_book::{
 };
 use fen_cluster::clock::ProposalClock;
 use fen_cluster::{Config, Node, NodeEnvironment};
+use fen_raft::GroupId;
 use fen_store::disk::MemoryDisk;
 use std::collections::BTreeSet;
 use std::fmt::Debug;
@@ -158,6 +159,27 @@ impl SingleNodeCluster {
                 })
             }
         })
+    }
+
+    /// Waits until every message about loan security has been acknowledged.
+    pub(super) async fn wait_for_empty_security_outboxes(&self) {
+        let router = &self.node.context().shard_router;
+        let shards = router.directory().shards.clone();
+        let (deadline, mut empty_count) = (Instant::now() + Duration::from_mins(1), 0);
+        // A delivery can add a message to an outbox that was just read, so each must be empty twice.
+        for shard in shards.iter().cycle() {
+            let proposer = router.proposer(GroupId(shard.group)).unwrap();
+            let read = proposer.group().read_local(|machine| machine.shard().book().security_outbox());
+            let outbox = read.await.unwrap();
+            empty_count = if outbox.is_empty() { empty_count + 1 } else { 0 };
+            if empty_count == 2 * shards.len() {
+                return;
+            }
+            if empty_count == 0 {
+                assert!(Instant::now() < deadline, "undelivered: {outbox:?}");
+                tokio::time::sleep(Duration::from_millis(50)).await;
+            }
+        }
     }
 
     /// Describes the balances, the statements and the trial balance, without timestamps and the order of lines.

@@ -5,9 +5,7 @@ use super::takings::wait_for_same_loan_security;
 use crate::test_cluster::{BANK, execute_status, pay};
 use fen_book::AccountId;
 use fen_ledger::Direction;
-use fen_raft::GroupId;
 use serde_json::{Value, json};
-use std::time::Duration;
 
 const LOAN: u128 = 400;
 
@@ -34,22 +32,6 @@ async fn reverse_latest_event(cluster: &SingleNodeCluster, earlier: usize) {
     let postings = cluster.client.loan_postings(LOAN, Direction::OldestFirst, 100).await.unwrap();
     let event = postings[earlier].id.to_string();
     run_on(cluster, &json!({"op": "reverse", "id": 90, "loan_id": 400, "event_id": event})).await;
-}
-
-/// Waits until the borrower's shard has a report for each of its requests.
-async fn wait_until_messages_are_acknowledged(cluster: &SingleNodeCluster) {
-    let shard = cluster.node.context().shard_router.proposer(GroupId(1)).unwrap();
-    let acknowledged = async {
-        while !shard
-            .group()
-            .read_local(|machine| machine.shard().book().security_outbox().is_empty())
-            .await
-            .unwrap()
-        {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
-    };
-    tokio::time::timeout(Duration::from_mins(1), acknowledged).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -93,7 +75,7 @@ async fn calls_count_across_a_split_and_a_closed_guarantor_is_refunded_after_reo
     run(&mut clusters, set_state("closed")).await;
     // One shard rejects the reversal until the account is reopened.
     reverse_latest_event(&clusters.sharded_cluster, postings.len()).await;
-    wait_until_messages_are_acknowledged(&clusters.sharded_cluster).await;
+    clusters.sharded_cluster.wait_for_empty_security_outboxes().await;
     run(&mut clusters, set_state("active")).await;
     reverse_latest_event(&clusters.single_shard_cluster, postings.len()).await;
     run(&mut clusters, day_end("2026-05-03")).await;

@@ -87,20 +87,20 @@ const ACTIONS: [Action; 16] = [
     Action::CloseDay,
 ];
 
-fn sibling(account: AccountId, offset: u128) -> AccountId {
+pub(super) fn sibling(account: AccountId, offset: u128) -> AccountId {
     AccountId::new(account.get() + offset)
 }
 
 /// Formats a day of May or June 2026, counted from 1 May.
-fn date(day: u64) -> String {
+pub(super) fn date(day: u64) -> String {
     if day <= 31 { format!("2026-05-{day:02}") } else { format!("2026-06-{:02}", day - 31) }
 }
 
-fn command(line: &Value) -> Request {
+pub(super) fn command(line: &Value) -> Request {
     Request::Json(line.to_string())
 }
 
-fn payment(id: u64, (payer, payee): (AccountId, AccountId), amount: u64) -> Request {
+pub(super) fn payment(id: u64, (payer, payee): (AccountId, AccountId), amount: u64) -> Request {
     Request::Transfers(vec![pay(id.into(), payer, payee, amount.into())])
 }
 
@@ -422,7 +422,7 @@ async fn run(seed: u64, payee_offset: u128) {
     clusters.stop().await;
 }
 
-fn seeds(default: Range<u64>) -> Range<u64> {
+pub(super) fn seeds(default: Range<u64>) -> Range<u64> {
     let number = |name: &str, default: u64| std::env::var(name).map_or(default, |text| text.parse().unwrap());
     number("FEN_SHARDING_FIRST_SEED", default.start)..number("FEN_SHARDING_SEEDS", default.end)
 }
