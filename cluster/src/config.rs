@@ -55,6 +55,7 @@
 //!
 //! [cross_shard]                        # optional; the same on all nodes
 //! pacing_ms = 2                        # the pause between rounds for each small request; more saves CPU time and adds latency
+//! batch_pacing_ms = 16                 # the same for large batches that wait for those of other shards; 0: they do not wait
 //! bulk_pacing_ms = 64                  # the same for transfers with bulk priority, and the most for others under congestion
 //!
 //! [tempo]                              # all optional; the same on all nodes
@@ -428,6 +429,12 @@ impl Config {
         check_range("limits.segment_mb", self.limits.log_segment_mb, 4, 4_096)?;
         check_range("audit.kept_gb", self.audit.retained_gb, 1, AUDIT_GB_MAX)?;
         check_range("cross_shard.pacing_ms", self.cross_shard.pacing_ms, 1, CrossShardConfig::PACING_MS_MAX)?;
+        check_range(
+            "cross_shard.batch_pacing_ms",
+            self.cross_shard.batch_pacing_ms,
+            0,
+            CrossShardConfig::PACING_MS_MAX,
+        )?;
         check_range(
             "cross_shard.bulk_pacing_ms",
             self.cross_shard.bulk_pacing_ms,

@@ -9,17 +9,19 @@ pub struct CrossShardConfig {
     /// The pause that each small request after the first adds between two rounds of cross-shard requests. A
     /// longer pause saves CPU time and adds latency.
     pub pacing_ms: u64,
+    /// The same for large batches that wait for those of other shards. With zero, they wait no longer than other transfers.
+    pub batch_pacing_ms: u64,
     /// The same for transfers with bulk priority, and the most for other transfers while nodes are congested.
     pub bulk_pacing_ms: u64,
 }
 
 impl Default for CrossShardConfig {
     fn default() -> Self {
-        Self { pacing_ms: 2, bulk_pacing_ms: Self::PACING_MS_MAX }
+        Self { pacing_ms: 2, batch_pacing_ms: 16, bulk_pacing_ms: Self::PACING_MS_MAX }
     }
 }
 
 impl CrossShardConfig {
-    /// The maximum of either setting. With it, rounds are up to a second apart.
+    /// The maximum of each setting. With it, rounds are up to a second apart.
     pub const PACING_MS_MAX: u64 = 64;
 }

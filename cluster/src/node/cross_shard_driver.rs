@@ -11,8 +11,8 @@
 //!             one command in this shard's log        `decide` for all streams together
 //! ```
 //! Each stream has at most one request in flight, which carries all transfers that were waiting when the
-//! round started. Streams are independent: one whose target shard is down is left out of later rounds. Transfers
-//! with bulk priority have streams and rounds of their own, so that no others wait for them.
+//! round started. Streams are independent: one whose target shard is down is left out of later rounds. Each
+//! [`Pacing`] has streams and rounds of its own, so that online payments never wait for a batch job.
 //!
 //! The driver keeps no state beyond the shard's own. Its queues hold each open transfer at most once, so
 //! the limit on transfers in flight bounds them too. A step whose response was lost is retried, and after a
@@ -27,7 +27,7 @@ mod streams;
 use crate::config::CrossShardConfig;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
-use crate::peer_request::Priority;
+use crate::shard::cross_shard_transfer::pacing::Pacing;
 use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
@@ -47,7 +47,7 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The result of one of the driver's tasks.
 enum DriverTaskResult {
     /// A target shard has responded.
-    TargetShardResponded(Priority, CrossShardStreamKey, Result<TargetShardResponses, ServeError>),
+    TargetShardResponded(Pacing, CrossShardStreamKey, Result<TargetShardResponses, ServeError>),
     /// Responses were recorded in this shard's log.
     ResponsesLogged(Result<(), ServeError>),
 }
@@ -73,8 +73,7 @@ struct CrossShardDriverTermState {
     highest_split_partner_shard: u32,
     /// Whether the shard's behaviour version allowed decisions for ranges and round hints at the last scan.
     allows_ranges_and_hints: bool,
-    normal_priority_streams: CrossShardStreams,
-    bulk_priority_streams: CrossShardStreams,
+    streams_by_pacing: [CrossShardStreams; Pacing::ALL.len()],
     /// Responses that are not in this shard's log yet.
     unlogged_responses: TargetShardResponses,
     /// The time at which `unlogged_responses` is written to the log, even if responses of the same round are outstanding.
@@ -119,19 +118,20 @@ impl CrossShardDriver {
             self.record_due_responses();
             let is_paused = self
                 .term_state
-                .normal_priority_streams
+                .streams(Pacing::Online)
                 .paused_until()
                 .is_some_and(|until| until > Instant::now());
             if !is_paused && self.queue_due_transfers().await.is_err() {
                 return;
             }
-            self.send_due_requests(Priority::Normal);
-            self.send_due_requests(Priority::Bulk);
+            for pacing in Pacing::ALL {
+                self.send_due_requests(pacing);
+            }
         }
     }
 
     /// Waits until a task completes, it is time to record responses or to start the next round, or, outside a
-    /// pause of the normal streams, a transfer becomes ready for its next step. A follower waits for its election.
+    /// pause of the online streams, a transfer becomes ready for its next step. A follower waits for its election.
     async fn wait(&mut self) {
         let idle_poll_at = self.router.clocks().poll_tick().deadline(IDLE_POLL_INTERVAL);
         if self.term_state.leader_term.is_none() {
@@ -146,13 +146,11 @@ impl CrossShardDriver {
         }
         let is_idle = self.tracker.open_transfer_count() == 0;
         let poll_at = if is_idle { idle_poll_at } else { Instant::now() + CROSS_SHARD_POLL_INTERVAL };
-        let paused_until = self.term_state.normal_priority_streams.paused_until();
+        let paused_until = self.term_state.streams(Pacing::Online).paused_until();
         let next_round = paused_until.unwrap_or(poll_at);
         let record_at = self.term_state.log_responses_at.filter(|_| !self.term_state.is_logging_responses);
-        let wake_at = [record_at, self.term_state.bulk_priority_streams.paused_until()]
-            .into_iter()
-            .flatten()
-            .fold(next_round, Instant::min);
+        let pause_ends = self.term_state.streams_by_pacing.iter().filter_map(CrossShardStreams::paused_until);
+        let wake_at = pause_ends.chain(record_at).fold(next_round, Instant::min);
         let mut completed = tokio::select! {
             biased;
             Some(completed) = self.term_state.tasks.join_next() => Some(completed),
@@ -195,13 +193,10 @@ impl CrossShardDriver {
                 continue;
             }
             let (directory, source) = (self.router.directory(), self.proposer.group().id().0);
-            self.tracker.visit_with_priority(
-                due.iter().map(|(_, transfer)| transfer),
-                |transfer, priority| {
-                    work.streams(priority)
-                        .push(CrossShardStreamKey::for_transfer(transfer, source, &directory), *transfer);
-                },
-            );
+            self.tracker.visit_with_pacing(due.iter().map(|(_, transfer)| transfer), |transfer, pacing| {
+                work.streams(pacing)
+                    .push(CrossShardStreamKey::for_transfer(transfer, source, &directory), *transfer);
+            });
             let Some((last, _)) = due.get(TRANSFERS_PER_STEP_MAX - 1) else {
                 (work.last_scanned_sequence, work.last_scan_at) = (last_sequence, Some(Instant::now()));
                 return Ok(());
@@ -210,18 +205,18 @@ impl CrossShardDriver {
         }
     }
 
-    /// Starts a round on the streams of one priority, if one is due.
-    fn send_due_requests(&mut self, priority: Priority) {
+    /// Starts a round on the streams of one pacing, if one is due.
+    fn send_due_requests(&mut self, pacing: Pacing) {
         for (key, transfers) in
-            self.term_state.streams(priority).take_due_requests(Instant::now(), self.proposer.now())
+            self.term_state.streams(pacing).take_due_requests(Instant::now(), self.proposer.now())
         {
             // Nodes before behaviour version 6 do not expect a hint.
-            let hint = self.term_state.streams(priority).round_hint(key);
+            let hint = self.term_state.streams(pacing).round_hint(key);
             let hint = hint.filter(|_| self.term_state.allows_ranges_and_hints);
             let sender = self.step_sender.clone();
             self.term_state.tasks.spawn(async move {
                 DriverTaskResult::TargetShardResponded(
-                    priority,
+                    pacing,
                     key,
                     delay_failure(sender.send(key, &transfers, hint).await).await,
                 )
@@ -257,8 +252,7 @@ impl CrossShardDriverTermState {
             last_scan_at: None,
             highest_split_partner_shard: 0,
             allows_ranges_and_hints: false,
-            normal_priority_streams: CrossShardStreams::new(Priority::Normal, config),
-            bulk_priority_streams: CrossShardStreams::new(Priority::Bulk, config),
+            streams_by_pacing: Pacing::ALL.map(|pacing| CrossShardStreams::new(pacing, config)),
             unlogged_responses: TargetShardResponses::default(),
             log_responses_at: None,
             is_logging_responses: false,
@@ -266,11 +260,8 @@ impl CrossShardDriverTermState {
         }
     }
 
-    fn streams(&mut self, priority: Priority) -> &mut CrossShardStreams {
-        match priority {
-            Priority::Normal => &mut self.normal_priority_streams,
-            Priority::Bulk => &mut self.bulk_priority_streams,
-        }
+    fn streams(&mut self, pacing: Pacing) -> &mut CrossShardStreams {
+        &mut self.streams_by_pacing[pacing as usize]
     }
 
     fn handle_task_completion(
@@ -279,9 +270,9 @@ impl CrossShardDriverTermState {
         config: CrossShardConfig,
     ) {
         let result = match completion {
-            Ok(DriverTaskResult::TargetShardResponded(priority, key, result)) => {
+            Ok(DriverTaskResult::TargetShardResponded(pacing, key, result)) => {
                 let now = Instant::now();
-                let record_at = now + self.streams(priority).finish(key, now);
+                let record_at = now + self.streams(pacing).finish(key, now);
                 self.log_responses_at =
                     Some(self.log_responses_at.map_or(record_at, |earlier| earlier.min(record_at)));
                 result.map(|responses| self.unlogged_responses.append(responses))
@@ -305,8 +296,7 @@ impl CrossShardDriverTermState {
     /// Makes the next scan queue all due transfers again.
     fn reset_scan(&mut self) {
         (self.last_scanned_sequence, self.last_scan_at) = (0, None);
-        self.normal_priority_streams.clear_waiting();
-        self.bulk_priority_streams.clear_waiting();
+        self.streams_by_pacing.iter_mut().for_each(CrossShardStreams::clear_waiting);
     }
 }
 

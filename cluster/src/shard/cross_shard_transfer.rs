@@ -50,6 +50,7 @@
 //! `tests/cross_shard.rs` (three nodes whose leaders are killed). `testing/sim/tests/cross_shard_model.rs` checks a
 //! model of the protocol exhaustively.
 
+pub mod pacing;
 pub mod ranges;
 pub mod requesters;
 pub mod steps;

@@ -532,9 +532,7 @@ impl StateMachine for ShardMachine {
     fn commit_deferral_predicate(&self) -> DeferCommitNotificationFn {
         |entry| {
             let commands = entry_batch::parse_stored_commands(entry.body.clone()).unwrap_or_default();
-            steps::are_all_pre_decision_steps(
-                commands.iter().map(|command| (command.kind, &command.body[..])),
-            )
+            steps::can_defer_commit_notice(commands.iter().map(|command| (command.kind, &command.body[..])))
         }
     }
 

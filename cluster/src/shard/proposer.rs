@@ -349,6 +349,10 @@ impl Proposer {
         } else {
             None
         };
+        if command.kind == steps::kind::APPLY_LEG_ON_TARGET {
+            let (source, _) = steps::decode_source_and_target(&command.body);
+            self.cross_shard_tracker.pacing_selector().record_credits(source, Instant::now());
+        }
         let (response, receiver) = oneshot::channel();
         let waiter = ResponseWaiter {
             reply: response,

@@ -111,7 +111,7 @@ impl ScalePlan {
                 .clamp(1, DEFAULT_QUOTA_PERCENT_MAX),
             cpu_cap_mechanism: CpuQuotaMechanism::Auto,
             p99_max: Duration::from_secs(2),
-            uses_bulk_priority: true,
+            uses_bulk_priority: false,
             seed: 42,
             data_dir: None,
         }

@@ -197,12 +197,14 @@ impl ScaleReport {
                 timing.heartbeat_ms, timing.election_ms_min, timing.election_ms_max
             ),
         ];
-        if plan.uses_bulk_priority && plan.workload == ScaleWorkload::CrossShard {
-            single_machine_caveats.push(
-                "Transfers have bulk priority, so in a large cluster they wait up to a second for others. With \
-                 --priority normal, latency is lower and CPU time higher."
-                    .to_owned(),
-            );
+        if plan.workload == ScaleWorkload::CrossShard {
+            let caveat = if plan.uses_bulk_priority {
+                "Transfers have bulk priority, so in a large cluster they wait up to a second for others."
+            } else {
+                "With four or more shards, batches of 256 or more transfers wait up to a third of a second for others. \
+                 Smaller ones do not, and their CPU time grows with the number of shards."
+            };
+            single_machine_caveats.push(caveat.to_owned());
         }
         Self {
             workload: plan.workload.name().to_owned(),

@@ -9,13 +9,13 @@
 //! reach a target together. A hint in each request lets the target wait briefly for the others, so that they share one log entry. Clock skew only makes
 //! this less effective.
 //!
-//! A lone stream and large requests cause no pause. A stream whose previous request is still in flight misses the round. With
-//! normal priority, it sends its request as soon as the response arrives.
+//! A lone stream and large requests cause no pause. A stream whose previous request is still in flight misses the round. Unless
+//! it has bulk priority, it sends its request as soon as the response arrives.
 //!
 //! While requests queue on busy nodes (`congestion.rs`), the interval grows in proportion to that delay, up to
 //! half a second. Latency is thus traded for capacity only when capacity is short.
 //!
-//! Each [`Priority`] has its own streams. Those of bulk transfers have a much longer interval, even with few shards,
+//! Each [`Pacing`] has its own streams. Those of batches and bulk transfers have a much longer interval, even with few shards,
 //! and their large requests are sent at once. Their small ones may wait longer on the target.
 //!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
@@ -24,7 +24,7 @@
 use super::congestion::QueueingDelayEstimator;
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
-use crate::peer_request::Priority;
+use crate::shard::cross_shard_transfer::pacing::Pacing;
 use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::home;
@@ -37,8 +37,8 @@ use tokio::time::Instant;
 const SMALL_REQUEST_TRANSFERS: usize = 256;
 /// The same for bulk transfers, whose callers prefer a low cost to a low latency.
 const SMALL_BULK_REQUEST_TRANSFERS: usize = 1_024;
-/// The initial capacity of a bulk stream's queue.
-const BULK_QUEUE_CAPACITY: usize = 64;
+/// The initial capacity of a queue of batches or bulk transfers.
+const BATCH_QUEUE_CAPACITY: usize = 64;
 /// Responses may wait one millisecond longer for every this many transfers in their round.
 const TRANSFERS_PER_MS: usize = 128;
 /// The number of requests beyond which a round's pause stops growing.
@@ -52,7 +52,7 @@ const CONGESTION_PAUSE_MS_MAX: u64 = 512;
 const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
 /// The fraction of the pacing interval for which a round's first credit waits on its target for the others.
 const PACING_INTERVAL_PER_CREDIT_DELAY: u64 = 8;
-/// The longest such wait with normal priority. Sources must not mistake it for congestion.
+/// The longest such wait of online payments. Sources must not mistake it for congestion.
 const PACED_CREDIT_DELAY_MS_MAX: u64 = 4;
 
 /// Identifies a stream. Its transfers can be sent in one command.
@@ -91,9 +91,9 @@ impl CrossShardStreamKey {
 /// The transfers of one request.
 pub(super) type StepRequest = (CrossShardStreamKey, Vec<CrossShardTransfer>);
 
-/// The streams of one source shard and priority.
+/// The streams of one source shard and pacing.
 pub(super) struct CrossShardStreams {
-    priority: Priority,
+    pacing: Pacing,
     /// The pause that each small request after the first adds.
     pacing_ms: u64,
     /// The most that each such request adds under congestion.
@@ -134,14 +134,15 @@ struct CrossShardRequestRound {
 }
 
 impl CrossShardStreams {
-    pub(super) fn new(priority: Priority, config: CrossShardConfig) -> Self {
-        let pacing_ms = match priority {
-            Priority::Normal => config.pacing_ms,
-            Priority::Bulk => config.bulk_pacing_ms,
+    pub(super) fn new(pacing: Pacing, config: CrossShardConfig) -> Self {
+        let (pacing, pacing_ms) = match pacing {
+            Pacing::Batch if config.batch_pacing_ms > 0 => (pacing, config.batch_pacing_ms),
+            Pacing::Online | Pacing::Batch => (Pacing::Online, config.pacing_ms),
+            Pacing::Bulk => (pacing, config.bulk_pacing_ms),
         };
         let (waiting_transfers, in_flight_requests, late_streams) = Default::default();
         Self {
-            priority,
+            pacing,
             pacing_ms,
             congested_pacing_ms: config.bulk_pacing_ms,
             congestion: QueueingDelayEstimator::default(),
@@ -173,18 +174,18 @@ impl CrossShardStreams {
     /// Returns how long the credits of a round may wait on their targets. That wait is measured as queueing delay, so under
     /// congestion it is only half of the delay. Otherwise congestion would sustain itself.
     fn credit_delay_ms(&self, request_count: u64, trigger: RoundTrigger, now: Instant) -> u64 {
-        match (self.priority, trigger) {
-            (Priority::Bulk, _) => self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY,
-            (Priority::Normal, RoundTrigger::Unpaced | RoundTrigger::LateResponse) => 0,
-            (Priority::Normal, RoundTrigger::EndOfPause) => {
-                let paced_ms =
-                    request_count.saturating_sub(1) * self.pacing_ms / PACING_INTERVAL_PER_CREDIT_DELAY;
-                let interval_ms =
-                    aligned_interval_ms(self.congestion_pause_ms(request_count, now)).unwrap_or(0);
-                let congested_ms = (self.congestion.queueing_delay_ms(now) / 2).min(interval_ms / 4);
-                congested_ms.max(paced_ms.min(PACED_CREDIT_DELAY_MS_MAX))
+        let paced_ms = match (self.pacing, trigger) {
+            (Pacing::Bulk, _) | (Pacing::Batch, RoundTrigger::EndOfPause) => {
+                self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY
             }
-        }
+            (Pacing::Online, RoundTrigger::EndOfPause) => {
+                let pause_ms = request_count.saturating_sub(1) * self.pacing_ms;
+                (pause_ms / PACING_INTERVAL_PER_CREDIT_DELAY).min(PACED_CREDIT_DELAY_MS_MAX)
+            }
+            (Pacing::Online | Pacing::Batch, RoundTrigger::Unpaced | RoundTrigger::LateResponse) => return 0,
+        };
+        let interval_ms = aligned_interval_ms(self.congestion_pause_ms(request_count, now)).unwrap_or(0);
+        paced_ms.max((self.congestion.queueing_delay_ms(now) / 2).min(interval_ms / 4))
     }
 
     /// Returns the hint for a stream's request in flight, if it may wait for others on its target.
@@ -198,14 +199,14 @@ impl CrossShardStreams {
     /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.
     pub(super) fn take_due_requests(&mut self, now: Instant, wall_clock_ns: u64) -> Vec<StepRequest> {
         let has_paused = self.paused_until.take_if(|until| *until <= now).is_some();
-        if self.paused_until.is_some() && self.priority == Priority::Normal {
+        if self.paused_until.is_some() && self.pacing == Pacing::Online {
             return self.send_late_requests(now);
         }
         let interval_end = self.time_to_interval_end(now, wall_clock_ns).map(|pause| now + pause);
         // A pause is never extended.
         self.paused_until = interval_end.map(|end| self.paused_until.map_or(end, |until| until.min(end)));
         // A paced round starts only at the end of a pause, together with those of other shards.
-        match (has_paused || interval_end.is_none(), self.priority) {
+        match (has_paused || interval_end.is_none(), self.pacing) {
             (true, _) => {
                 let busy =
                     self.waiting_transfers.keys().filter(|key| self.in_flight_requests.contains_key(*key));
@@ -216,15 +217,20 @@ impl CrossShardStreams {
                     now,
                 )
             }
-            (false, Priority::Bulk) => {
+            (false, Pacing::Bulk) => {
                 self.start_round(SMALL_BULK_REQUEST_TRANSFERS, RoundTrigger::Unpaced, now)
             }
-            (false, Priority::Normal) => self.send_late_requests(now),
+            (false, Pacing::Batch) => {
+                let mut requests = self.send_late_requests(now);
+                requests.extend(self.start_round(SMALL_REQUEST_TRANSFERS, RoundTrigger::Unpaced, now));
+                requests
+            }
+            (false, Pacing::Online) => self.send_late_requests(now),
         }
     }
 
     pub(super) fn push(&mut self, key: CrossShardStreamKey, transfer: CrossShardTransfer) {
-        let capacity = if self.priority == Priority::Bulk { BULK_QUEUE_CAPACITY } else { 0 };
+        let capacity = if self.pacing == Pacing::Online { 0 } else { BATCH_QUEUE_CAPACITY };
         self.waiting_transfers
             .entry(key)
             .or_insert_with(|| VecDeque::with_capacity(capacity))
@@ -297,16 +303,17 @@ impl CrossShardStreams {
     /// Returns the time from `now` to the end of the pacing interval, whose length depends on the number of small
     /// requests that are waiting. Returns `None` if no pacing is needed.
     fn time_to_interval_end(&self, now: Instant, wall_clock_ns: u64) -> Option<Duration> {
-        let (small_size, interval_ms_min) = match self.priority {
-            Priority::Normal => (SMALL_REQUEST_TRANSFERS, 0),
-            Priority::Bulk => (SMALL_BULK_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
+        let (small_size, interval_ms_min) = match self.pacing {
+            Pacing::Online => (SMALL_REQUEST_TRANSFERS, 0),
+            Pacing::Batch => (SMALL_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
+            Pacing::Bulk => (SMALL_BULK_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
         };
         let small = self.waiting_transfers.iter().filter(|(_, queue)| queue.len() < small_size);
         let all_count = small.clone().count() as u64;
         let idle_count = small.filter(|(key, _)| !self.in_flight_requests.contains_key(*key)).count() as u64;
         // Long intervals count the streams with a request in flight too. Otherwise transfers that arrive during a
         // round would be sent one stream at a time, as its responses come.
-        let request_count = if self.priority == Priority::Bulk { all_count } else { idle_count };
+        let request_count = if self.pacing == Pacing::Online { idle_count } else { all_count };
         let interval_ms = match request_count.saturating_sub(1) {
             0 => 0,
             further => (further * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max()),

@@ -8,7 +8,7 @@
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, SLOW_QUERY_TIMEOUT, ShardRouter, peer_timeout};
 use crate::error::ServeError;
 use crate::peer_request::{PeerRequest, Priority};
-use crate::shard::cross_shard_transfer::submit::BULK_LATENCY_EXPECTED;
+use crate::shard::cross_shard_transfer::pacing::Pacing;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_net::NodeId;
@@ -44,7 +44,7 @@ impl ShardRouter {
                 return Box::pin(self.wait_until_replicas_lose_leader(target, group)).await;
             };
             if matches!(request, PeerRequest::SubmitCrossShardBatch(_, Priority::Bulk)) {
-                sleep(BULK_LATENCY_EXPECTED).await;
+                sleep(Pacing::Bulk.expected_latency()).await;
             }
             self.wait_until_local_replica_loses_leader(target, &proposer, term, is_command).await
         };

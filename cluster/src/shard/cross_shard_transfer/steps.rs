@@ -17,6 +17,8 @@
 //! abandon  as `in`; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
+use super::pacing::BATCH_TRANSFERS_MIN;
+use super::ranges::AcceptedRange;
 use crate::shard::error::CommandRecordsError;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
@@ -189,18 +191,24 @@ pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
     transfer.flags.contains(CROSS_SHARD_FLAG).then_some((original, target))
 }
 
-/// Returns whether a log entry's commands, given as kinds and bodies, are all cross-shard steps that precede a
-/// `decide` step, that is, `out` or `in`. Their clients are still waiting, so followers need not apply the entry at
-/// once. For an `out` command, only the first event is checked.
-pub(crate) fn are_all_pre_decision_steps<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
+/// Returns whether followers need not apply a log entry at once, given the kinds and bodies of its commands. That is so for
+/// `out` and `in`, whose clients are still waiting, and for the decision on a large batch, whose job usually sends more.
+/// Only a command's first record is checked, because the others may be compressed.
+pub(crate) fn can_defer_commit_notice<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
     let mut commands = commands.filter(|(number, _)| *number != kind::SET_CALLER).peekable();
     let starts_cross_shard = |body: &[u8]| {
         Transfer::read_from_prefix(body).is_ok_and(|(first, _)| first.flags.contains(CROSS_SHARD_FLAG))
     };
+    let accepts_batch = |body: &[u8]| {
+        AcceptedRange::read_from_prefix(body)
+            .is_ok_and(|(first, _)| first.payment_count >= BATCH_TRANSFERS_MIN as u64)
+    };
     commands.peek().is_some()
-        && commands.all(|(number, body)| {
-            number == kind::APPLY_LEG_ON_TARGET
-                || (number == kind::RESERVE_ON_SOURCE && starts_cross_shard(body))
+        && commands.all(|(number, body)| match number {
+            kind::APPLY_LEG_ON_TARGET => true,
+            kind::RESERVE_ON_SOURCE => starts_cross_shard(body),
+            kind::ACCEPT_RANGES_ON_SOURCE => accepts_batch(body),
+            _other => false,
         })
 }
 
@@ -393,7 +401,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_entries_that_await_a_decision_are_intermediate() {
+    fn only_undecided_steps_and_decisions_on_batches_defer_their_commit_notice() {
         let (local, marked) = (Transfer::default(), mark_cross_shard(&Transfer::default(), 2));
         let no_body: &[u8] = &[];
         let (out, caller, incoming) = (
@@ -401,10 +409,16 @@ mod tests {
             (kind::SET_CALLER, no_body),
             (kind::APPLY_LEG_ON_TARGET, no_body),
         );
-        let check = |commands: &[(u16, &[u8])]| are_all_pre_decision_steps(commands.iter().copied());
+        let check = |commands: &[(u16, &[u8])]| can_defer_commit_notice(commands.iter().copied());
         assert!(check(&[caller, out, caller, incoming]));
         assert!(!check(&[]));
         assert!(!check(&[(kind::RESERVE_ON_SOURCE, local.as_bytes())]));
         assert!(!check(&[incoming, (kind::DECIDE_ON_SOURCE, no_body)]));
+        let ranges =
+            [255, 256].map(|payment_count| AcceptedRange { first_timestamp: Timestamp::ZERO, payment_count });
+        assert_eq!(
+            ranges.map(|range| check(&[(kind::ACCEPT_RANGES_ON_SOURCE, range.as_bytes())])),
+            [false, true]
+        );
     }
 }

@@ -4,6 +4,7 @@
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::Priority;
+use crate::shard::cross_shard_transfer::pacing::Pacing;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
 use crate::shard::cross_shard_transfer::tracker::{
     CrossShardTracker, TransferMilestone, TransferOutcomeWaiter,
@@ -23,9 +24,6 @@ use zerocopy::IntoBytes;
 const CROSS_SHARD_SUBMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often to check that this node is still the leader.
 const LEADERSHIP_POLL_INTERVAL: Duration = Duration::from_millis(200);
-
-/// The time within which a bulk batch normally completes. Until then its task does not wake up to check for a new leader.
-pub(crate) const BULK_LATENCY_EXPECTED: Duration = Duration::from_millis(1_200);
 
 /// The node's knowledge of lost shards, for a batch that fails fast.
 pub(crate) trait OutageMonitor: Sync {
@@ -66,12 +64,7 @@ struct AwaitedOutcomes {
 }
 
 impl AwaitedOutcomes {
-    fn listen(
-        tracker: &CrossShardTracker,
-        events: &[Transfer],
-        submitted: &[usize],
-        priority: Priority,
-    ) -> Self {
+    fn listen(tracker: &CrossShardTracker, events: &[Transfer], submitted: &[usize], pacing: Pacing) -> Self {
         let (mut event_milestones, mut all) =
             (Vec::with_capacity(submitted.len()), Vec::with_capacity(submitted.len()));
         for index in submitted {
@@ -81,7 +74,7 @@ impl AwaitedOutcomes {
             });
         }
         Self {
-            listener: tracker.register_listener(&all, priority),
+            listener: tracker.register_listener(&all, pacing),
             event_milestones,
             results_by_event: vec![[None; 2]; events.len()],
         }
@@ -114,11 +107,15 @@ pub(crate) async fn submit_cross_shard(
     let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
         ServeError::invalid_input(format!("{} bytes are not a whole number of records", body.len()))
     })?;
-    if !proposer.outcomes().can_admit_batch(&events) {
+    let tracker = proposer.outcomes();
+    if !tracker.can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
+    let transfer_count = events.iter().filter(|event| event.flags.contains(steps::CROSS_SHARD_FLAG)).count();
+    let pacing = tracker.pacing_selector().select(priority, transfer_count, Instant::now());
     let results =
-        submit_and_await_final_results(proposer, &body, &events, slot_count, priority, outages).await?;
+        submit_and_await_final_results(proposer, &body, &events, slot_count, pacing, outages).await?;
+    tracker.pacing_selector().record_response(priority, transfer_count, Instant::now());
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
@@ -133,14 +130,13 @@ fn in_flight_timeout_error() -> ServeError {
 /// Completes when the wait for a round's results must end. `deadline` is set by the first round that waits.
 async fn wait_until_aborted(
     proposer: &Proposer,
-    priority: Priority,
+    pacing: Pacing,
     deadline: &mut Option<Instant>,
     outages: Option<&dyn OutageMonitor>,
     round: AppliedRound<'_>,
 ) -> ServeError {
     let deadline = *deadline.get_or_insert_with(|| Instant::now() + CROSS_SHARD_SUBMIT_TIMEOUT);
-    let expected_latency = if priority == Priority::Bulk { BULK_LATENCY_EXPECTED } else { Duration::ZERO };
-    let first_poll_at = Instant::now() + expected_latency + LEADERSHIP_POLL_INTERVAL;
+    let first_poll_at = Instant::now() + pacing.expected_latency() + LEADERSHIP_POLL_INTERVAL;
     let interruption = wait_for_interruption(proposer, round.split_count, first_poll_at, deadline);
     let Some(outages) = outages else { return interruption.await };
     let rejection = async {
@@ -223,7 +219,7 @@ async fn submit_and_await_final_results(
     batch: &Bytes,
     events: &[Transfer],
     slot_count: Option<u32>,
-    priority: Priority,
+    pacing: Pacing,
     outages: Option<&dyn OutageMonitor>,
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
     let mut deadline = None;
@@ -233,7 +229,7 @@ async fn submit_and_await_final_results(
     let mut is_first_round = true;
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
-        let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining, priority);
+        let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining, pacing);
         let split_count = proposer.outcomes().split_count();
         let body = if remaining.len() == events.len() {
             batch.clone()
@@ -255,7 +251,7 @@ async fn submit_and_await_final_results(
         }
         let indexes = std::mem::take(&mut remaining);
         let round = AppliedRound { events, indexes: &indexes, results: &results, split_count };
-        let aborted = wait_until_aborted(proposer, priority, &mut deadline, outages, round);
+        let aborted = wait_until_aborted(proposer, pacing, &mut deadline, outages, round);
         tokio::pin!(aborted);
         for (&index, &(result, disposition)) in indexes.iter().zip(&results) {
             let is_end = steps::unmark_cross_shard(&events[index]).is_none();

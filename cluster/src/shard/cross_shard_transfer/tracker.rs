@@ -1,7 +1,7 @@
 //! Shared state between a shard's state machine and its node's tasks: the number of transfers in flight, a
 //! work notification, and the listeners that wait for transfer outcomes.
 
-use crate::peer_request::Priority;
+use crate::shard::cross_shard_transfer::pacing::{Pacing, PacingSelector};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTable, CrossShardTransfer};
 use fen_api::records::PackedResult;
@@ -29,7 +29,7 @@ type DeliveredResults = Vec<(usize, PackedResult)>;
 pub struct TransferOutcomeWaiter {
     all_waiting_listeners: Arc<Mutex<WaitingListeners>>,
     listener_id: u64,
-    priority: Priority,
+    pacing: Pacing,
     /// This listener's rows in the shared table.
     wait_table_rows: Vec<RowNumber>,
     inbox: Arc<OutcomeInbox>,
@@ -46,7 +46,7 @@ struct OutcomeInbox {
 struct AwaitedMilestone {
     transfer_id: TransferId,
     milestone: TransferMilestone,
-    priority: Priority,
+    pacing: Pacing,
     /// The listener's unique number, or zero if the row is free.
     listener_id: u64,
     index_in_listener: usize,
@@ -65,7 +65,8 @@ type RowNumber = NonZeroU32;
 struct WaitingListeners {
     inboxes: HashMap<u64, Arc<OutcomeInbox>>,
     last_listener_id: u64,
-    bulk_listener_count: usize,
+    /// The number of listeners whose pacing is not [`Pacing::Online`].
+    delayed_listener_count: usize,
     row_index_by_transfer_id: SlotIndex,
     awaited_milestones: Vec<AwaitedMilestone>,
     free_rows: Vec<RowNumber>,
@@ -158,6 +159,7 @@ pub struct CrossShardTracker {
     /// The target shards to which no new transfer is admitted.
     congested_target_shards: Mutex<Vec<u32>>,
     work_available: Notify,
+    pacing_selector: Mutex<PacingSelector>,
     waiting_listeners: Arc<Mutex<WaitingListeners>>,
 }
 
@@ -198,6 +200,11 @@ impl CrossShardTracker {
         congested.is_empty() || !targets.any(|target| congested.contains(&target))
     }
 
+    /// Returns the recent traffic by which the pacing of a request is chosen.
+    pub(crate) fn pacing_selector(&self) -> MutexGuard<'_, PacingSelector> {
+        lock_ignoring_poison(&self.pacing_selector)
+    }
+
     /// Returns the number of open cross-shard transfers.
     pub fn open_transfer_count(&self) -> usize {
         self.open_transfer_count.load(Ordering::Relaxed)
@@ -212,13 +219,13 @@ impl CrossShardTracker {
     pub fn register_listener(
         &self,
         milestones: &[(TransferId, TransferMilestone)],
-        priority: Priority,
+        pacing: Pacing,
     ) -> TransferOutcomeWaiter {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
         waiting.preload_index(milestones.iter().map(|(id, _)| *id));
         waiting.last_listener_id += 1;
-        waiting.bulk_listener_count += usize::from(priority == Priority::Bulk);
+        waiting.delayed_listener_count += usize::from(pacing != Pacing::Online);
         let listener_id = waiting.last_listener_id;
         waiting.inboxes.insert(listener_id, inbox.clone());
         let register = |(index_in_listener, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
@@ -226,7 +233,7 @@ impl CrossShardTracker {
             waiting.insert(AwaitedMilestone {
                 transfer_id: *id,
                 milestone: *milestone,
-                priority,
+                pacing,
                 listener_id,
                 index_in_listener,
                 previous_row,
@@ -237,23 +244,23 @@ impl CrossShardTracker {
         TransferOutcomeWaiter {
             all_waiting_listeners: self.waiting_listeners.clone(),
             listener_id,
-            priority,
+            pacing,
             wait_table_rows,
             inbox,
         }
     }
 
-    /// Visits each transfer with the priority of the first request that waits for its next step. If none waits, as
-    /// after a leader change, the priority is normal.
-    pub fn visit_with_priority<'a>(
+    /// Visits each transfer with the pacing of the first request that waits for its next step. If none waits, as
+    /// after a leader change, the pacing is [`Pacing::Online`].
+    pub fn visit_with_pacing<'a>(
         &self,
         transfers: impl Iterator<Item = &'a CrossShardTransfer> + Clone,
-        mut visit: impl FnMut(&CrossShardTransfer, Priority),
+        mut visit: impl FnMut(&CrossShardTransfer, Pacing),
     ) {
         let waiting = lock_ignoring_poison(&self.waiting_listeners);
-        if waiting.bulk_listener_count == 0 {
+        if waiting.delayed_listener_count == 0 {
             drop(waiting);
-            return transfers.for_each(|open| visit(open, Priority::Normal));
+            return transfers.for_each(|open| visit(open, Pacing::Online));
         }
         waiting.preload_index(transfers.clone().map(|open| open.transfer.id));
         for open in transfers {
@@ -266,9 +273,7 @@ impl CrossShardTracker {
             let row = waiting.first_waiting_row(open.transfer.id, milestone);
             visit(
                 open,
-                row.map_or(Priority::Normal, |row| {
-                    waiting.awaited_milestones[row_number_to_index(row)].priority
-                }),
+                row.map_or(Pacing::Online, |row| waiting.awaited_milestones[row_number_to_index(row)].pacing),
             );
         }
     }
@@ -328,7 +333,7 @@ impl Drop for TransferOutcomeWaiter {
     fn drop(&mut self) {
         let mut waiting = lock_ignoring_poison(&self.all_waiting_listeners);
         waiting.inboxes.remove(&self.listener_id);
-        waiting.bulk_listener_count -= usize::from(self.priority == Priority::Bulk);
+        waiting.delayed_listener_count -= usize::from(self.pacing != Pacing::Online);
         for row in &self.wait_table_rows {
             // Most results have been delivered, and their rows may now belong to another listener.
             if waiting.awaited_milestones[row_number_to_index(*row)].listener_id == self.listener_id {
@@ -357,16 +362,16 @@ mod tests {
         let decision = |number| (id(number), TransferMilestone::TargetShardDecided);
         let first = tracker.register_listener(
             &[decision(1), decision(2), (id(2), TransferMilestone::PostedOrVoided), decision(1)],
-            Priority::Normal,
+            Pacing::Online,
         );
-        let second = tracker.register_listener(&[decision(2), decision(3)], Priority::Normal);
+        let second = tracker.register_listener(&[decision(2), decision(3)], Pacing::Online);
         tracker.deliver_results(vec![
             (TransferMilestone::TargetShardDecided, id(2), sample_result(7)),
             (TransferMilestone::TargetShardDecided, id(9), sample_result(8)),
         ]);
         assert_eq!((received_outcomes(&first), received_outcomes(&second)), (vec![(1, 7)], vec![(0, 7)]));
         // The delivered rows now belong to another listener, which keeps them when the first one is dropped.
-        let third = tracker.register_listener(&[decision(2), decision(1)], Priority::Normal);
+        let third = tracker.register_listener(&[decision(2), decision(1)], Pacing::Online);
         drop(first);
         let deliver_one = |milestone, number, status| {
             tracker.deliver_results(vec![(milestone, id(number), sample_result(status))]);
@@ -384,23 +389,22 @@ mod tests {
     }
 
     #[test]
-    fn transfer_has_the_priority_of_its_waiting_request() {
+    fn transfer_has_the_pacing_of_its_waiting_request() {
         let (tracker, id) = (CrossShardTracker::default(), TransferId::new);
         let open = [1, 2, 3].map(|number| {
             CrossShardTransfer::new_reserved(Transfer { id: id(number), ..Transfer::default() }, 2)
         });
-        let priorities = || {
-            let mut priorities = Vec::new();
-            tracker.visit_with_priority(open.iter(), |_, priority| priorities.push(priority));
-            priorities
+        let pacings = || {
+            let mut pacings = Vec::new();
+            tracker.visit_with_pacing(open.iter(), |_, pacing| pacings.push(pacing));
+            pacings
         };
-        let bulk =
-            tracker.register_listener(&[(id(1), TransferMilestone::TargetShardDecided)], Priority::Bulk);
+        let bulk = tracker.register_listener(&[(id(1), TransferMilestone::TargetShardDecided)], Pacing::Bulk);
         let _normal =
-            tracker.register_listener(&[(id(2), TransferMilestone::TargetShardDecided)], Priority::Normal);
-        assert_eq!(priorities(), [Priority::Bulk, Priority::Normal, Priority::Normal]);
+            tracker.register_listener(&[(id(2), TransferMilestone::TargetShardDecided)], Pacing::Online);
+        assert_eq!(pacings(), [Pacing::Bulk, Pacing::Online, Pacing::Online]);
         drop(bulk);
-        assert_eq!(priorities(), [Priority::Normal; 3]);
+        assert_eq!(pacings(), [Pacing::Online; 3]);
     }
 
     #[test]
@@ -408,9 +412,9 @@ mod tests {
         let (tracker, hold) = (CrossShardTracker::default(), TransferId::new(5));
         let milestones = vec![(hold, TransferMilestone::TargetShardDecided); 8_189];
         let listeners = [
-            tracker.register_listener(&milestones, Priority::Normal),
-            tracker.register_listener(&milestones[..3], Priority::Normal),
-            tracker.register_listener(&milestones, Priority::Normal),
+            tracker.register_listener(&milestones, Pacing::Online),
+            tracker.register_listener(&milestones[..3], Pacing::Online),
+            tracker.register_listener(&milestones, Pacing::Online),
         ];
         assert_eq!(lock_ignoring_poison(&tracker.waiting_listeners).row_index_by_transfer_id.len(), 1);
         // Drop the first listener; the middle and last ones still receive the result.

@@ -83,7 +83,7 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
     };
     let listener = machine.shared_cross_shard_outcomes().register_listener(
         &[(payment.id, TransferMilestone::TargetShardDecided)],
-        crate::peer_request::Priority::Normal,
+        crate::shard::cross_shard_transfer::pacing::Pacing::Online,
     );
     apply(&mut machine, 2, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
     assert_eq!(listener.try_recv(), [], "the payment is still in flight");

@@ -28,16 +28,16 @@ pub(super) struct ScaleArgs {
     /// With `scale`: the p99 latency limit of a capped run [default: 2000].
     #[arg(long, value_name = "MS")]
     p99_ms: Option<u64>,
-    /// With `scale`: the priority of cross-shard transfers, which trades latency for CPU time [default: bulk].
+    /// With `scale`: the priority of cross-shard transfers, which trades latency for CPU time [default: normal].
     #[arg(long, value_enum)]
     priority: Option<PriorityName>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 enum PriorityName {
-    /// Transfers wait up to a second for others, as batch jobs can.
+    /// Transfers wait up to a second for others.
     Bulk,
-    /// Transfers wait a few milliseconds, as online payments do.
+    /// The default of all clients. Large batches may wait a quarter of a second for others.
     Normal,
 }
 

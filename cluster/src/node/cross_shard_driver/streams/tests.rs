@@ -3,8 +3,8 @@
 use super::*;
 use fen_book::Transfer;
 
-fn default_streams(priority: Priority) -> CrossShardStreams {
-    CrossShardStreams::new(priority, CrossShardConfig::default())
+fn default_streams(pacing: Pacing) -> CrossShardStreams {
+    CrossShardStreams::new(pacing, CrossShardConfig::default())
 }
 
 fn sample_stream_key(target: u32) -> CrossShardStreamKey {
@@ -22,7 +22,7 @@ fn push(streams: &mut CrossShardStreams, target: u32) {
 
 /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.
 fn simulate_request_count(shards: u32) -> usize {
-    let (mut streams, mut targets) = (default_streams(Priority::Normal), (2..=shards).cycle());
+    let (mut streams, mut targets) = (default_streams(Pacing::Online), (2..=shards).cycle());
     let (mut requests, mut paused_until) = (0, Duration::ZERO);
     for now_ms in 0..1_000 {
         targets.by_ref().take(10).for_each(|target| push(&mut streams, target));
@@ -53,7 +53,7 @@ fn request_rate_does_not_grow_with_the_number_of_shards() {
 fn interval_follows_the_configured_pacing_up_to_a_second() {
     let interval_ms = |shards: u32, pacing_ms: u64| {
         let config = CrossShardConfig { pacing_ms, ..CrossShardConfig::default() };
-        let mut streams = CrossShardStreams::new(Priority::Normal, config);
+        let mut streams = CrossShardStreams::new(Pacing::Online, config);
         (2..=shards).for_each(|target| push(&mut streams, target));
         streams.time_to_interval_end(Instant::now(), 0).unwrap_or_default().as_millis()
     };
@@ -63,7 +63,7 @@ fn interval_follows_the_configured_pacing_up_to_a_second() {
 
 #[test]
 fn small_bulk_requests_wait_for_their_interval_and_large_ones_do_not() {
-    let (mut streams, start) = (default_streams(Priority::Bulk), Instant::now());
+    let (mut streams, start) = (default_streams(Pacing::Bulk), Instant::now());
     let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
         let requests = streams.take_due_requests(start + Duration::from_millis(ms), ms * 1_000_000);
         requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
@@ -82,8 +82,44 @@ fn small_bulk_requests_wait_for_their_interval_and_large_ones_do_not() {
 }
 
 #[test]
+fn batches_wait_for_a_quarter_of_a_second_unless_that_is_disabled() {
+    let round_and_credit_delay_ms = |shards: u32, batch_pacing_ms: u64| {
+        let config = CrossShardConfig { batch_pacing_ms, ..CrossShardConfig::default() };
+        let (mut streams, start) = (CrossShardStreams::new(Pacing::Batch, config), Instant::now());
+        (2..=shards).for_each(|target| push(&mut streams, target));
+        assert!(streams.take_due_requests(start, 0).is_empty());
+        let sent_at = streams.paused_until().unwrap();
+        assert_eq!(streams.take_due_requests(sent_at, 0).len(), shards as usize - 1);
+        ((sent_at - start).as_millis(), streams.round_hint(sample_stream_key(2)).unwrap().delay_ms_max)
+    };
+    let delays_ms = [4, 24, 33, 34].map(|shards| round_and_credit_delay_ms(shards, 16));
+    assert_eq!(delays_ms, [(256, 64), (256, 64), (256, 64), (512, 64)]);
+    assert_eq!(round_and_credit_delay_ms(24, 0), (32, 4));
+}
+
+#[test]
+fn large_and_late_requests_of_batches_wait_for_no_round() {
+    let (mut streams, start) = (default_streams(Pacing::Batch), Instant::now());
+    let at = |ms| start + Duration::from_millis(ms);
+    let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
+        let requests = streams.take_due_requests(at(ms), ms * 1_000_000);
+        requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
+    };
+    (2..=5).for_each(|target| push(&mut streams, target));
+    (0..SMALL_REQUEST_TRANSFERS).for_each(|_| push(&mut streams, 2));
+    assert_eq!(due_targets(&mut streams, 10), [2]);
+    push(&mut streams, 2);
+    assert_eq!(due_targets(&mut streams, 256), [3, 4, 5]);
+    streams.finish(sample_stream_key(3), at(270));
+    push(&mut streams, 3);
+    streams.finish(sample_stream_key(2), at(300));
+    assert_eq!(due_targets(&mut streams, 300), [2]);
+    assert_eq!(streams.round_hint(sample_stream_key(2)), None);
+}
+
+#[test]
 fn responses_of_an_unpaced_round_wait_for_its_last() {
-    let mut streams = default_streams(Priority::Normal);
+    let mut streams = default_streams(Pacing::Online);
     for target in [2, 3] {
         (0..512).for_each(|_| push(&mut streams, target));
     }
@@ -106,7 +142,7 @@ fn run_slow_rounds(
     slow_shards: u32,
     delay_ms: u64,
 ) -> (CrossShardStreams, Instant) {
-    let (mut streams, mut now) = (CrossShardStreams::new(Priority::Normal, config), Instant::now());
+    let (mut streams, mut now) = (CrossShardStreams::new(Pacing::Online, config), Instant::now());
     for delay_ms in [0, delay_ms, delay_ms, delay_ms] {
         (2..=24).for_each(|target| push(&mut streams, target));
         streams.start_round(1, RoundTrigger::Unpaced, now);
@@ -156,7 +192,7 @@ fn a_minority_of_slow_shards_does_not_lengthen_the_interval() {
 
 #[test]
 fn a_stream_that_missed_its_round_does_not_wait_for_the_next() {
-    let (mut streams, start) = (default_streams(Priority::Normal), Instant::now());
+    let (mut streams, start) = (default_streams(Pacing::Online), Instant::now());
     let at = |ms| start + Duration::from_millis(ms);
     let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
         let requests = streams.take_due_requests(at(ms), ms * 1_000_000);
@@ -179,7 +215,7 @@ fn a_stream_that_missed_its_round_does_not_wait_for_the_next() {
 
 #[test]
 fn unresponsive_stream_delays_only_its_first_round() {
-    let mut streams = default_streams(Priority::Normal);
+    let mut streams = default_streams(Pacing::Online);
     push(&mut streams, 2);
     push(&mut streams, 3);
     assert_eq!(streams.start_round(1, RoundTrigger::Unpaced, Instant::now()).len(), 2);
@@ -201,7 +237,7 @@ fn unresponsive_stream_delays_only_its_first_round() {
 #[test]
 fn credits_wait_for_each_other_only_while_rounds_are_paced() {
     let delay_ms = |shards: u32, transfers_per_request: usize| {
-        let (mut streams, start) = (default_streams(Priority::Normal), Instant::now());
+        let (mut streams, start) = (default_streams(Pacing::Online), Instant::now());
         for target in 2..=shards {
             (0..transfers_per_request).for_each(|_| push(&mut streams, target));
         }

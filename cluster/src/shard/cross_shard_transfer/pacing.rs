@@ -1,0 +1,202 @@
+//! Chooses how long the cross-shard transfers of a request may wait for their round.
+//!
+//! A batch that pays customers of many shards needs a log entry on each, and an entry has a fixed cost. Batches that wait for a
+//! common round share these entries, so a shard's cost does not grow with the number of shards. A large batch with normal priority
+//! waits only if both of these hold:
+//!
+//! - **Entries can be shared.** Several other shards have recently sent credits to this one. Its own targets probably have several sources too.
+//! - **Throughput does not depend on latency.** Clients that send a batch as soon as they have the previous response would slow down, so
+//!   the wait ends when they are detected.
+//!
+//! **Limits.** Clients are not told apart, so the batches of one shard are all treated alike. The choice affects only latency and cost.
+
+use crate::peer_request::Priority;
+use std::time::Duration;
+use tokio::time::Instant;
+
+/// A request with at least this many cross-shard transfers is taken to be part of a batch job.
+pub(crate) const BATCH_TRANSFERS_MIN: usize = 256;
+/// The number of other shards that must send credits. With fewer, a shared entry saves too little.
+const ACTIVE_SOURCES_MIN: usize = 3;
+/// How long a shard counts as active after its last credit.
+const ACTIVE_SOURCE_LIFETIME: Duration = Duration::from_secs(4);
+/// A batch that arrives sooner than this after a response may have waited for it. This is half of the default interval between rounds.
+const THINK_TIME_MIN: Duration = Duration::from_millis(128);
+/// The number of consecutive responses that must be followed by such a batch. One or two happen by chance.
+const CLOSED_LOOP_RESPONSES: u8 = 3;
+
+/// The kind of round that a cross-shard transfer waits for. Each kind has its own streams, so none waits for a slower one.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Pacing {
+    /// Rounds are a few milliseconds apart, unless nodes are congested.
+    Online,
+    /// Rounds are about a quarter of a second apart.
+    Batch,
+    /// Rounds are up to a second apart, because the client chose [`Priority::Bulk`].
+    Bulk,
+}
+
+impl Pacing {
+    /// All kinds, in the order of their discriminants.
+    pub(crate) const ALL: [Self; 3] = [Self::Online, Self::Batch, Self::Bulk];
+
+    /// Returns the time within which a request normally completes. Until then its task does not check for a new leader.
+    pub(crate) const fn expected_latency(self) -> Duration {
+        Duration::from_millis(match self {
+            Self::Online => 0,
+            Self::Batch => 300,
+            Self::Bulk => 1_200,
+        })
+    }
+}
+
+/// The recent traffic of a shard's leader. See the module documentation.
+#[derive(Default)]
+pub(crate) struct PacingSelector {
+    /// The last distinct shards that sent credits, newest first.
+    recent_sources: [Option<(u32, Instant)>; ACTIVE_SOURCES_MIN],
+    last_response_at: Option<Instant>,
+    has_batch_since_response: bool,
+    /// The number of consecutive responses after which all batches arrived within [`THINK_TIME_MIN`].
+    closed_loop_response_count: u8,
+}
+
+impl PacingSelector {
+    /// Records a request with credits from another shard.
+    pub(crate) fn record_credits(&mut self, source: u32, now: Instant) {
+        let is_source = |entry: &Option<(u32, Instant)>| entry.is_some_and(|(shard, _)| shard == source);
+        let replaced = self.recent_sources.iter().position(is_source).unwrap_or(ACTIVE_SOURCES_MIN - 1);
+        self.recent_sources[..=replaced].rotate_right(1);
+        self.recent_sources[0] = Some((source, now));
+    }
+
+    /// Records a request with this many cross-shard transfers, and returns its pacing.
+    pub(crate) fn select(&mut self, priority: Priority, transfer_count: usize, now: Instant) -> Pacing {
+        if !is_batch(priority, transfer_count) {
+            return if priority == Priority::Bulk { Pacing::Bulk } else { Pacing::Online };
+        }
+        let is_first_since_response = !std::mem::replace(&mut self.has_batch_since_response, true);
+        if self.last_response_at.is_none_or(|at| now.saturating_duration_since(at) >= THINK_TIME_MIN) {
+            self.closed_loop_response_count = 0;
+        } else if is_first_since_response {
+            self.closed_loop_response_count = self.closed_loop_response_count.saturating_add(1);
+        }
+        let is_active = |entry: &Option<(u32, Instant)>| {
+            entry.is_some_and(|(_, at)| now.saturating_duration_since(at) < ACTIVE_SOURCE_LIFETIME)
+        };
+        let can_share_entries = self.recent_sources.iter().all(is_active);
+        if can_share_entries && self.closed_loop_response_count < CLOSED_LOOP_RESPONSES {
+            Pacing::Batch
+        } else {
+            Pacing::Online
+        }
+    }
+
+    /// Records the response to a request that was passed to [`Self::select`].
+    pub(crate) fn record_response(&mut self, priority: Priority, transfer_count: usize, now: Instant) {
+        if is_batch(priority, transfer_count) {
+            (self.last_response_at, self.has_batch_since_response) = (Some(now), false);
+        }
+    }
+}
+
+fn is_batch(priority: Priority, transfer_count: usize) -> bool {
+    priority == Priority::Normal && transfer_count >= BATCH_TRANSFERS_MIN
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BATCH_SIZE: usize = 1_000;
+
+    /// A shard that receives credits from three others all the time.
+    struct BusyShard {
+        selector: PacingSelector,
+        start: Instant,
+    }
+
+    impl BusyShard {
+        fn new() -> Self {
+            Self { selector: PacingSelector::default(), start: Instant::now() }
+        }
+
+        /// Submits a batch, and returns its pacing and the time of its response.
+        fn submit(&mut self, at_ms: u64) -> (Pacing, u64) {
+            let now = self.start + Duration::from_millis(at_ms);
+            (2..=4).for_each(|source| self.selector.record_credits(source, now));
+            let pacing = self.selector.select(Priority::Normal, BATCH_SIZE, now);
+            let sent_at_ms =
+                if pacing == Pacing::Batch { (at_ms + 1).next_multiple_of(256) + 64 } else { at_ms };
+            (pacing, sent_at_ms + 20)
+        }
+
+        fn respond(&mut self, at_ms: u64) {
+            self.selector.record_response(
+                Priority::Normal,
+                BATCH_SIZE,
+                self.start + Duration::from_millis(at_ms),
+            );
+        }
+    }
+
+    /// Returns how many of 200 batches wait, if each is sent this long after the previous response.
+    fn waiting_closed_loop_batches(think_time_ms: u64) -> usize {
+        let (mut shard, mut at_ms) = (BusyShard::new(), 0);
+        let waits = |_: &u32| {
+            let (pacing, response_ms) = shard.submit(at_ms);
+            shard.respond(response_ms);
+            at_ms = response_ms + think_time_ms;
+            pacing == Pacing::Batch
+        };
+        (0..200).filter(waits).count()
+    }
+
+    /// Returns how many of 200 batches wait, if they are sent at a fixed interval.
+    fn waiting_open_loop_batches(interval_ms: u64) -> usize {
+        let (mut shard, mut responses_ms) = (BusyShard::new(), Vec::new());
+        let waits = |number: &u64| {
+            let at_ms = number * interval_ms;
+            responses_ms.sort_unstable();
+            responses_ms.extract_if(.., |ms| *ms <= at_ms).for_each(|ms| shard.respond(ms));
+            let (pacing, response_ms) = shard.submit(at_ms);
+            responses_ms.push(response_ms);
+            pacing == Pacing::Batch
+        };
+        (0..200).filter(waits).count()
+    }
+
+    #[test]
+    fn a_client_that_waits_for_each_response_is_delayed_for_three_batches() {
+        assert_eq!([0, 5, 127].map(waiting_closed_loop_batches), [3; 3]);
+    }
+
+    #[test]
+    fn batches_on_a_fixed_schedule_wait_at_any_rate() {
+        assert_eq!([5, 20, 50, 100, 333, 1_000].map(waiting_open_loop_batches), [200; 6]);
+    }
+
+    #[test]
+    fn a_batch_waits_only_while_three_other_shards_send_credits() {
+        let pacing = |sources: &[u32], age_ms| {
+            let (mut selector, start) = (PacingSelector::default(), Instant::now());
+            for source in sources {
+                selector.record_credits(*source, start);
+            }
+            selector.select(Priority::Normal, BATCH_SIZE, start + Duration::from_millis(age_ms))
+        };
+        assert_eq!(pacing(&[], 0), Pacing::Online);
+        assert_eq!(pacing(&[2, 3, 2, 3, 3], 0), Pacing::Online);
+        assert_eq!(pacing(&[2, 3, 3, 3, 4], 3_999), Pacing::Batch);
+        assert_eq!(pacing(&[2, 3, 4], 4_000), Pacing::Online);
+    }
+
+    #[test]
+    fn small_requests_never_wait_unless_they_have_bulk_priority() {
+        let mut shard = BusyShard::new();
+        assert_eq!(shard.submit(0).0, Pacing::Batch);
+        let requests = [(Priority::Normal, 255), (Priority::Normal, 256), (Priority::Bulk, 1)];
+        let pacings = requests.map(|(priority, count)| shard.selector.select(priority, count, shard.start));
+        assert_eq!(pacings, [Pacing::Online, Pacing::Batch, Pacing::Bulk]);
+    }
+}
