@@ -230,10 +230,7 @@ impl Shard {
         command: &Command<'_>,
         timestamp: Timestamp,
     ) -> LedgerResult<Reply> {
-        assert!(
-            index.get() == self.last_applied_index.get() + 1,
-            "entries must be applied in order without gaps"
-        );
+        self.assert_is_next_entry(index);
         let prefetch = self.prefetch(command)?;
         let first = self.book.journal_tail().next_number();
         let reply = self.catch_storage_failure(|shard| shard.book.apply(command, timestamp, &prefetch))?;
@@ -243,6 +240,32 @@ impl Shard {
                 .add_chunk(chunk, self.book.journal_tail().next_number().get() - first.get());
         }
         Ok(reply)
+    }
+
+    /// Applies an entry that posts cross-shard payments. See [`Book::post_accepted_payments`].
+    ///
+    /// # Panics
+    /// Panics if `index` is not that of the next entry.
+    ///
+    /// # Errors
+    /// See [`Shard::catch_storage_failure`].
+    pub fn post_accepted_payments(
+        &mut self,
+        index: LogIndex,
+        ids: &[TransferId],
+        last: Timestamp,
+    ) -> LedgerResult<Timestamp> {
+        self.assert_is_next_entry(index);
+        let first = self.catch_storage_failure(|shard| shard.book.post_accepted_payments(ids, last))?;
+        self.last_applied_index = index;
+        Ok(first)
+    }
+
+    fn assert_is_next_entry(&self, index: LogIndex) {
+        assert!(
+            index.get() == self.last_applied_index.get() + 1,
+            "entries must be applied in order without gaps"
+        );
     }
 
     /// Runs work that may read retired records.

@@ -450,8 +450,18 @@ impl ShardLedger {
 
     /// Assigns a timestamp to a command and applies it to the book.
     fn timestamp_and_apply(&mut self, proposed_time_ns: u64, command: &Command<'_>) -> io::Result<Reply> {
-        let timestamps =
-            u64::try_from(self.storage.book().timestamp_count(command)).map_err(io::Error::other)?;
+        let timestamp_count = self.storage.book().timestamp_count(command);
+        let (index, timestamp) = self.next_index_and_timestamp(proposed_time_ns, timestamp_count)?;
+        self.storage.apply(index, command, timestamp).map_err(ledger_io_error)
+    }
+
+    /// Returns the index and the last timestamp of the book's next command, which uses this many timestamps.
+    fn next_index_and_timestamp(
+        &mut self,
+        proposed_time_ns: u64,
+        timestamp_count: usize,
+    ) -> io::Result<(LogIndex, Timestamp)> {
+        let timestamps = u64::try_from(timestamp_count).map_err(io::Error::other)?;
         let clock = self.storage.book().clock().get();
         let proposed_time_ns = proposed_time_ns.min(TIMESTAMP_MAX.get());
         let time = if self.behaviour() >= time::CLOCK_SLEW_BEHAVIOUR_MIN {
@@ -462,8 +472,7 @@ impl ShardLedger {
         };
         let timestamp = time.min(TIMESTAMP_MAX.get()).max(clock.saturating_add(timestamps));
         // The shard has its own index, which counts commands; one log entry may hold several.
-        let next = LogIndex::new(self.storage.applied().get() + 1);
-        self.storage.apply(next, command, Timestamp::new(timestamp)).map_err(ledger_io_error)
+        Ok((LogIndex::new(self.storage.applied().get() + 1), Timestamp::new(timestamp)))
     }
 
     fn post_transfers(
@@ -610,7 +619,7 @@ impl ShardLedger {
         ids: &ClearingAccounts,
     ) -> io::Result<()> {
         let accounts = self.storage.book().accounts();
-        let missing = ids.0.iter().filter(|(id, _)| accounts.slot_of(*id).is_none());
+        let missing = ids.sorted_by_id.iter().filter(|(id, _)| accounts.slot_of(*id).is_none());
         let account = |(id, ledger): &(AccountId, LedgerCode)| Account {
             id: *id,
             ledger: *ledger,
@@ -625,15 +634,22 @@ impl ShardLedger {
     }
 }
 
-/// The clearing accounts that a command needs, sorted by id. There are few, and usually the same one repeats.
+/// The clearing accounts that a command needs. There are few, and they repeat.
 #[derive(Default)]
-struct ClearingAccounts(Vec<(AccountId, LedgerCode)>);
+struct ClearingAccounts {
+    sorted_by_id: Vec<(AccountId, LedgerCode)>,
+    /// Recently added ids, by the low bits of their target shard, which are their second byte. They save most searches.
+    recent_ids: [AccountId; 32],
+}
 
 impl ClearingAccounts {
     #[inline]
     fn add(&mut self, id: AccountId, ledger: LedgerCode) {
-        if let Err(index) = self.0.binary_search(&(id, ledger)) {
-            self.0.insert(index, (id, ledger));
+        let position = usize::from(id.get().to_le_bytes()[1]) % self.recent_ids.len();
+        if std::mem::replace(&mut self.recent_ids[position], id) != id
+            && let Err(index) = self.sorted_by_id.binary_search(&(id, ledger))
+        {
+            self.sorted_by_id.insert(index, (id, ledger));
         }
     }
 }

@@ -6,35 +6,55 @@ use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision};
 use crate::shard::cross_shard_transfer::table::CrossShardStage;
 use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
+use crate::shard::error::ledger_io_error;
 use bytes::{Bytes, BytesMut};
 use fen_api::records::{self, PackedResult};
 use fen_book::clearing::{self, Step, step_id};
-use fen_book::{Amount, CreateTransferStatus as Status, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_book::{
+    Amount, CreateTransferStatus as Status, Timestamp, TimestampedStatus, Transfer, TransferFlags, TransferId,
+};
 use std::io;
+use std::ops::Range;
 
 impl ShardLedger {
     /// Source shard: posts the payments in these ranges in full.
     pub(super) fn accept_ranges(&mut self, proposal: u64, ranges: &[AcceptedRange]) -> io::Result<()> {
-        let mut decisions = SingleRecordDecisions::with_capacity(
-            self.cross_shard_transfers.len().min(steps::TRANSFERS_PER_STEP_MAX),
-        );
+        let capacity = self.cross_shard_transfers.len().min(steps::TRANSFERS_PER_STEP_MAX);
+        let (mut ids, mut caller_numbers) = (Vec::with_capacity(capacity), Vec::with_capacity(capacity));
         for range in ranges {
             self.cross_shard_transfers.remove_payments(*range, |row| {
                 let is_served =
                     serves_payer(self.slot_ownership.as_ref(), self.shard_number, || row.payer_slot());
                 if is_served {
-                    decisions.add(
-                        decisions.transfers.len(),
-                        row.initiator_name_index,
-                        clearing::build_full_reservation_post(row.id),
-                    );
+                    ids.push(row.id);
+                    caller_numbers.push(row.initiator_name_index);
                 }
                 is_served
             });
         }
-        let created = PackedResult { timestamp: Timestamp::ZERO, status: Status::Created.number() };
-        let mut results = vec![(created, EventDisposition::Final); decisions.transfers.len()];
-        self.settle_single_record_payments(proposal, &decisions, &mut results)
+        self.settled_transfers.reserve(ids.len());
+        self.post_as_each_caller(&caller_numbers, |ledger, run| {
+            ledger.post_accepted_payments(proposal, &ids[run])
+        })
+    }
+
+    /// Posts payments of the current caller in full.
+    fn post_accepted_payments(&mut self, proposal: u64, ids: &[TransferId]) -> io::Result<()> {
+        let settled = |(id, timestamp): (&TransferId, Timestamp)| {
+            let result = PackedResult { timestamp, status: Status::Created.number() };
+            (TransferMilestone::TargetShardDecided, *id, result)
+        };
+        if self.storage.book().can_post_accepted_payments() {
+            let (index, last) = self.next_index_and_timestamp(proposal, ids.len())?;
+            let first = self.storage.post_accepted_payments(index, ids, last).map_err(ledger_io_error)?;
+            self.settled_transfers.extend(ids.iter().zip((first.get()..).map(Timestamp::new)).map(settled));
+        } else {
+            let events: Vec<Transfer> =
+                ids.iter().copied().map(clearing::build_full_reservation_post).collect();
+            let timestamps = self.post_decisions(proposal, &events)?;
+            self.settled_transfers.extend(ids.iter().zip(timestamps).map(settled));
+        }
+        Ok(())
     }
 
     /// Source shard: posts or voids the reserved amounts according to the target's decisions.
@@ -144,34 +164,48 @@ impl ShardLedger {
         decisions: &SingleRecordDecisions,
         results: &mut [(PackedResult, EventDisposition)],
     ) -> io::Result<()> {
-        let mut first = 0;
         self.settled_transfers.reserve(decisions.transfers.len());
-        for same_caller in decisions.caller_numbers.chunk_by(|left, right| left == right) {
-            let last = first + same_caller.len();
+        self.post_as_each_caller(&decisions.caller_numbers, |ledger, run| {
+            let (events, indexes) = (&decisions.transfers[run.clone()], &decisions.result_indexes[run]);
+            let timestamps = ledger.post_decisions(proposal, events)?;
+            for ((event, index), timestamp) in events.iter().zip(indexes).zip(timestamps) {
+                let (result, _) = &mut results[*index];
+                result.timestamp = timestamp;
+                ledger.settled_transfers.push((TransferMilestone::TargetShardDecided, event.id, *result));
+            }
+            Ok(())
+        })
+    }
+
+    /// Calls `post` for each run of payments with the same caller, while the book records that caller.
+    fn post_as_each_caller(
+        &mut self,
+        caller_numbers: &[u32],
+        mut post: impl FnMut(&mut Self, Range<usize>) -> io::Result<()>,
+    ) -> io::Result<()> {
+        let mut first = 0;
+        for same_caller in caller_numbers.chunk_by(|left, right| left == right) {
             let name = self.cross_shard_transfers.initiators().name(same_caller[0]).to_owned();
             self.storage.set_caller(&name);
             self.storage.allow_cross_shard_steps();
-            let events = &decisions.transfers[first..last];
-            let outcomes = self.post_transfers(proposal, events)?;
-            for ((event, index), outcome) in
-                events.iter().zip(&decisions.result_indexes[first..last]).zip(outcomes)
-            {
-                if outcome.status != Status::Created {
-                    return Err(invalid_entry_error(format!(
-                        "cannot apply the decision for a cross-shard payment: {}",
-                        outcome.status
-                    )));
-                }
-                let (result, _) = &mut results[*index];
-                result.timestamp = outcome.timestamp;
-                self.settled_transfers.push((TransferMilestone::TargetShardDecided, event.id, *result));
-            }
-            first = last;
+            post(self, first..first + same_caller.len())?;
+            first += same_caller.len();
         }
         if first > 0 {
             self.storage.set_caller(&self.current_caller.name);
         }
         Ok(())
+    }
+
+    /// Applies the decisions on single-record payments to the book, and returns their timestamps.
+    fn post_decisions(&mut self, proposal: u64, events: &[Transfer]) -> io::Result<Vec<Timestamp>> {
+        let timestamp = |outcome: TimestampedStatus<Status>| match outcome.status {
+            Status::Created => Ok(outcome.timestamp),
+            status => Err(invalid_entry_error(format!(
+                "cannot apply the decision for a cross-shard payment: {status}"
+            ))),
+        };
+        self.post_transfers(proposal, events)?.into_iter().map(timestamp).collect()
     }
 
     /// Source shard: removes transfers that are complete.

@@ -46,7 +46,11 @@ pub(crate) fn fail_if_injected(command: &Command<'_>) {
     } else {
         return;
     };
-    let failing_id = ids.into_iter().find(|id| has_injected_failure(id.get()));
+    fail_if_any_injected(&ids);
+}
+
+pub(crate) fn fail_if_any_injected(ids: &[TransferId]) {
+    let failing_id = ids.iter().find(|id| has_injected_failure(id.get()));
     assert!(failing_id.is_none(), "an injected failure of {failing_id:?}");
 }
 

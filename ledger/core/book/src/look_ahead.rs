@@ -9,6 +9,7 @@
 //! the reservation, and then the payer's account.
 
 use crate::book::Book;
+use crate::quantity::TransferId;
 use crate::slots::hash_of;
 use crate::transfer::{Transfer, TransferFlags};
 
@@ -25,40 +26,55 @@ fn is_cross_shard_resolution(transfer: &Transfer) -> bool {
     transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) && transfer.flags.intersects(resolves)
 }
 
+/// Returns the events that one call covers at this distance from `next`. The first call covers all up to there.
+#[inline]
+fn events_ahead<T>(events: &[T], next: usize, distance: usize) -> &[T] {
+    let start = next.saturating_add(distance);
+    let end = start.saturating_add(TRANSFERS_PER_PREFETCH).min(events.len());
+    events.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
+}
+
 impl Book {
     /// Prefetches for the transfers after the one at `next`, which is about to be planned. Returns the number of
     /// transfers to apply before the next call.
     #[inline]
     pub(crate) fn prefetch_transfers(&self, transfers: &[Transfer], next: usize) -> usize {
-        let ahead = |distance: usize| {
-            let start = next.saturating_add(distance);
-            let end = start.saturating_add(TRANSFERS_PER_PREFETCH).min(transfers.len());
-            transfers.get(if next == 0 { 0 } else { start }..end).unwrap_or_default()
-        };
         // Decisions are never mixed with other events.
         if self.is_cross_shard_command && transfers.get(next).is_some_and(is_cross_shard_resolution) {
-            let distances = [INDEX_PREFETCH_DISTANCE, RECORD_PREFETCH_DISTANCE, PAYER_PREFETCH_DISTANCE];
-            self.prefetch_cross_shard_resolutions(distances.map(ahead));
+            self.prefetch_cross_shard_resolutions(transfers, next, |decision| decision.id);
             return TRANSFERS_PER_PREFETCH;
         }
-        for transfer in ahead(INDEX_PREFETCH_DISTANCE) {
+        for transfer in events_ahead(transfers, next, INDEX_PREFETCH_DISTANCE) {
             self.prefetch_index_entries(transfer);
         }
-        for transfer in ahead(RECORD_PREFETCH_DISTANCE) {
+        for transfer in events_ahead(transfers, next, RECORD_PREFETCH_DISTANCE) {
             self.prefetch_transfer_state(transfer);
         }
         TRANSFERS_PER_PREFETCH
     }
 
-    fn prefetch_cross_shard_resolutions(&self, [for_index, for_reservation, for_payer]: [&[Transfer]; 3]) {
-        for decision in for_index {
-            self.pendings.prefetch_index_entry(hash_of(decision.id.get()));
-            self.journal_tail.prefetch_index_entries(decision.id);
+    /// Like [`Book::prefetch_transfers`], for the ids of accepted cross-shard payments.
+    #[inline]
+    pub(crate) fn prefetch_accepted_payments(&self, ids: &[TransferId], next: usize) -> usize {
+        self.prefetch_cross_shard_resolutions(ids, next, |id| *id);
+        TRANSFERS_PER_PREFETCH
+    }
+
+    fn prefetch_cross_shard_resolutions<T>(
+        &self,
+        decisions: &[T],
+        next: usize,
+        id_of: impl Fn(&T) -> TransferId,
+    ) {
+        let ids_ahead = |distance| events_ahead(decisions, next, distance).iter().map(&id_of);
+        for id in ids_ahead(INDEX_PREFETCH_DISTANCE) {
+            self.pendings.prefetch_index_entry(hash_of(id.get()));
+            self.journal_tail.prefetch_insertion(id);
         }
-        for decision in for_reservation {
-            self.pendings.prefetch(hash_of(decision.id.get()));
+        for id in ids_ahead(RECORD_PREFETCH_DISTANCE) {
+            self.pendings.prefetch(hash_of(id.get()));
         }
-        for reservation in for_payer.iter().filter_map(|decision| self.pendings.get(decision.id)) {
+        for reservation in ids_ahead(PAYER_PREFETCH_DISTANCE).filter_map(|id| self.pendings.get(id)) {
             self.accounts.prefetch(reservation.debit);
             self.deposits.prefetch_up_to_date(reservation.debit);
         }

@@ -168,6 +168,12 @@ impl Tail {
         }
     }
 
+    /// Prefetches an id's home bucket only in the index that it will be inserted into.
+    #[inline]
+    pub(crate) fn prefetch_insertion(&self, id: TransferId) {
+        self.open_chunk_index.ids.prefetch(hash_of(id.get()));
+    }
+
     /// Returns the post, void or expiry that ended a pending transfer.
     pub fn resolution(&self, pending_id: TransferId) -> Option<&Transfer> {
         if let Some(record) = self.open_chunk_index.resolving_transfer(&self.open_chunk, pending_id) {

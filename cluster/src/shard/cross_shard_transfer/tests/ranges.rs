@@ -75,6 +75,8 @@ proptest! {
             for fixture in [&mut with_ranges, &mut reference] {
                 fixture.apply(1, kind::DECIDE_ON_SOURCE, others.as_bytes());
             }
+            let [results, expected] = [&mut with_ranges, &mut reference].map(|fixture| fixture.shard_ledgers[0].take_settled_transfers());
+            prop_assert_eq!(results, expected);
             prop_assert_eq!(with_ranges.shard_books(1).state_digest(), reference.shard_books(1).state_digest());
         }
         prop_assert!(with_ranges.shard_books(1).due_transfers_after(0, 1).is_empty());

@@ -6,6 +6,7 @@
 //!
 //! Loan commands and day-end are in `loans`. Account agreements are dispatched by `agreements`.
 
+mod accepted_payments;
 mod agreements;
 mod chain_ends;
 mod collections;
@@ -36,21 +37,11 @@ impl Book {
     /// Panics if the log violates its contract: the timestamp does not exceed the previous one, or there are
     /// more than [`EVENTS_MAX`](crate::EVENTS_MAX) events. Both are checked when commands enter the log.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp, prefetch: &Prefetch) -> Reply {
-        let timestamp_count = u64::try_from(self.timestamp_count(command))
-            .expect("a command's timestamp count fits in 64 bits");
-        let now = Timestamp::new(
-            timestamp
-                .get()
-                .checked_sub(timestamp_count)
-                .expect("a command's timestamp is at least its timestamp count"),
-        );
-        assert!(now >= self.clock, "timestamps increase from command to command");
+        let now = self.begin_command(self.timestamp_count(command), timestamp);
         assert!(
             command.event_count() <= command.event_count_max(),
             "a command's event count is within the log's limit"
         );
-        self.ended_pendings.clear();
-        self.current_day_end_task = None;
         #[cfg(feature = "fault-injection")]
         crate::fault_injection::fail_if_injected(command);
         self.expire_pending_transfers(now);
@@ -94,14 +85,30 @@ impl Book {
             }
             Command::Unreadable { .. } => Reply::Done,
         };
-        self.clock = timestamp;
+        self.end_command(timestamp);
+        reply
+    }
+
+    /// Starts a command that uses this many timestamps, ending at `last`. Returns the time before its first event.
+    fn begin_command(&mut self, timestamp_count: usize, last: Timestamp) -> Timestamp {
+        let count = u64::try_from(timestamp_count).expect("a command's timestamp count fits in 64 bits");
+        let now =
+            last.get().checked_sub(count).expect("a command's timestamp is at least its timestamp count");
+        assert!(Timestamp::new(now) >= self.clock, "timestamps increase from command to command");
+        self.ended_pendings.clear();
+        self.current_day_end_task = None;
+        Timestamp::new(now)
+    }
+
+    /// Advances the clock, and discards the state that applied only to the command.
+    fn end_command(&mut self, last: Timestamp) {
+        self.clock = last;
         self.remote_payees.clear();
         self.payment_steps.clear();
         self.is_cross_shard_command = false;
         self.has_client_posts = false;
         self.posts_to_closed_payees.clear();
         self.free_temporary_record_copies();
-        reply
     }
 
     /// Marks as permanently rejected the ids of cross-shard payments that the log owner has declared to fail on every attempt.

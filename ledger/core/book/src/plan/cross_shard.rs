@@ -17,7 +17,8 @@ impl PlanningView<'_> {
 
     /// Posts or voids a payment that is reserved on this shard. The other shard relies on the result, so no
     /// account state can cause a rejection. A post of the largest amount posts the whole reservation.
-    pub(super) fn plan_cross_shard_resolution(
+    #[inline]
+    pub(crate) fn plan_cross_shard_resolution(
         &self,
         request: TransferRequest<'_>,
     ) -> Result<TransferPlan, TransferRejection> {
