@@ -55,7 +55,7 @@
 //!
 //! [cross_shard]                        # optional; the same on all nodes
 //! pacing_ms = 2                        # the pause between rounds for each small request; more saves CPU time and adds latency
-//! batch_pacing_ms = 16                 # the same for large batches that wait for those of other shards; 0: they do not wait
+//! batch_pacing_ms = 32                 # the same for large batches that wait for those of other shards; 0: they do not wait
 //! bulk_pacing_ms = 64                  # the same for transfers with bulk priority, and the most for others under congestion
 //!
 //! [tempo]                              # all optional; the same on all nodes

@@ -10,6 +10,7 @@ mod business_date;
 mod cluster;
 mod console;
 mod cross_shard;
+mod cross_shard_batches;
 mod customers;
 mod error_causes;
 mod failure_isolation;

@@ -17,7 +17,7 @@ pub struct CrossShardConfig {
 
 impl Default for CrossShardConfig {
     fn default() -> Self {
-        Self { pacing_ms: 2, batch_pacing_ms: 16, bulk_pacing_ms: Self::PACING_MS_MAX }
+        Self { pacing_ms: 2, batch_pacing_ms: 32, bulk_pacing_ms: Self::PACING_MS_MAX }
     }
 }
 

@@ -201,7 +201,7 @@ impl ScaleReport {
             let caveat = if plan.uses_bulk_priority {
                 "Transfers have bulk priority, so in a large cluster they wait up to a second for others."
             } else {
-                "With four or more shards, batches of 256 or more transfers wait up to a third of a second for others. \
+                "With four or more shards, batches of 256 or more transfers wait up to 0.7 s for others. \
                  Smaller ones do not, and their CPU time grows with the number of shards."
             };
             single_machine_caveats.push(caveat.to_owned());

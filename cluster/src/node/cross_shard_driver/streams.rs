@@ -38,15 +38,16 @@ const SMALL_REQUEST_TRANSFERS: usize = 256;
 /// The same for bulk transfers, whose callers prefer a low cost to a low latency.
 const SMALL_BULK_REQUEST_TRANSFERS: usize = 1_024;
 /// The initial capacity of a queue of batches or bulk transfers.
-const BATCH_QUEUE_CAPACITY: usize = 64;
+const BATCH_QUEUE_CAPACITY: usize = 128;
 /// Responses may wait one millisecond longer for every this many transfers in their round.
 const TRANSFERS_PER_MS: usize = 128;
 /// The number of requests beyond which a round's pause stops growing.
 const PACED_REQUESTS_MAX: u64 = 32;
 /// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
 const PAUSE_MS_MAX: u64 = 1_024;
-/// The longest pause that congestion causes. Requests are then so rare that a longer one would only add latency.
-const CONGESTION_PAUSE_MS_MAX: u64 = 512;
+/// The longest pause of batches, and the longest that congestion causes. Requests are then so rare that a longer one would
+/// mostly add latency.
+const BATCH_PAUSE_MS_MAX: u64 = 512;
 /// The pause under congestion, as a multiple of the queueing delay. A higher one adds little capacity, and would leave
 /// the nodes idle between the rounds of clients that wait for their responses.
 const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
@@ -161,22 +162,33 @@ impl CrossShardStreams {
 
     /// Returns the longest pause between two rounds, and the longest wait for a round's responses.
     fn pause_ms_max(&self) -> u64 {
-        (self.pacing_ms * PACED_REQUESTS_MAX).min(PAUSE_MS_MAX)
+        let limit_ms = if self.pacing == Pacing::Batch { BATCH_PAUSE_MS_MAX } else { PAUSE_MS_MAX };
+        (self.pacing_ms * PACED_REQUESTS_MAX).min(limit_ms)
+    }
+
+    /// Returns the interval between rounds of this many small requests, without congestion.
+    fn paced_interval_ms(&self, request_count: u64) -> u64 {
+        let interval_ms_min = if self.pacing == Pacing::Online { 0 } else { self.pause_ms_max() / 2 };
+        match request_count.saturating_sub(1) {
+            0 => 0,
+            further => (further * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max()),
+        }
     }
 
     /// Returns the pause that congestion calls for after a round of this many requests.
     fn congestion_pause_ms(&self, request_count: u64, now: Instant) -> u64 {
         let delay_ms = self.congestion.queueing_delay_ms(now);
         let pause_ms_max = request_count.saturating_sub(1).min(PACED_REQUESTS_MAX) * self.congested_pacing_ms;
-        delay_ms.saturating_mul(PAUSE_PER_QUEUEING_DELAY).min(pause_ms_max).min(CONGESTION_PAUSE_MS_MAX)
+        delay_ms.saturating_mul(PAUSE_PER_QUEUEING_DELAY).min(pause_ms_max).min(BATCH_PAUSE_MS_MAX)
     }
 
     /// Returns how long the credits of a round may wait on their targets. That wait is measured as queueing delay, so under
     /// congestion it is only half of the delay. Otherwise congestion would sustain itself.
     fn credit_delay_ms(&self, request_count: u64, trigger: RoundTrigger, now: Instant) -> u64 {
         let paced_ms = match (self.pacing, trigger) {
-            (Pacing::Bulk, _) | (Pacing::Batch, RoundTrigger::EndOfPause) => {
-                self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY
+            (Pacing::Bulk, _) => self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY,
+            (Pacing::Batch, RoundTrigger::EndOfPause) => {
+                aligned_interval_ms(self.paced_interval_ms(request_count)).unwrap_or(0) / 4
             }
             (Pacing::Online, RoundTrigger::EndOfPause) => {
                 let pause_ms = request_count.saturating_sub(1) * self.pacing_ms;
@@ -303,22 +315,15 @@ impl CrossShardStreams {
     /// Returns the time from `now` to the end of the pacing interval, whose length depends on the number of small
     /// requests that are waiting. Returns `None` if no pacing is needed.
     fn time_to_interval_end(&self, now: Instant, wall_clock_ns: u64) -> Option<Duration> {
-        let (small_size, interval_ms_min) = match self.pacing {
-            Pacing::Online => (SMALL_REQUEST_TRANSFERS, 0),
-            Pacing::Batch => (SMALL_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
-            Pacing::Bulk => (SMALL_BULK_REQUEST_TRANSFERS, self.pause_ms_max() / 2),
-        };
+        let small_size =
+            if self.pacing == Pacing::Bulk { SMALL_BULK_REQUEST_TRANSFERS } else { SMALL_REQUEST_TRANSFERS };
         let small = self.waiting_transfers.iter().filter(|(_, queue)| queue.len() < small_size);
         let all_count = small.clone().count() as u64;
         let idle_count = small.filter(|(key, _)| !self.in_flight_requests.contains_key(*key)).count() as u64;
         // Long intervals count the streams with a request in flight too. Otherwise transfers that arrive during a
         // round would be sent one stream at a time, as its responses come.
         let request_count = if self.pacing == Pacing::Online { idle_count } else { all_count };
-        let interval_ms = match request_count.saturating_sub(1) {
-            0 => 0,
-            further => (further * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max()),
-        };
-        let interval_ms = interval_ms.max(self.congestion_pause_ms(all_count, now));
+        let interval_ms = self.paced_interval_ms(request_count).max(self.congestion_pause_ms(all_count, now));
         let interval_ns = aligned_interval_ms(interval_ms)? * 1_000_000;
         Some(Duration::from_nanos(interval_ns - wall_clock_ns % interval_ns))
     }

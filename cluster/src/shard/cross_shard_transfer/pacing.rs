@@ -20,7 +20,7 @@ pub(crate) const BATCH_TRANSFERS_MIN: usize = 256;
 const ACTIVE_SOURCES_MIN: usize = 3;
 /// How long a shard counts as active after its last credit.
 const ACTIVE_SOURCE_LIFETIME: Duration = Duration::from_secs(4);
-/// A batch that arrives sooner than this after a response may have waited for it. This is half of the default interval between rounds.
+/// A batch that arrives sooner than this after a response may have waited for it. This is half of the shortest default interval between rounds.
 const THINK_TIME_MIN: Duration = Duration::from_millis(128);
 /// The number of consecutive responses that must be followed by such a batch. One or two happen by chance.
 const CLOSED_LOOP_RESPONSES: u8 = 3;
@@ -30,7 +30,7 @@ const CLOSED_LOOP_RESPONSES: u8 = 3;
 pub enum Pacing {
     /// Rounds are a few milliseconds apart, unless nodes are congested.
     Online,
-    /// Rounds are about a quarter of a second apart.
+    /// Rounds are up to half a second apart.
     Batch,
     /// Rounds are up to a second apart, because the client chose [`Priority::Bulk`].
     Bulk,
@@ -44,7 +44,7 @@ impl Pacing {
     pub(crate) const fn expected_latency(self) -> Duration {
         Duration::from_millis(match self {
             Self::Online => 0,
-            Self::Batch => 300,
+            Self::Batch => 600,
             Self::Bulk => 1_200,
         })
     }

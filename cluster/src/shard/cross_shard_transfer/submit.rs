@@ -113,6 +113,9 @@ pub(crate) async fn submit_cross_shard(
     }
     let transfer_count = events.iter().filter(|event| event.flags.contains(steps::CROSS_SHARD_FLAG)).count();
     let pacing = tracker.pacing_selector().select(priority, transfer_count, Instant::now());
+    if pacing == Pacing::Batch {
+        metrics::counter!("fen_cross_shard_delayed_batches_total").increment(1);
+    }
     let results =
         submit_and_await_final_results(proposer, &body, &events, slot_count, pacing, outages).await?;
     tracker.pacing_selector().record_response(priority, transfer_count, Instant::now());

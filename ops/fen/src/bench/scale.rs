@@ -37,7 +37,7 @@ pub(super) struct ScaleArgs {
 enum PriorityName {
     /// Transfers wait up to a second for others.
     Bulk,
-    /// The default of all clients. Large batches may wait a quarter of a second for others.
+    /// The default of all clients. Large batches may wait about half a second for others.
     Normal,
 }
 

@@ -82,7 +82,7 @@ fn small_bulk_requests_wait_for_their_interval_and_large_ones_do_not() {
 }
 
 #[test]
-fn batches_wait_for_a_quarter_of_a_second_unless_that_is_disabled() {
+fn batches_wait_for_at_most_half_a_second_unless_that_is_disabled() {
     let round_and_credit_delay_ms = |shards: u32, batch_pacing_ms: u64| {
         let config = CrossShardConfig { batch_pacing_ms, ..CrossShardConfig::default() };
         let (mut streams, start) = (CrossShardStreams::new(Pacing::Batch, config), Instant::now());
@@ -92,8 +92,9 @@ fn batches_wait_for_a_quarter_of_a_second_unless_that_is_disabled() {
         assert_eq!(streams.take_due_requests(sent_at, 0).len(), shards as usize - 1);
         ((sent_at - start).as_millis(), streams.round_hint(sample_stream_key(2)).unwrap().delay_ms_max)
     };
-    let delays_ms = [4, 24, 33, 34].map(|shards| round_and_credit_delay_ms(shards, 16));
-    assert_eq!(delays_ms, [(256, 64), (256, 64), (256, 64), (512, 64)]);
+    let delays_ms = [4, 17, 18, 200].map(|shards| round_and_credit_delay_ms(shards, 32));
+    assert_eq!(delays_ms, [(256, 64), (256, 64), (512, 128), (512, 128)]);
+    assert_eq!(round_and_credit_delay_ms(24, 8), (128, 32));
     assert_eq!(round_and_credit_delay_ms(24, 0), (32, 4));
 }
 
