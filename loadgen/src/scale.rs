@@ -116,13 +116,11 @@ fn measure_cluster_size(
         loans::prepare_loan_workload(&mut load)?;
     }
     let send = |load: &mut ClusterLoadGenerator<'_>, workload, schedule: pace::SendSchedule| match workload {
-        ScaleWorkload::CrossShard if plan.uses_bulk_priority => {
-            load.send_transfers(workload, schedule.allowing_bulk_priority_delay())
+        ScaleWorkload::CrossShard => {
+            load.send_transfers(workload, schedule.allowing_queue_wait(plan.round_wait_max(cluster.size())))
         }
         ScaleWorkload::Loans => loans::run_loan_workload_window(load, schedule),
-        ScaleWorkload::Transfers | ScaleWorkload::CrossShard | ScaleWorkload::HotMerchant => {
-            load.send_transfers(workload, schedule)
-        }
+        ScaleWorkload::Transfers | ScaleWorkload::HotMerchant => load.send_transfers(workload, schedule),
     };
     progress.step("warm-up", 1);
     send(

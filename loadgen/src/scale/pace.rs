@@ -15,9 +15,6 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-/// The longest time that a bulk-priority transfer queues before it is sent to another shard.
-const BULK_PRIORITY_DELAY_MAX: Duration = Duration::from_millis(1_024);
-
 /// A command for one shard.
 pub(super) enum ShardCommand {
     CreateAccounts(Vec<Account>),
@@ -70,9 +67,9 @@ impl SendSchedule {
         Self { commands_per_shard, ..self }
     }
 
-    /// Returns the same schedule, but the time that bulk-priority transfers queue does not count as falling behind.
-    pub(super) const fn allowing_bulk_priority_delay(self) -> Self {
-        Self { queue_wait_max: BULK_PRIORITY_DELAY_MAX, ..self }
+    /// Returns the same schedule, but this much queueing time does not count as falling behind.
+    pub(super) const fn allowing_queue_wait(self, queue_wait_max: Duration) -> Self {
+        Self { queue_wait_max, ..self }
     }
 }
 
@@ -84,7 +81,7 @@ pub(super) struct ScheduledSendResult {
     /// Whether sending stopped early because of the backlog.
     pub(super) was_abandoned: bool,
     /// Whether the last response came more than a tenth of the schedule's length after its end, not counting
-    /// the queueing time allowed for bulk-priority transfers.
+    /// the time for which cross-shard transfers may wait for their round.
     pub(super) fell_behind: bool,
     /// The number of operations on all shards.
     pub(super) operations: u64,

@@ -131,6 +131,16 @@ impl ScalePlan {
         }
     }
 
+    /// Returns the longest time for which a cross-shard transfer waits for its round by design, with the nodes' default settings.
+    pub(super) fn round_wait_max(&self, shards: u16) -> Duration {
+        Duration::from_millis(match (self.uses_bulk_priority, self.batch_size, shards) {
+            (true, ..) => 1_024,
+            (false, 256.., 18..) => 512,
+            (false, 256.., 4..) => 256,
+            (false, ..) => 0,
+        })
+    }
+
     /// Validates that every parameter is in range.
     pub(super) fn validate(&self) -> LoadResult<()> {
         let batch_max = if self.workload == ScaleWorkload::Loans { LOAN_OPERATIONS_MAX } else { EVENTS_MAX };
