@@ -199,11 +199,11 @@ impl ShardLedger {
 
     /// Applies the decisions on single-record payments to the book, and returns their timestamps.
     fn post_decisions(&mut self, proposal: u64, events: &[Transfer]) -> io::Result<Vec<Timestamp>> {
-        let timestamp = |outcome: TimestampedStatus<Status>| match outcome.status {
-            Status::Created => Ok(outcome.timestamp),
-            status => Err(invalid_entry_error(format!(
-                "cannot apply the decision for a cross-shard payment: {status}"
-            ))),
+        let timestamp = |TimestampedStatus { timestamp, status }| {
+            let rejection = || {
+                invalid_entry_error(format!("cannot apply the decision for a cross-shard payment: {status}"))
+            };
+            (status == Status::Created).then_some(timestamp).ok_or_else(rejection)
         };
         self.post_transfers(proposal, events)?.into_iter().map(timestamp).collect()
     }
