@@ -166,6 +166,8 @@ async fn verification_reports_a_misdirected_id_and_then_its_duplicate() {
 async fn orphaned_forwarding_records_do_not_block_an_id() {
     let cluster = TestCluster::bootstrap(3, None).await;
     create_accounts_and_product(&cluster).await;
+    // Until the backfill has ended, a creation needs every shard.
+    wait_for_reconciler(&cluster, 3).await;
     let [first, second, third] =
         [1, 2, 3].map(|shard| ids_homed_on_shard(&cluster, shard, 1).next().unwrap());
     let mut loans = ids_homed_on_shard(&cluster, 3, 100);

@@ -95,6 +95,15 @@ struct ResponseWaiter {
     id_announcement: Option<IdAnnouncementGuard>,
 }
 
+impl ResponseWaiter {
+    /// Sends the result, unless the caller has gone.
+    fn respond(self, result: Result<Bytes, ServeError>) {
+        // The caller removes the forwarding records of unused ids next, which fails while the ids are announced.
+        drop(self.id_announcement);
+        drop(self.reply.send(result));
+    }
+}
+
 /// Batches and proposes a shard's commands; see the module documentation. Cheap to clone.
 #[derive(Clone)]
 pub struct Proposer(Arc<ProposerState>);

@@ -89,13 +89,13 @@ pub(super) async fn run_batcher(
                 queue.client_command_count(),
             )
         {
-            drop(first.waiter.reply.send(Err(ServeError::Busy)));
+            first.waiter.respond(Err(ServeError::Busy));
             continue;
         }
         // Reject commands admitted before the disk filled up. Otherwise the state machine would block until
         // it could store them, and reads would queue behind it.
         if disk.has_waiters() {
-            drop(first.waiter.reply.send(Err(disk_full_error(node))));
+            first.waiter.respond(Err(disk_full_error(node)));
             continue;
         }
         let packer = EntryBatchPacker::default().with_compression(hints.allows_compression());
@@ -317,13 +317,14 @@ fn send_responses(result: Result<MachineResponse, ServeError>, waiters: Vec<Opti
     match split {
         Ok(responses) => {
             for (response, waiter) in responses.into_iter().zip(waiters) {
-                // The client may have gone, but its command stays applied.
-                drop(waiter.map(|waiter| waiter.reply.send(Ok(response))));
+                if let Some(waiter) = waiter {
+                    waiter.respond(Ok(response));
+                }
             }
         }
         Err(error) => {
             for waiter in waiters.into_iter().flatten() {
-                drop(waiter.reply.send(Err(error.clone())));
+                waiter.respond(Err(error.clone()));
             }
         }
     }
