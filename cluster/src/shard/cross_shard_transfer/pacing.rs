@@ -8,7 +8,7 @@
 //! - **Throughput does not depend on latency.** Clients that send a batch as soon as they have the previous response would slow down, so
 //!   the wait ends when they are detected.
 //!
-//! **Limits.** Clients are not told apart, so the batches of one shard are all treated alike. The choice affects only latency and cost.
+//! **Limits.** Detection is per shard, not per client, so one client can change the pacing of all. The choice affects only latency and cost.
 
 use crate::peer_request::Priority;
 use std::time::Duration;
