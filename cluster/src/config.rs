@@ -57,6 +57,7 @@
 //! pacing_ms = 2                        # the pause between rounds for each small request; more saves CPU time and adds latency
 //! batch_pacing_ms = 32                 # the same for large batches that wait for those of other shards; 0: they do not wait
 //! bulk_pacing_ms = 64                  # the same for transfers with bulk priority, and the most for others under congestion
+//! aggregator_shards_max = 12           # the most shards whose credits one node combines in such rounds; 0: none
 //!
 //! [tempo]                              # all optional; the same on all nodes
 //! heartbeat_ms = 25
@@ -440,6 +441,12 @@ impl Config {
             self.cross_shard.bulk_pacing_ms,
             1,
             CrossShardConfig::PACING_MS_MAX,
+        )?;
+        check_range(
+            "cross_shard.aggregator_shards_max",
+            self.cross_shard.aggregator_shards_max,
+            0,
+            CrossShardConfig::AGGREGATOR_SHARDS_LIMIT,
         )?;
         let clients = &self.client_limits;
         if clients.connections_max == 0

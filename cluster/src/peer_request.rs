@@ -22,6 +22,10 @@ use prost::Message;
 use reads::{NAMED_QUERIES_SINCE_PROTOCOL, NAMED_QUERY_TAG};
 use std::sync::Arc;
 
+/// A request with at least this many operations is taken to be part of a batch job, which prefers a low cost to a low
+/// latency.
+pub(crate) const BATCH_JOB_OPERATIONS_MIN: usize = 256;
+
 /// A request to one shard or to the cluster directory.
 #[derive(Clone, PartialEq, Debug)]
 pub enum PeerRequest {
@@ -192,7 +196,7 @@ const STANDBY_ENTRIES_TAG: u8 = 38;
 /// The tag of a request or response that carries a log time. The time follows, then the rest of the message.
 const LOG_TIME_TAG: u8 = 33;
 
-fn put_log_time(bytes: &mut BytesMut, log_time: Option<u64>) {
+pub(crate) fn put_log_time(bytes: &mut BytesMut, log_time: Option<u64>) {
     if let Some(time) = log_time {
         bytes.put_u8(LOG_TIME_TAG);
         bytes.put_u64_le(time);

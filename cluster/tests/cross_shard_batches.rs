@@ -18,14 +18,19 @@ fn all_pairs_batch(number: u128) -> Vec<Transfer> {
     pairs.filter(|(payer, payee)| payer != payee).zip(number * 10_000..).map(payment).collect()
 }
 
-/// Returns the number of delayed batches. All nodes of this process share their metrics.
-async fn delayed_batch_count(node: SocketAddr) -> u64 {
+/// Returns the numbers of delayed batches and of requests that an aggregator delivered. All nodes of this process share their metrics.
+async fn delayed_and_aggregated_counts(node: SocketAddr) -> [u64; 2] {
     let (mut stream, mut page) = (TcpStream::connect(node).await.unwrap(), String::new());
     let request = format!("GET /metrics HTTP/1.1\r\nHost: {node}\r\nConnection: close\r\n\r\n");
     stream.write_all(request.as_bytes()).await.unwrap();
     stream.read_to_string(&mut page).await.unwrap();
-    let value = page.lines().find_map(|line| line.strip_prefix("fen_cross_shard_delayed_batches_total "));
-    value.map_or(0, |count| count.parse().unwrap())
+    [
+        "fen_cross_shard_delayed_batches_total ",
+        r#"fen_cross_shard_aggregated_steps_total{outcome="decided"} "#,
+    ]
+    .map(|name| {
+        page.lines().find_map(|line| line.strip_prefix(name)).map_or(0, |count| count.parse().unwrap())
+    })
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -39,10 +44,11 @@ async fn delayed_batches_post_once_although_a_leader_is_killed() {
 
     // Batches overlap, so that the shards have recently received credits even on a slow machine.
     let (node, mut submissions) = (cluster.configs[0].client_address, Vec::new());
-    let delayed_before = delayed_batch_count(node).await;
+    let before = delayed_and_aggregated_counts(node).await;
     let mut polls = 0_u128..;
-    wait_until("a batch is delayed", async || {
-        let is_delayed = delayed_batch_count(node).await > delayed_before;
+    wait_until("a batch is delayed and aggregated", async || {
+        let [delayed, aggregated] = delayed_and_aggregated_counts(node).await;
+        let is_delayed = delayed > before[0] && aggregated > before[1];
         if let Some(poll) = polls.next().filter(|poll| poll.is_multiple_of(10) && !is_delayed) {
             let (client, batch) = (cluster.client.clone(), all_pairs_batch(1 + poll));
             submissions.push(tokio::spawn(async move { (post_all(&client, &batch).await, batch) }));

@@ -6,13 +6,12 @@ pub(super) mod first_date;
 
 use super::locate::{IdWithShardHint, should_locate_by_home_shard, split_at_id_conflicts};
 use super::split_authorisation::authorises_on_shards;
-use super::submit::BATCH_JOB_OPERATIONS_MIN;
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::command_content::CommandContent;
 use crate::directory::{Directory, ProductEntry};
 use crate::error::ServeError;
 use crate::node::router::gather::ShardResponses;
-use crate::peer_request::{self, ShardQuery};
+use crate::peer_request::{self, BATCH_JOB_OPERATIONS_MIN, ShardQuery};
 use crate::shard::kind;
 use crate::shard::new_ids::{IdKind, OwningCustomer, id_created_by_loan_event, opened_loan_id};
 use data_encoding::HEXLOWER;

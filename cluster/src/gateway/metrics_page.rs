@@ -69,6 +69,10 @@ fn register_metric_descriptions() {
         "fen_cross_shard_delayed_batches_total",
         "Batches of cross-shard transfers that were allowed to wait for those of other shards"
     );
+    metrics::describe_counter!(
+        "fen_cross_shard_aggregated_steps_total",
+        "Requests with credits that were sent through an aggregator, by outcome: decided, or retried directly"
+    );
     metrics::describe_counter!("fen_peer_sent_frames_total", "Frames that this node has sent to other nodes");
     metrics::describe_counter!("fen_peer_sent_bytes_total", "Size of those frames, before encryption");
     metrics::describe_counter!("fen_archive_bytes_total", "Bytes of log that this node has archived");

@@ -21,7 +21,7 @@ use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::join::join_all;
 use crate::node::access::record_rejection;
-use crate::peer_request;
+use crate::peer_request::{self, BATCH_JOB_OPERATIONS_MIN};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::setting_requests::{
@@ -43,10 +43,6 @@ use fen_raft::task;
 use futures_util::future::BoxFuture;
 use prost::Message;
 use tokio::task::AbortHandle;
-
-/// A request with at least this many operations is taken to be part of a batch job, which prefers a low cost to a low
-/// latency.
-pub(super) const BATCH_JOB_OPERATIONS_MIN: usize = 256;
 
 /// A response's bytes and the node that produced it.
 type SubmitReply = Result<(Bytes, Option<NodeId>), ServeError>;

@@ -10,15 +10,17 @@
 //!                        | responses
 //!             one command in this shard's log        `decide` for all streams together
 //! ```
-//! Each stream has at most one request in flight, which carries all transfers that were waiting when the
+//! Each stream has one request in flight, or two in long rounds. A request carries all transfers that were waiting when its
 //! round started. Streams are independent: one whose target shard is down is left out of later rounds. Each
-//! [`Pacing`] has streams and rounds of its own, so that online payments never wait for a batch job.
+//! [`Pacing`] has streams and rounds of its own, so that online payments never wait for a batch job. The small requests of a
+//! batch job's round are first sent through aggregators (`aggregation.rs`), and directly only if that fails.
 //!
 //! The driver keeps no state beyond the shard's own. Its queues hold each open transfer at most once, so
 //! the limit on transfers in flight bounds them too. A step whose response was lost is retried, and after a
 //! leader change all due transfers are rescanned. Callers receive the outcome from the state machine, because
 //! an earlier leader may have performed the step.
 
+mod aggregation;
 mod congestion;
 mod leaders;
 mod sender;
@@ -28,14 +30,14 @@ use crate::config::CrossShardConfig;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
 use crate::shard::cross_shard_transfer::pacing::Pacing;
-use crate::shard::cross_shard_transfer::steps::TRANSFERS_PER_STEP_MAX;
+use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
 use fen_raft::task;
 use sender::{CrossShardStepSender, TargetShardResponses};
 use std::sync::Arc;
 use std::time::Duration;
-use streams::{CrossShardStreamKey, CrossShardStreams};
+use streams::{CrossShardStreamKey, CrossShardStreams, StepRequest};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
@@ -48,6 +50,8 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(1);
 enum DriverTaskResult {
     /// A target shard has responded.
     TargetShardResponded(Pacing, CrossShardStreamKey, Result<TargetShardResponses, ServeError>),
+    /// An aggregator has responded or failed. The requests without responses must be sent directly.
+    AggregatorResponded(Pacing, Vec<(StepRequest, Option<TargetShardResponses>)>),
     /// Responses were recorded in this shard's log.
     ResponsesLogged(Result<(), ServeError>),
 }
@@ -158,7 +162,7 @@ impl CrossShardDriver {
             () = tokio::time::sleep_until(wake_at) => None,
         };
         while let Some(completion) = completed {
-            self.term_state.handle_task_completion(completion, self.config);
+            self.handle_task_completion(completion);
             completed = self.term_state.tasks.try_join_next();
         }
     }
@@ -207,20 +211,89 @@ impl CrossShardDriver {
 
     /// Starts a round on the streams of one pacing, if one is due.
     fn send_due_requests(&mut self, pacing: Pacing) {
-        for (key, transfers) in
-            self.term_state.streams(pacing).take_due_requests(Instant::now(), self.proposer.now())
-        {
-            // Nodes before behaviour version 6 do not expect a hint.
-            let hint = self.term_state.streams(pacing).round_hint(key);
-            let hint = hint.filter(|_| self.term_state.allows_ranges_and_hints);
+        let requests = self.term_state.streams(pacing).take_due_requests(Instant::now(), self.proposer.now());
+        for request in self.send_through_aggregators(pacing, requests) {
+            let hint = self.term_state.round_hint(pacing, request.0);
+            self.send_directly(pacing, request, hint);
+        }
+    }
+
+    /// Sends the requests that benefit from an aggregator, and returns the others.
+    fn send_through_aggregators(&mut self, pacing: Pacing, requests: Vec<StepRequest>) -> Vec<StepRequest> {
+        let set_shards_max = usize::try_from(self.config.aggregator_shards_max).unwrap_or(0);
+        let streams = &self.term_state.streams_by_pacing[pacing as usize];
+        let first = requests.iter().find(|request| streams.can_aggregate(request));
+        let Some(hint) = first.and_then(|(key, _)| self.term_state.round_hint(pacing, *key)) else {
+            return requests;
+        };
+        if set_shards_max == 0 || !self.tracker.pacing_selector().has_several_sources(Instant::now()) {
+            return requests;
+        }
+        let (candidates, mut direct): (Vec<_>, Vec<_>) =
+            requests.into_iter().partition(|request| streams.can_aggregate(request));
+        let (aggregated, unassigned) = self.step_sender.assign_aggregators(candidates, set_shards_max);
+        for requests in aggregated {
             let sender = self.step_sender.clone();
             self.term_state.tasks.spawn(async move {
-                DriverTaskResult::TargetShardResponded(
-                    pacing,
-                    key,
-                    delay_failure(sender.send(key, &transfers, hint).await).await,
-                )
+                DriverTaskResult::AggregatorResponded(pacing, sender.send_aggregated(requests, hint).await)
             });
+        }
+        direct.extend(unassigned);
+        direct
+    }
+
+    fn send_directly(&mut self, pacing: Pacing, (key, transfers): StepRequest, hint: Option<RoundHint>) {
+        let sender = self.step_sender.clone();
+        self.term_state.tasks.spawn(async move {
+            let result = delay_failure(sender.send(key, &transfers, hint).await).await;
+            DriverTaskResult::TargetShardResponded(pacing, key, result)
+        });
+    }
+
+    fn handle_task_completion(&mut self, completion: Result<DriverTaskResult, JoinError>) {
+        let result = match completion {
+            Ok(DriverTaskResult::TargetShardResponded(pacing, key, result)) => {
+                self.term_state.finish_request(pacing, key);
+                result.map(|responses| self.term_state.unlogged_responses.append(responses))
+            }
+            Ok(DriverTaskResult::AggregatorResponded(pacing, outcomes)) => {
+                self.handle_aggregated_outcomes(pacing, outcomes);
+                Ok(())
+            }
+            Ok(DriverTaskResult::ResponsesLogged(result)) => {
+                self.term_state.is_logging_responses = false;
+                result
+            }
+            // The task's stream is unknown, so start again from the table.
+            Err(error) => {
+                self.term_state = CrossShardDriverTermState::new(self.term_state.leader_term, self.config);
+                Err(ServeError::internal(error))
+            }
+        };
+        if let Err(error) = result {
+            tracing::debug!(fault = %error, "cross-shard step failed; it will be retried");
+            self.term_state.reset_scan();
+        }
+    }
+
+    fn handle_aggregated_outcomes(
+        &mut self,
+        pacing: Pacing,
+        outcomes: Vec<(StepRequest, Option<TargetShardResponses>)>,
+    ) {
+        let retried_count = outcomes.iter().filter(|(_, responses)| responses.is_none()).count();
+        for (outcome, count) in [("decided", outcomes.len() - retried_count), ("retried", retried_count)] {
+            metrics::counter!("fen_cross_shard_aggregated_steps_total", "outcome" => outcome)
+                .increment(count as u64);
+        }
+        for (request, responses) in outcomes {
+            if let Some(responses) = responses {
+                self.term_state.finish_request(pacing, request.0);
+                self.term_state.unlogged_responses.append(responses);
+            } else {
+                // Without a hint, because the request has already waited for its round.
+                self.send_directly(pacing, request, None);
+            }
         }
     }
 
@@ -264,33 +337,17 @@ impl CrossShardDriverTermState {
         &mut self.streams_by_pacing[pacing as usize]
     }
 
-    fn handle_task_completion(
-        &mut self,
-        completion: Result<DriverTaskResult, JoinError>,
-        config: CrossShardConfig,
-    ) {
-        let result = match completion {
-            Ok(DriverTaskResult::TargetShardResponded(pacing, key, result)) => {
-                let now = Instant::now();
-                let record_at = now + self.streams(pacing).finish(key, now);
-                self.log_responses_at =
-                    Some(self.log_responses_at.map_or(record_at, |earlier| earlier.min(record_at)));
-                result.map(|responses| self.unlogged_responses.append(responses))
-            }
-            Ok(DriverTaskResult::ResponsesLogged(result)) => {
-                self.is_logging_responses = false;
-                result
-            }
-            // The task's stream is unknown, so start again from the table.
-            Err(error) => {
-                *self = Self::new(self.leader_term, config);
-                Err(ServeError::internal(error))
-            }
-        };
-        if let Err(error) = result {
-            tracing::debug!(fault = %error, "cross-shard step failed; it will be retried");
-            self.reset_scan();
-        }
+    /// Returns the hint for a request in flight. Nodes before behaviour version 6 do not expect one.
+    fn round_hint(&self, pacing: Pacing, key: CrossShardStreamKey) -> Option<RoundHint> {
+        self.streams_by_pacing[pacing as usize].round_hint(key).filter(|_| self.allows_ranges_and_hints)
+    }
+
+    /// Records that a request has completed, and sets the time at which the responses so far are logged.
+    fn finish_request(&mut self, pacing: Pacing, key: CrossShardStreamKey) {
+        let now = Instant::now();
+        let record_at = now + self.streams(pacing).finish(key, now);
+        self.log_responses_at =
+            Some(self.log_responses_at.map_or(record_at, |earlier| earlier.min(record_at)));
     }
 
     /// Makes the next scan queue all due transfers again.

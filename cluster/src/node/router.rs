@@ -3,6 +3,7 @@
 
 pub(crate) mod backoff;
 mod closed_payees;
+pub(crate) mod credit_aggregation;
 mod directory;
 mod directory_leader;
 mod directory_requests;
@@ -103,6 +104,7 @@ pub struct RouterState {
     recent_shard_outages: gather::RecentShardOutages,
     fail_fast_limiter: fail_fast::FailFastLimiter,
     relays: relay::RelayTable,
+    open_credit_rounds: credit_aggregation::OpenRounds,
     /// Orders the changes of the cluster directory while this node is its leader.
     directory_setting_order: Arc<SettingOrder>,
     id_backfill_progress: Arc<tokio::sync::Mutex<id_backfill::IdBackfillProgress>>,
@@ -155,6 +157,7 @@ impl ShardRouter {
             recent_shard_outages: gather::RecentShardOutages::default(),
             fail_fast_limiter: fail_fast::FailFastLimiter::new(timing),
             relays: relay::RelayTable::default(),
+            open_credit_rounds: credit_aggregation::OpenRounds::default(),
             directory_setting_order: Arc::default(),
             id_backfill_progress: Arc::default(),
             lending_quota_lock: Arc::default(),

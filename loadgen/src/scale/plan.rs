@@ -2,6 +2,9 @@
 
 use crate::error::{LoadError, LoadResult};
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
+use fen_cluster::config::CrossShardConfig;
+use fen_cluster::peer_request::Priority;
+use fen_cluster::shard::cross_shard_transfer::pacing::long_round_interval;
 use fen_ledger::EVENTS_MAX;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -133,12 +136,9 @@ impl ScalePlan {
 
     /// Returns the longest time for which a cross-shard transfer waits for its round by design, with the nodes' default settings.
     pub(super) fn round_wait_max(&self, shards: u16) -> Duration {
-        Duration::from_millis(match (self.uses_bulk_priority, self.batch_size, shards) {
-            (true, ..) => 1_024,
-            (false, 256.., 18..) => 512,
-            (false, 256.., 4..) => 256,
-            (false, ..) => 0,
-        })
+        let priority = if self.uses_bulk_priority { Priority::Bulk } else { Priority::Normal };
+        let transfer_count = usize::try_from(self.batch_size).unwrap_or(usize::MAX);
+        long_round_interval(CrossShardConfig::default(), priority, transfer_count, shards.into())
     }
 
     /// Validates that every parameter is in range.

@@ -5,14 +5,16 @@
 //! returned, and the payer receives a status saying that the id is used up. A payment that has been credited
 //! but cannot be recorded on the payer's shard stays open, without blocking other payments.
 
+use super::aggregation::{AggregatedRequests, AggregatorChoice};
 use super::leaders::KnownLeaders;
-use super::streams::CrossShardStreamKey;
+use super::streams::{CrossShardStreamKey, StepRequest};
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::node::router::backoff::RetryBackoff;
+use crate::node::router::credit_aggregation::{AddressedCredits, AggregationRequest};
 use crate::peer_request::PeerRequest;
 use crate::shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
 use crate::shard::cross_shard_transfer::steps::{
@@ -23,6 +25,7 @@ use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records;
 use fen_book::{CreateTransferStatus as Status, Timestamp, Transfer, TransferId};
+use fen_net::NodeId;
 use fen_raft::GroupId;
 use futures_util::future::join3;
 use std::pin::pin;
@@ -56,6 +59,19 @@ impl TargetShardResponses {
         self.fully_accepted_payments.is_empty()
             && self.other_decisions.is_empty()
             && self.posted_or_voided_ids.is_empty()
+    }
+
+    /// Sorts a target's decisions on these transfers. Aborted payments are out of order, and their ids then do not match.
+    fn from_decisions(transfers: &[CrossShardTransfer], decisions: Vec<LegDecision>) -> Self {
+        let mut responses = Self::default();
+        responses.fully_accepted_payments.reserve(transfers.len());
+        for (open, decision) in transfers.iter().zip(decisions) {
+            match open.timestamp_if_accepted(&decision) {
+                Some(timestamp) => responses.fully_accepted_payments.push((timestamp, decision)),
+                None => responses.other_decisions.push(decision),
+            }
+        }
+        responses
     }
 
     pub(super) fn append(&mut self, other: Self) {
@@ -107,20 +123,67 @@ impl CrossShardStepSender {
     ) -> Result<TargetShardResponses, ServeError> {
         let target =
             StepDestination::TargetShard(key, transfers, hint.filter(|_| key.awaits_target_decision));
-        let mut responses = TargetShardResponses::default();
         if !key.awaits_target_decision {
-            responses.posted_or_voided_ids = Box::pin(self.resolve_legs(target, transfers)).await?;
-            return Ok(responses);
+            let posted_or_voided_ids = Box::pin(self.resolve_legs(target, transfers)).await?;
+            return Ok(TargetShardResponses { posted_or_voided_ids, ..TargetShardResponses::default() });
         }
-        responses.fully_accepted_payments.reserve(transfers.len());
-        // Aborted payments are out of order, and the ids then do not match.
-        for (open, decision) in transfers.iter().zip(self.deliver_incoming_legs(target, transfers).await?) {
-            match open.timestamp_if_accepted(&decision) {
-                Some(timestamp) => responses.fully_accepted_payments.push((timestamp, decision)),
-                None => responses.other_decisions.push(decision),
+        let decisions = self.deliver_incoming_legs(target, transfers).await?;
+        Ok(TargetShardResponses::from_decisions(transfers, decisions))
+    }
+
+    /// Divides requests with credits into those for each aggregator and those that are sent directly.
+    pub(super) fn assign_aggregators(
+        &self,
+        requests: Vec<StepRequest>,
+        set_shards_max: usize,
+    ) -> (Vec<AggregatedRequests>, Vec<StepRequest>) {
+        let (directory, now) = (self.router.directory(), Instant::now());
+        let responsive_leader = |shard: GroupId| {
+            if shard.0 == self.source_shard {
+                return Some(self.router.node());
             }
+            let has_missed_probe = |leader: &NodeId| self.router.clocks().has_missed_probe(leader.0);
+            // Only a direct request isolates a payment that fails an assertion.
+            self.known_leaders
+                .responsive_leader(shard, now)
+                .filter(|leader| !has_missed_probe(leader) && !directory.has_skipped_commands(shard))
+        };
+        let wall_clock_ns = self.proposer.now();
+        AggregatorChoice {
+            directory: &directory,
+            set_shards_max,
+            wall_clock_ns,
+            responsive_leader: &responsive_leader,
         }
-        Ok(responses)
+        .assign(requests)
+    }
+
+    /// Makes one attempt to send credits through an aggregator. Returns each request with its target's responses, if they arrived.
+    pub(super) async fn send_aggregated(
+        &self,
+        AggregatedRequests { aggregator, requests }: AggregatedRequests,
+        hint: RoundHint,
+    ) -> Vec<(StepRequest, Option<TargetShardResponses>)> {
+        let mut credits = Vec::with_capacity(requests.len());
+        for (destination, (key, transfers)) in &requests {
+            let step = steps::encode_step(key.source_and_target_shards, &requested_transfers(transfers));
+            credits.push(AddressedCredits { destination: *destination, step });
+        }
+        let result = self.router.send_credits_through(aggregator, AggregationRequest { hint, credits }).await;
+        let decisions = result.unwrap_or_else(|error| {
+            tracing::debug!(node = aggregator.0.0, %error, "aggregator failed; sending its credits directly");
+            self.known_leaders.remove_node(aggregator.0);
+            vec![None; requests.len()]
+        });
+        let mut outcomes = Vec::with_capacity(requests.len());
+        for ((_, (key, transfers)), decisions) in requests.into_iter().zip(decisions) {
+            let ids = transfers.iter().map(|open| open.transfer.id);
+            let decisions = decisions.and_then(|decisions| decode_decisions(&decisions, ids));
+            let responses =
+                decisions.map(|decisions| TargetShardResponses::from_decisions(&transfers, decisions));
+            outcomes.push(((key, transfers), responses));
+        }
+        outcomes
     }
 
     /// Records responses in the source shard's log. The commands are submitted together, so that they share a
@@ -205,9 +268,11 @@ impl CrossShardStepSender {
 
     /// Sends a request to a shard's leader, directly if it is known.
     async fn try_send_to_leader(&self, group: GroupId, request: &PeerRequest) -> Result<Bytes, ServeError> {
+        let now = Instant::now();
         // A local replica has more recent knowledge, which the router uses.
-        let leader = self.known_leaders.take(group).filter(|_| self.router.proposer(group).is_none());
-        let deadline = Instant::now() + STEP_ATTEMPT_TIMEOUT;
+        let leader =
+            self.known_leaders.start_request(group, now).filter(|_| self.router.proposer(group).is_none());
+        let deadline = now + STEP_ATTEMPT_TIMEOUT;
         let response = self.router.request_with_leader_hint(leader, group, request, deadline).await?;
         self.known_leaders.record_leader(group, response.leader);
         Ok(response.bytes)
@@ -288,21 +353,14 @@ impl CrossShardStepSender {
         target: StepDestination<'_>,
         transfers: &[CrossShardTransfer],
     ) -> Result<Vec<LegDecision>, ServeError> {
-        let mut requested: Vec<Transfer> = transfers.iter().map(|transfer| transfer.transfer).collect();
+        let mut requested = requested_transfers(transfers);
         let (mut decisions, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, &requested).await?;
         if !failing.is_empty() {
             decisions =
                 Box::pin(self.abort_failing_payments(target, &mut requested, (decisions, failing))).await?;
         }
-        let decisions = steps::copy_unaligned_records::<LegDecision>(&decisions).unwrap_or_default();
-        if !decisions
-            .iter()
-            .map(|decision| decision.transfer_id)
-            .eq(requested.iter().map(|transfer| transfer.id))
-        {
-            return Err(ServeError::malformed("cannot decode the target shard's decisions"));
-        }
-        Ok(decisions)
+        decode_decisions(&decisions, requested.iter().map(|transfer| transfer.id))
+            .ok_or_else(|| ServeError::malformed("cannot decode the target shard's decisions"))
     }
 
     /// Has the target permanently reject the payments on which it fails deterministically, which returns the
@@ -362,6 +420,16 @@ impl CrossShardStepSender {
         }
         Ok(resolved)
     }
+}
+
+fn requested_transfers(transfers: &[CrossShardTransfer]) -> Vec<Transfer> {
+    transfers.iter().map(|open| open.transfer).collect()
+}
+
+/// Decodes a target's response. Returns `None` unless it has one decision for each of these ids, in order.
+fn decode_decisions(response: &[u8], ids: impl Iterator<Item = TransferId>) -> Option<Vec<LegDecision>> {
+    let decisions = steps::copy_unaligned_records::<LegDecision>(response)?;
+    decisions.iter().map(|decision| decision.transfer_id).eq(ids).then_some(decisions)
 }
 
 /// Chooses the commands of [`CrossShardStepSender::run_step`]. `submit` returns `None` for one that fails deterministically.

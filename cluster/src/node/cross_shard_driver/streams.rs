@@ -9,14 +9,15 @@
 //! reach a target together. A hint in each request lets the target wait briefly for the others, so that they share one log entry. Clock skew only makes
 //! this less effective.
 //!
-//! A lone stream and large requests cause no pause. A stream whose previous request is still in flight misses the round. Unless
-//! it has bulk priority, it sends its request as soon as the response arrives.
+//! A lone stream and large requests cause no pause. An online stream whose previous request is still in flight misses the round,
+//! and sends its request as soon as the response arrives.
 //!
 //! While requests queue on busy nodes (`congestion.rs`), the interval grows in proportion to that delay, up to
 //! half a second. Latency is thus traded for capacity only when capacity is short.
 //!
 //! Each [`Pacing`] has its own streams. Those of batches and bulk transfers have a much longer interval, even with few shards,
-//! and their large requests are sent at once. Their small ones may wait longer on the target.
+//! and their large requests are sent at once. Their small ones may wait longer on the target. Such a stream joins a round although one
+//! request is still in flight, and otherwise waits for the next. A late request would need a log entry of its own, just when the cluster is short of CPU time.
 //!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
@@ -24,7 +25,9 @@
 use super::congestion::QueueingDelayEstimator;
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
-use crate::shard::cross_shard_transfer::pacing::Pacing;
+use crate::shard::cross_shard_transfer::pacing::{
+    BATCH_PAUSE_MS_MAX, PACED_REQUESTS_MAX, Pacing, RoundSchedule, aligned_interval_ms,
+};
 use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use fen_book::home::home;
@@ -41,13 +44,6 @@ const SMALL_BULK_REQUEST_TRANSFERS: usize = 1_024;
 const BATCH_QUEUE_CAPACITY: usize = 128;
 /// Responses may wait one millisecond longer for every this many transfers in their round.
 const TRANSFERS_PER_MS: usize = 128;
-/// The number of requests beyond which a round's pause stops growing.
-const PACED_REQUESTS_MAX: u64 = 32;
-/// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
-const PAUSE_MS_MAX: u64 = 1_024;
-/// The longest pause of batches, and the longest that congestion causes. Requests are then so rare that a longer one would
-/// mostly add latency.
-const BATCH_PAUSE_MS_MAX: u64 = 512;
 /// The pause under congestion, as a multiple of the queueing delay. A higher one adds little capacity, and would leave
 /// the nodes idle between the rounds of clients that wait for their responses.
 const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
@@ -94,18 +90,18 @@ pub(super) type StepRequest = (CrossShardStreamKey, Vec<CrossShardTransfer>);
 
 /// The streams of one source shard and pacing.
 pub(super) struct CrossShardStreams {
-    pacing: Pacing,
-    /// The pause that each small request after the first adds.
-    pacing_ms: u64,
-    /// The most that each such request adds under congestion.
+    schedule: RoundSchedule,
+    /// The most that each small request after the first adds to a pause under congestion.
     congested_pacing_ms: u64,
     congestion: QueueingDelayEstimator,
     /// The start of the next paced round.
     paused_until: Option<Instant>,
     waiting_transfers: BTreeMap<CrossShardStreamKey, VecDeque<CrossShardTransfer>>,
-    /// The streams with a request in flight, and the round that sent it.
+    /// The streams with a request in flight, and the round that sent their latest.
     in_flight_requests: BTreeMap<CrossShardStreamKey, CrossShardRequestRound>,
-    /// The streams that missed the last round because their previous request was still in flight.
+    /// The streams with two requests in flight, and the round that sent the earlier one.
+    overlapped_requests: BTreeMap<CrossShardStreamKey, CrossShardRequestRound>,
+    /// The streams that missed the last round because of their requests in flight. Only online streams make up for it.
     late_streams: BTreeSet<CrossShardStreamKey>,
     rounds_started: u64,
 }
@@ -128,6 +124,8 @@ struct CrossShardRequestRound {
     started_at: Instant,
     request_count: usize,
     trigger: RoundTrigger,
+    /// Whether a request had the maximum size. It may have ended within a batch, whose other transfers must not overtake it.
+    has_full_request: bool,
     /// The longest time for which the requests wait on their targets for those of other shards.
     credit_delay_ms: u64,
     /// The longest time for which a response is delayed, so that it is batched with the other responses of its round.
@@ -136,20 +134,15 @@ struct CrossShardRequestRound {
 
 impl CrossShardStreams {
     pub(super) fn new(pacing: Pacing, config: CrossShardConfig) -> Self {
-        let (pacing, pacing_ms) = match pacing {
-            Pacing::Batch if config.batch_pacing_ms > 0 => (pacing, config.batch_pacing_ms),
-            Pacing::Online | Pacing::Batch => (Pacing::Online, config.pacing_ms),
-            Pacing::Bulk => (pacing, config.bulk_pacing_ms),
-        };
         let (waiting_transfers, in_flight_requests, late_streams) = Default::default();
         Self {
-            pacing,
-            pacing_ms,
+            schedule: RoundSchedule::new(pacing, config),
             congested_pacing_ms: config.bulk_pacing_ms,
             congestion: QueueingDelayEstimator::default(),
             paused_until: None,
             waiting_transfers,
             in_flight_requests,
+            overlapped_requests: BTreeMap::new(),
             late_streams,
             rounds_started: 0,
         }
@@ -160,18 +153,12 @@ impl CrossShardStreams {
         self.paused_until
     }
 
-    /// Returns the longest pause between two rounds, and the longest wait for a round's responses.
-    fn pause_ms_max(&self) -> u64 {
-        let limit_ms = if self.pacing == Pacing::Batch { BATCH_PAUSE_MS_MAX } else { PAUSE_MS_MAX };
-        (self.pacing_ms * PACED_REQUESTS_MAX).min(limit_ms)
-    }
-
-    /// Returns the interval between rounds of this many small requests, without congestion.
-    fn paced_interval_ms(&self, request_count: u64) -> u64 {
-        let interval_ms_min = if self.pacing == Pacing::Online { 0 } else { self.pause_ms_max() / 2 };
-        match request_count.saturating_sub(1) {
-            0 => 0,
-            further => (further * self.pacing_ms).clamp(interval_ms_min, self.pause_ms_max()),
+    /// Returns the number of transfers from which a request waits for no round.
+    fn small_request_size(&self) -> usize {
+        if self.schedule.pacing == Pacing::Bulk {
+            SMALL_BULK_REQUEST_TRANSFERS
+        } else {
+            SMALL_REQUEST_TRANSFERS
         }
     }
 
@@ -185,13 +172,13 @@ impl CrossShardStreams {
     /// Returns how long the credits of a round may wait on their targets. That wait is measured as queueing delay, so under
     /// congestion it is only half of the delay. Otherwise congestion would sustain itself.
     fn credit_delay_ms(&self, request_count: u64, trigger: RoundTrigger, now: Instant) -> u64 {
-        let paced_ms = match (self.pacing, trigger) {
-            (Pacing::Bulk, _) => self.pause_ms_max() / PACING_INTERVAL_PER_CREDIT_DELAY,
+        let paced_ms = match (self.schedule.pacing, trigger) {
+            (Pacing::Bulk, _) => self.schedule.pause_ms_max / PACING_INTERVAL_PER_CREDIT_DELAY,
             (Pacing::Batch, RoundTrigger::EndOfPause) => {
-                aligned_interval_ms(self.paced_interval_ms(request_count)).unwrap_or(0) / 4
+                aligned_interval_ms(self.schedule.pause_ms(request_count)).unwrap_or(0) / 4
             }
             (Pacing::Online, RoundTrigger::EndOfPause) => {
-                let pause_ms = request_count.saturating_sub(1) * self.pacing_ms;
+                let pause_ms = request_count.saturating_sub(1) * self.schedule.pause_per_request_ms;
                 (pause_ms / PACING_INTERVAL_PER_CREDIT_DELAY).min(PACED_CREDIT_DELAY_MS_MAX)
             }
             (Pacing::Online | Pacing::Batch, RoundTrigger::Unpaced | RoundTrigger::LateResponse) => return 0,
@@ -208,41 +195,41 @@ impl CrossShardStreams {
         (request_count > 1 && delay_ms_max > 0).then_some(RoundHint { delay_ms_max, request_count })
     }
 
+    /// Returns whether a request in flight is a small one with credits that waits for those of other shards in a long round.
+    pub(super) fn can_aggregate(&self, (key, transfers): &StepRequest) -> bool {
+        self.schedule.pacing != Pacing::Online
+            && key.awaits_target_decision
+            && !key.is_payee_changing_shard
+            && transfers.len() < SMALL_REQUEST_TRANSFERS
+            && self.round_hint(*key).is_some()
+    }
+
     /// Returns the requests to send at `now`, which is `wall_clock_ns` on the wall clock, and starts or ends a pause.
     pub(super) fn take_due_requests(&mut self, now: Instant, wall_clock_ns: u64) -> Vec<StepRequest> {
         let has_paused = self.paused_until.take_if(|until| *until <= now).is_some();
-        if self.paused_until.is_some() && self.pacing == Pacing::Online {
+        if self.paused_until.is_some() && self.schedule.pacing == Pacing::Online {
             return self.send_late_requests(now);
         }
         let interval_end = self.time_to_interval_end(now, wall_clock_ns).map(|pause| now + pause);
         // A pause is never extended.
         self.paused_until = interval_end.map(|end| self.paused_until.map_or(end, |until| until.min(end)));
         // A paced round starts only at the end of a pause, together with those of other shards.
-        match (has_paused || interval_end.is_none(), self.pacing) {
+        match (has_paused || interval_end.is_none(), self.schedule.pacing) {
             (true, _) => {
-                let busy =
-                    self.waiting_transfers.keys().filter(|key| self.in_flight_requests.contains_key(*key));
+                let trigger = if has_paused { RoundTrigger::EndOfPause } else { RoundTrigger::Unpaced };
+                let busy = self.waiting_transfers.keys().filter(|key| !self.can_send(key, trigger));
                 self.late_streams = busy.copied().collect();
-                self.start_round(
-                    1,
-                    if has_paused { RoundTrigger::EndOfPause } else { RoundTrigger::Unpaced },
-                    now,
-                )
+                self.start_round(1, trigger, now)
             }
-            (false, Pacing::Bulk) => {
-                self.start_round(SMALL_BULK_REQUEST_TRANSFERS, RoundTrigger::Unpaced, now)
-            }
-            (false, Pacing::Batch) => {
-                let mut requests = self.send_late_requests(now);
-                requests.extend(self.start_round(SMALL_REQUEST_TRANSFERS, RoundTrigger::Unpaced, now));
-                requests
+            (false, Pacing::Batch | Pacing::Bulk) => {
+                self.start_round(self.small_request_size(), RoundTrigger::Unpaced, now)
             }
             (false, Pacing::Online) => self.send_late_requests(now),
         }
     }
 
     pub(super) fn push(&mut self, key: CrossShardStreamKey, transfer: CrossShardTransfer) {
-        let capacity = if self.pacing == Pacing::Online { 0 } else { BATCH_QUEUE_CAPACITY };
+        let capacity = if self.schedule.pacing == Pacing::Online { 0 } else { BATCH_QUEUE_CAPACITY };
         self.waiting_transfers
             .entry(key)
             .or_insert_with(|| VecDeque::with_capacity(capacity))
@@ -253,12 +240,21 @@ impl CrossShardStreams {
         self.waiting_transfers.clear();
     }
 
-    /// Returns a request for each stream that has at least `transfers_min` waiting transfers and no request in flight.
+    /// Returns whether a stream's requests in flight allow another one.
+    fn can_send(&self, key: &CrossShardStreamKey, trigger: RoundTrigger) -> bool {
+        let Some(round) = self.in_flight_requests.get(key) else { return true };
+        let is_long_round = self.schedule.pacing != Pacing::Online && trigger == RoundTrigger::EndOfPause;
+        is_long_round && !round.has_full_request && !self.overlapped_requests.contains_key(key)
+    }
+
+    /// Returns a request for each stream that has at least `transfers_min` waiting transfers and may send them.
     fn start_round(&mut self, transfers_min: usize, trigger: RoundTrigger, now: Instant) -> Vec<StepRequest> {
-        let idle = self.waiting_transfers.iter_mut().filter(|(key, queue)| {
-            queue.len() >= transfers_min && !self.in_flight_requests.contains_key(*key)
-        });
-        let requests = idle.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
+        let mut waiting = std::mem::take(&mut self.waiting_transfers);
+        let ready = waiting
+            .iter_mut()
+            .filter(|(key, queue)| queue.len() >= transfers_min && self.can_send(key, trigger));
+        let requests = ready.map(|(key, queue)| (*key, take_transfers_for_request(queue))).collect();
+        self.waiting_transfers = waiting;
         self.register_round(requests, trigger, now)
     }
 
@@ -282,28 +278,37 @@ impl CrossShardStreams {
     ) -> Vec<StepRequest> {
         self.waiting_transfers.retain(|_, queue| !queue.is_empty());
         let transfers: usize = requests.iter().map(|(_, transfers)| transfers.len()).sum();
-        let delay_ms = requests.len() as u64 * self.pacing_ms + (transfers / TRANSFERS_PER_MS) as u64;
-        let delay_ms =
-            delay_ms.min(self.pause_ms_max()).max(self.congestion_pause_ms(requests.len() as u64, now));
+        let delay_ms = requests.len() as u64 * self.schedule.pause_per_request_ms
+            + (transfers / TRANSFERS_PER_MS) as u64;
+        let delay_ms = delay_ms
+            .min(self.schedule.pause_ms_max)
+            .max(self.congestion_pause_ms(requests.len() as u64, now));
         self.rounds_started += 1;
         let round = CrossShardRequestRound {
             number: self.rounds_started,
             started_at: now,
             request_count: requests.len(),
             trigger,
+            has_full_request: requests.iter().any(|(_, transfers)| transfers.len() == TRANSFERS_PER_STEP_MAX),
             credit_delay_ms: self.credit_delay_ms(requests.len() as u64, trigger, now),
             response_batching_delay: Duration::from_millis(delay_ms),
         };
-        self.in_flight_requests.extend(requests.iter().map(|(key, _)| (*key, round)));
+        for (key, _) in &requests {
+            if let Some(earlier) = self.in_flight_requests.insert(*key, round) {
+                self.overlapped_requests.insert(*key, earlier);
+            }
+        }
         requests
     }
 
     /// Records that a stream's request has completed. Returns how long its response may wait for the rest of its
-    /// round, which is zero for the last one.
+    /// round, which is zero for the last one. Of two requests in flight, the earlier is assumed to complete first; this affects only timing.
     pub(super) fn finish(&mut self, key: CrossShardStreamKey, now: Instant) -> Duration {
-        let Some(round) = self.in_flight_requests.remove(&key) else { return Duration::ZERO };
-        let outstanding =
-            self.in_flight_requests.values().filter(|other| other.number == round.number).count();
+        let completed =
+            self.overlapped_requests.remove(&key).or_else(|| self.in_flight_requests.remove(&key));
+        let Some(round) = completed else { return Duration::ZERO };
+        let in_flight = self.in_flight_requests.values().chain(self.overlapped_requests.values());
+        let outstanding = in_flight.filter(|other| other.number == round.number).count();
         // A lone request may be for a slow shard, and says nothing about the others.
         let is_representative = round.request_count > 1 && round.trigger != RoundTrigger::LateResponse;
         if is_representative && outstanding == round.request_count / 2 {
@@ -315,23 +320,17 @@ impl CrossShardStreams {
     /// Returns the time from `now` to the end of the pacing interval, whose length depends on the number of small
     /// requests that are waiting. Returns `None` if no pacing is needed.
     fn time_to_interval_end(&self, now: Instant, wall_clock_ns: u64) -> Option<Duration> {
-        let small_size =
-            if self.pacing == Pacing::Bulk { SMALL_BULK_REQUEST_TRANSFERS } else { SMALL_REQUEST_TRANSFERS };
+        let small_size = self.small_request_size();
         let small = self.waiting_transfers.iter().filter(|(_, queue)| queue.len() < small_size);
         let all_count = small.clone().count() as u64;
         let idle_count = small.filter(|(key, _)| !self.in_flight_requests.contains_key(*key)).count() as u64;
         // Long intervals count the streams with a request in flight too. Otherwise transfers that arrive during a
         // round would be sent one stream at a time, as its responses come.
-        let request_count = if self.pacing == Pacing::Online { idle_count } else { all_count };
-        let interval_ms = self.paced_interval_ms(request_count).max(self.congestion_pause_ms(all_count, now));
+        let request_count = if self.schedule.pacing == Pacing::Online { idle_count } else { all_count };
+        let interval_ms = self.schedule.pause_ms(request_count).max(self.congestion_pause_ms(all_count, now));
         let interval_ns = aligned_interval_ms(interval_ms)? * 1_000_000;
         Some(Duration::from_nanos(interval_ns - wall_clock_ns % interval_ns))
     }
-}
-
-/// Rounds a pause down to a power of two, so that the intervals of shards under different loads end together. Returns `None` for zero.
-fn aligned_interval_ms(pause_ms: u64) -> Option<u64> {
-    Some(1 << pause_ms.checked_ilog2()?)
 }
 
 /// Removes the transfers of one request from a queue. They are not copied if they all fit.

@@ -217,7 +217,7 @@ impl FailFastLimiter {
         Some(now)
     }
 
-    fn record_response(&self, group: GroupId) {
+    pub(super) fn record_response(&self, group: GroupId) {
         if let Some(probes) = self.lock_probes().get_mut(&group) {
             let now = Instant::now();
             (probes.last_response_at, probes.failures) = (Some(now), None);

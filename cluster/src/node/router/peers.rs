@@ -4,6 +4,7 @@
 pub(super) mod late_commands;
 
 use super::ShardRouter;
+use super::credit_aggregation::CreditMessage;
 use super::read_authorisation::{AuthorisedRead, can_return_customer_data};
 use super::relay::RelayedRequest;
 use crate::entry_batch::PackedCommand;
@@ -234,6 +235,12 @@ impl ForwardHandler for ShardRouter {
             }
             let (log_time, request) = peer_request::split_log_time(request);
             router.peer_clock_monitor.log_time().observe(log_time.unwrap_or_default());
+            if CreditMessage::has_tag(&request) {
+                let response = Box::pin(router.serve_credit_message(group, request, log_time)).await;
+                return Ok(
+                    router.encode_response(Some(router.peer_clock_monitor.log_time().latest()), &response)
+                );
+            }
             let local_protocol =
                 router.peer_connections.handshake_context().supported_versions().protocol_version_max;
             let peer_request = if peer_request::is_decodable_by(local_protocol, &request) {

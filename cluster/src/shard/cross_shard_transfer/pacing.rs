@@ -10,12 +10,11 @@
 //!
 //! **Limits.** Detection is per shard, not per client, so one client can change the pacing of all. The choice affects only latency and cost.
 
-use crate::peer_request::Priority;
+use crate::config::CrossShardConfig;
+use crate::peer_request::{BATCH_JOB_OPERATIONS_MIN, Priority};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A request with at least this many cross-shard transfers is taken to be part of a batch job.
-pub(crate) const BATCH_TRANSFERS_MIN: usize = 256;
 /// The number of other shards that must send credits. With fewer, a shared entry saves too little.
 const ACTIVE_SOURCES_MIN: usize = 3;
 /// How long a shard counts as active after its last credit.
@@ -24,6 +23,14 @@ const ACTIVE_SOURCE_LIFETIME: Duration = Duration::from_secs(4);
 const THINK_TIME_MIN: Duration = Duration::from_millis(128);
 /// The number of consecutive responses that must be followed by such a batch. One or two happen by chance.
 const CLOSED_LOOP_RESPONSES: u8 = 3;
+
+/// The number of requests beyond which a round's pause stops growing.
+pub(crate) const PACED_REQUESTS_MAX: u64 = 32;
+/// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
+const PAUSE_MS_MAX: u64 = 1_024;
+/// The longest pause of batches, and the longest that congestion causes. Requests are then so rare that a longer one would
+/// mostly add latency.
+pub(crate) const BATCH_PAUSE_MS_MAX: u64 = 512;
 
 /// The kind of round that a cross-shard transfer waits for. Each kind has its own streams, so none waits for a slower one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -48,6 +55,66 @@ impl Pacing {
             Self::Bulk => 1_200,
         })
     }
+}
+
+/// The pauses between the rounds of one pacing, without congestion.
+#[derive(Clone, Copy)]
+pub(crate) struct RoundSchedule {
+    /// The pacing in effect, which is [`Pacing::Online`] for batches that are configured not to wait.
+    pub(crate) pacing: Pacing,
+    /// The pause that each small request after the first adds.
+    pub(crate) pause_per_request_ms: u64,
+    pause_ms_min: u64,
+    /// Also the longest wait for a round's responses.
+    pub(crate) pause_ms_max: u64,
+}
+
+impl RoundSchedule {
+    pub(crate) fn new(pacing: Pacing, config: CrossShardConfig) -> Self {
+        let (pacing, pause_per_request_ms, limit_ms) = match pacing {
+            Pacing::Batch if config.batch_pacing_ms > 0 => {
+                (pacing, config.batch_pacing_ms, BATCH_PAUSE_MS_MAX)
+            }
+            Pacing::Online | Pacing::Batch => (Pacing::Online, config.pacing_ms, PAUSE_MS_MAX),
+            Pacing::Bulk => (pacing, config.bulk_pacing_ms, PAUSE_MS_MAX),
+        };
+        let pause_ms_max = (pause_per_request_ms * PACED_REQUESTS_MAX).min(limit_ms);
+        let pause_ms_min = if pacing == Pacing::Online { 0 } else { pause_ms_max / 2 };
+        Self { pacing, pause_per_request_ms, pause_ms_min, pause_ms_max }
+    }
+
+    /// Returns the pause between rounds of this many small requests.
+    pub(crate) fn pause_ms(self, request_count: u64) -> u64 {
+        match request_count.saturating_sub(1) {
+            0 => 0,
+            further => (further * self.pause_per_request_ms).clamp(self.pause_ms_min, self.pause_ms_max),
+        }
+    }
+}
+
+/// Rounds a pause down to a power of two, so that the intervals of shards under different loads end together. Returns `None` for zero.
+pub(crate) fn aligned_interval_ms(pause_ms: u64) -> Option<u64> {
+    Some(1 << pause_ms.checked_ilog2()?)
+}
+
+/// Returns the interval between the long rounds for which a request with this many cross-shard transfers waits, if every shard
+/// sends such requests to all others on a fixed schedule. It is zero if they do not wait for such rounds.
+pub fn long_round_interval(
+    config: CrossShardConfig,
+    priority: Priority,
+    transfer_count: usize,
+    shard_count: usize,
+) -> Duration {
+    let other_shards = shard_count.saturating_sub(1);
+    let pacing = match priority {
+        Priority::Bulk => Pacing::Bulk,
+        Priority::Normal if is_batch(priority, transfer_count) && other_shards >= ACTIVE_SOURCES_MIN => {
+            Pacing::Batch
+        }
+        Priority::Normal => return Duration::ZERO,
+    };
+    let pause_ms = RoundSchedule::new(pacing, config).pause_ms(other_shards as u64);
+    Duration::from_millis(aligned_interval_ms(pause_ms).unwrap_or(0))
 }
 
 /// The recent traffic of a shard's leader. See the module documentation.
@@ -81,15 +148,19 @@ impl PacingSelector {
         } else if is_first_since_response {
             self.closed_loop_response_count = self.closed_loop_response_count.saturating_add(1);
         }
-        let is_active = |entry: &Option<(u32, Instant)>| {
-            entry.is_some_and(|(_, at)| now.saturating_duration_since(at) < ACTIVE_SOURCE_LIFETIME)
-        };
-        let can_share_entries = self.recent_sources.iter().all(is_active);
-        if can_share_entries && self.closed_loop_response_count < CLOSED_LOOP_RESPONSES {
+        if self.has_several_sources(now) && self.closed_loop_response_count < CLOSED_LOOP_RESPONSES {
             Pacing::Batch
         } else {
             Pacing::Online
         }
+    }
+
+    /// Returns whether enough other shards have recently sent credits for a common round to be worthwhile.
+    pub(crate) fn has_several_sources(&self, now: Instant) -> bool {
+        let is_active = |entry: &Option<(u32, Instant)>| {
+            entry.is_some_and(|(_, at)| now.saturating_duration_since(at) < ACTIVE_SOURCE_LIFETIME)
+        };
+        self.recent_sources.iter().all(is_active)
     }
 
     /// Records the response to a request that was passed to [`Self::select`].
@@ -101,7 +172,7 @@ impl PacingSelector {
 }
 
 fn is_batch(priority: Priority, transfer_count: usize) -> bool {
-    priority == Priority::Normal && transfer_count >= BATCH_TRANSFERS_MIN
+    priority == Priority::Normal && transfer_count >= BATCH_JOB_OPERATIONS_MIN
 }
 
 #[cfg(test)]
@@ -189,6 +260,18 @@ mod tests {
         assert_eq!(pacing(&[2, 3, 2, 3, 3], 0), Pacing::Online);
         assert_eq!(pacing(&[2, 3, 3, 3, 4], 3_999), Pacing::Batch);
         assert_eq!(pacing(&[2, 3, 4], 4_000), Pacing::Online);
+    }
+
+    #[test]
+    fn long_rounds_have_the_documented_intervals() {
+        let intervals_ms = |priority, transfer_count| {
+            [3, 4, 17, 18].map(|shards| {
+                long_round_interval(CrossShardConfig::default(), priority, transfer_count, shards).as_millis()
+            })
+        };
+        assert_eq!(intervals_ms(Priority::Normal, 255), [0; 4]);
+        assert_eq!(intervals_ms(Priority::Normal, 256), [0, 256, 256, 512]);
+        assert_eq!(intervals_ms(Priority::Bulk, 1), [512, 512, 512, 1_024]);
     }
 
     #[test]

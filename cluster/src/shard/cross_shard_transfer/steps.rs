@@ -17,8 +17,8 @@
 //! abandon  as `in`; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
-use super::pacing::BATCH_TRANSFERS_MIN;
 use super::ranges::AcceptedRange;
+use crate::peer_request::BATCH_JOB_OPERATIONS_MIN;
 use crate::shard::error::CommandRecordsError;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
@@ -201,7 +201,7 @@ pub(crate) fn can_defer_commit_notice<'a>(commands: impl Iterator<Item = (u16, &
     };
     let accepts_batch = |body: &[u8]| {
         AcceptedRange::read_from_prefix(body)
-            .is_ok_and(|(first, _)| first.payment_count >= BATCH_TRANSFERS_MIN as u64)
+            .is_ok_and(|(first, _)| first.payment_count >= BATCH_JOB_OPERATIONS_MIN as u64)
     };
     commands.peek().is_some()
         && commands.all(|(number, body)| match number {

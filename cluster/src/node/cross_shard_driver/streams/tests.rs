@@ -99,7 +99,7 @@ fn batches_wait_for_at_most_half_a_second_unless_that_is_disabled() {
 }
 
 #[test]
-fn large_and_late_requests_of_batches_wait_for_no_round() {
+fn a_large_request_waits_for_no_round_and_the_rest_of_its_batch_does_not_overtake_it() {
     let (mut streams, start) = (default_streams(Pacing::Batch), Instant::now());
     let at = |ms| start + Duration::from_millis(ms);
     let due_targets = |streams: &mut CrossShardStreams, ms: u64| {
@@ -107,15 +107,35 @@ fn large_and_late_requests_of_batches_wait_for_no_round() {
         requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
     };
     (2..=5).for_each(|target| push(&mut streams, target));
-    (0..SMALL_REQUEST_TRANSFERS).for_each(|_| push(&mut streams, 2));
+    (0..TRANSFERS_PER_STEP_MAX).for_each(|_| push(&mut streams, 2));
     assert_eq!(due_targets(&mut streams, 10), [2]);
+    assert_eq!(streams.round_hint(sample_stream_key(2)), None);
     push(&mut streams, 2);
     assert_eq!(due_targets(&mut streams, 256), [3, 4, 5]);
     streams.finish(sample_stream_key(3), at(270));
     push(&mut streams, 3);
     streams.finish(sample_stream_key(2), at(300));
-    assert_eq!(due_targets(&mut streams, 300), [2]);
-    assert_eq!(streams.round_hint(sample_stream_key(2)), None);
+    assert_eq!(due_targets(&mut streams, 300), [0; 0]);
+    assert_eq!(due_targets(&mut streams, 512), [2, 3]);
+}
+
+#[test]
+fn a_stream_of_batches_joins_a_round_while_one_request_is_in_flight() {
+    let (mut streams, start) = (default_streams(Pacing::Batch), Instant::now());
+    let at = |ms| start + Duration::from_millis(ms);
+    let round_targets = |streams: &mut CrossShardStreams, ms: u64| {
+        (2..=4).for_each(|target| push(streams, target));
+        assert!(streams.take_due_requests(at(ms - 1), (ms - 1) * 1_000_000).is_empty());
+        let requests = streams.take_due_requests(at(ms), ms * 1_000_000);
+        assert!(requests.iter().all(|request| streams.can_aggregate(request)));
+        requests.iter().map(|(key, _)| key.payee_shard.0).collect::<Vec<_>>()
+    };
+    assert_eq!(round_targets(&mut streams, 256), [2, 3, 4]);
+    assert_eq!(round_targets(&mut streams, 512), [2, 3, 4]);
+    let delays = [3, 4].map(|target| streams.finish(sample_stream_key(target), at(600)));
+    assert!(!delays.contains(&Duration::ZERO), "the first round still waits for shard 2");
+    assert_eq!(round_targets(&mut streams, 768), [3, 4]);
+    assert_eq!(streams.finish(sample_stream_key(2), at(800)), Duration::ZERO);
 }
 
 #[test]
