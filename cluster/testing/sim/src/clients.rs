@@ -1,6 +1,7 @@
 //! Simulated clients. Each performs one operation at a time, retries with the same ids until it gets a
 //! response, and records the request time, the response time and the result.
 
+mod batch_job;
 pub mod lender;
 pub mod officers;
 pub mod payroll;
@@ -212,7 +213,8 @@ impl SimClient {
             if self.rng.chance(250_000) {
                 self.read().await;
             } else {
-                self.submit_random_transfers().await;
+                let (batch, chains) = self.random_batch();
+                self.submit_transfers(batch, chains).await;
             }
         }
     }
@@ -305,8 +307,8 @@ impl SimClient {
         (batch, chains)
     }
 
-    async fn submit_random_transfers(&mut self) {
-        let (batch, chains) = self.random_batch();
+    /// Submits a batch and records its results. `chains` has the positions of each event's linked chain.
+    async fn submit_transfers(&mut self, batch: Vec<Transfer>, chains: Vec<Range<usize>>) {
         let first = {
             let requested_at_ms = self.context.trace.elapsed_ms();
             let mut history = lock_ignoring_poison(&self.context.history);

@@ -11,6 +11,7 @@
 //! sockets.
 
 pub mod batch;
+pub mod batch_rounds;
 pub mod clients;
 pub mod disk;
 pub mod entropy;

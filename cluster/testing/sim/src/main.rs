@@ -13,13 +13,15 @@
 //! fen-sim --stall              a leader or all disks stall; fails if a command is sent twice or an election follows
 //! fen-sim --outage             a shard has no quorum; fails if retries flood it or healthy shards are delayed
 //! fen-sim --partition          one link is cut; fails if payments stop or a working replica is replaced
+//! fen-sim --batch-rounds       large batches; fails if aggregators save few messages or lost ones keep delaying them
 //! fen-sim --nodes 100 --shards 256    messages and bytes per transfer in a cluster of this size
 //! ```
 
 use clap::Parser;
 use fen_sim::batch::{SeedBudget, SeedFilter};
 use fen_sim::{
-    batch, entropy, failures, growth, marks, outage, partition, run, scale, scripts, sites, stall,
+    batch, batch_rounds, entropy, failures, growth, marks, outage, partition, run, scale, scripts, sites,
+    stall,
 };
 use std::process::ExitCode;
 use std::sync::PoisonError;
@@ -70,6 +72,9 @@ struct SimOptions {
     /// One link is cut; fails if payments stop or a working replica is replaced.
     #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage"])]
     partition: bool,
+    /// All shards send large batches; fails if aggregators save few messages or lost nodes keep delaying healthy shards.
+    #[arg(long, conflicts_with_all = ["seeds", "minutes", "sites", "scripts", "failures", "growth", "stall", "outage", "partition"])]
+    batch_rounds: bool,
     /// Counts the messages and bytes per transfer in a cluster of this many nodes, without faults.
     #[arg(long, requires = "shards", value_parser = clap::value_parser!(u64).range(3..=256))]
     nodes: Option<u64>,
@@ -108,6 +113,7 @@ fn main() -> ExitCode {
         || options.stall
         || options.outage
         || options.partition
+        || options.batch_rounds
         || size.is_some()
     {
         let seed = options.seed.unwrap_or(0);
@@ -117,6 +123,7 @@ fn main() -> ExitCode {
             None if options.stall => stall::run(seed),
             None if options.outage => outage::run(seed),
             None if options.partition => partition::run(seed),
+            None if options.batch_rounds => batch_rounds::run(seed),
             None if options.failures => failures::run(seed),
             None => scripts::run(seed),
         };

@@ -109,6 +109,8 @@ pub struct RunPlan {
     pub payroll_clients_and_files: (u64, u64),
     /// The number of clients that trade claims, and the operations of each.
     pub trading_clients_and_ops: (u64, u64),
+    /// The number of large cross-shard batches that each shard's customers send.
+    pub large_batches_per_shard: u64,
     /// The number of changes to payers' roles. With zero, every client is authorised for everything.
     pub role_change_count: u64,
     /// The number of log entries retained behind a snapshot.
@@ -175,6 +177,11 @@ impl RunPlan {
             lending_clients_and_ops: (lenders, business_rng.between(5, 25)),
             payroll_clients_and_files: (payrolls, business_rng.between(1, 2)),
             trading_clients_and_ops: (traders, trade_rng.between(10, 60)),
+            large_batches_per_shard: if role_change_count == 0 {
+                large_batch_count(seed, shard_count)
+            } else {
+                0
+            },
             role_change_count,
             retained_log_entries: [1, 10, 1_000][rng.random_index(3)],
             corrupting_node: has_corruption.then_some(corrupting_node as u64 + 1),
@@ -272,6 +279,12 @@ fn random_cross_shard_config(seed: u64) -> CrossShardConfig {
         pacing_ms: rng.between(1, CrossShardConfig::PACING_MS_MAX),
         ..CrossShardConfig::default()
     }
+}
+
+/// In most runs with enough shards for common rounds, sends large batches. Returns their number for each shard.
+fn large_batch_count(seed: u64, shards: u32) -> u64 {
+    let mut rng = Rng::new(seed, "batch jobs");
+    if shards >= 4 && rng.chance(800_000) { rng.between(4, 12) } else { 0 }
 }
 
 /// In some runs with several shards, takes backups.

@@ -201,8 +201,13 @@ impl SimRun {
         let (traders, operations) = plan.trading_clients_and_ops;
         let traders = (1..=traders)
             .map(|trader| tokio::spawn(TradeFinanceClient::new(client(500 + trader)).run(operations)));
+        let batch_count = plan.large_batches_per_shard;
+        let batch_jobs = (0..client_context.accounts_by_shard.len())
+            .filter(|_| batch_count > 0)
+            .map(|shard| tokio::spawn(client(600 + shard as u64).run_batch_job(shard, batch_count)));
         let officers = officers.into_iter().map(tokio::spawn);
-        let client_tasks = payers.chain(lenders).chain(payrolls).chain(traders).chain(officers).collect();
+        let client_tasks =
+            payers.chain(lenders).chain(payrolls).chain(traders).chain(batch_jobs).chain(officers).collect();
         Self {
             seed,
             trace,
