@@ -137,10 +137,7 @@ fn measure_cluster_size(
     }
     if plan.method != ScaleMeasurementMethod::UsagePerOperation {
         progress.step("capped", 1);
-        run.rate_under_cpu_quota =
-            Some(capped::measure_cpu_capped_rate(plan, cluster, turns, &mut |schedule| {
-                send(&mut load, plan.workload, schedule)
-            })?);
+        run.rate_under_cpu_quota = Some(capped::measure_cpu_capped_rate(plan, &mut load, turns, &send)?);
     }
     let _verification_turn = turns.wait_for_turn();
     let terms_after = cluster.raft_terms()?;

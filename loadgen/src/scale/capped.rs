@@ -4,26 +4,34 @@
 //! trial's throughput is its operations divided by the time until the last response, so a backlog never counts.
 //! A trial starts only when the nodes have finished the deferred work of the previous one.
 //!
+//! A journal segment takes about as long to fill with cross-shard transfers as a trial lasts. Each trial of that workload therefore
+//! starts with full segments, which it must seal. Otherwise a rate could pass by chance although it cannot be sustained.
+//!
 //! One stall can fail a trial, and in the smallest cluster that would inflate the ratio between sizes. That cluster
 //! therefore repeats a failed trial once if its nodes were well below their quota. Larger clusters never do, so
 //! repetitions can only lower the ratio.
 
+use super::accounting::SendWorkloadFn;
 use super::counters;
+use super::generator::ClusterLoadGenerator;
 use super::nodes::ScaleCluster;
 use super::pace::{ScheduledSendResult, SendSchedule};
-use super::plan::ScalePlan;
+use super::plan::{ScalePlan, ScaleWorkload};
 use super::quota::CpuQuota;
 use super::report::{CappedTrial, CpuCappedRate};
 use super::turns::MeasurementTurns;
 use crate::error::LoadResult;
 use crate::measure::{ratio_or_zero, to_f64};
-use std::time::Duration;
+use fen_book::CHUNK_RECORDS;
+use std::time::{Duration, Instant};
 
 /// The search for the highest sustainable rate ends when the lowest failed rate is within this factor of the
 /// highest passed rate.
 const SEARCH_PRECISION_FACTOR: f64 = 1.1;
 /// The lowest rate that the search tries, as a fraction of its first rate.
 const RATE_FRACTION_MIN: f64 = 0.125;
+/// Each shard stores one record as the source of a transfer and, on average, one as the target of another.
+const RECORDS_PER_CROSS_SHARD_TRANSFER: f64 = 2.0;
 /// The maximum number of trials, without repetitions.
 const TRIALS_MAX: usize = 14;
 /// The smallest cluster repeats a failed trial if its busiest node used less than this fraction of its CPU quota.
@@ -41,20 +49,31 @@ const QUIET_QUOTA_FRACTION: f64 = 0.6;
 /// Applies a CPU quota to every node, searches for the highest rate within the p99 limit, and removes the quota.
 pub(super) fn measure_cpu_capped_rate(
     plan: &ScalePlan,
-    cluster: &ScaleCluster,
+    load: &mut ClusterLoadGenerator<'_>,
     turns: &MeasurementTurns,
-    send: &mut dyn FnMut(SendSchedule) -> LoadResult<ScheduledSendResult>,
+    send: &SendWorkloadFn<'_>,
 ) -> LoadResult<CpuCappedRate> {
+    let cluster = load.cluster;
     let quota =
         CpuQuota::apply(&cluster.processes.process_ids(), plan.cpu_quota_percent, plan.cpu_cap_mechanism)?;
     let (terms, mut trials) = (cluster.raft_terms()?, Vec::new());
     let repeat_below_cpu_percent = repetition_threshold_percent(plan, cluster.size());
+    // A debug build would take minutes.
+    let starts_with_full_segments = plan.workload == ScaleWorkload::CrossShard && !cfg!(debug_assertions);
+    let mut idle_since = Instant::now();
     while let Some(rate) = next_trial_rate(plan.first_capped_rate(), repeat_below_cpu_percent, &trials) {
+        if starts_with_full_segments {
+            std::thread::sleep(segment_age_min(plan, rate).saturating_sub(idle_since.elapsed()));
+        }
         let _turn = turns.wait_for_turn();
+        if starts_with_full_segments {
+            load.fill_open_segments()?;
+        }
         wait_until_nodes_idle(plan, cluster)?;
         let window = counters::measure_duration_and_cpu(cluster, || {
-            send(SendSchedule::at_rate(rate, plan.duration, plan.p99_max))
+            send(load, plan.workload, SendSchedule::at_rate(rate, plan.duration, plan.p99_max))
         })?;
+        idle_since = Instant::now();
         let p99_ms = window.result.timing.latency_percentiles().p99;
         trials.push(CappedTrial {
             commands_per_second: rate,
@@ -75,6 +94,13 @@ pub(super) fn measure_cpu_capped_rate(
     let passed = trials.iter().filter(|trial| trial.passed);
     let best_trial = passed.max_by(|one, other| one.per_second.total_cmp(&other.per_second)).copied();
     Ok(CpuCappedRate { mechanism: quota.mechanism_name().to_owned(), best_trial, trials })
+}
+
+/// Returns the time that a segment takes to fill with cross-shard transfers at this rate, up to the length of a trial. A node
+/// seals a younger segment faster than that load would require.
+fn segment_age_min(plan: &ScalePlan, rate: f64) -> Duration {
+    let records_per_second = rate * f64::from(plan.batch_size) * RECORDS_PER_CROSS_SHARD_TRANSFER;
+    Duration::from_secs_f64(to_f64(CHUNK_RECORDS as u64) / records_per_second).min(plan.duration)
 }
 
 /// Waits until followers have caught up and sealing and index merges have ended.
@@ -129,7 +155,6 @@ fn next_trial_rate(first: f64, repeat_below_cpu_percent: Option<f64>, trials: &[
 
 #[cfg(test)]
 mod tests {
-    use super::super::plan::ScaleWorkload;
     use super::*;
 
     /// Returns the highest rate that passes on a system with this capacity.
