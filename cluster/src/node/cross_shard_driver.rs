@@ -29,7 +29,7 @@ mod streams;
 use crate::config::CrossShardConfig;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
-use crate::shard::cross_shard_transfer::pacing::Pacing;
+use crate::shard::cross_shard_transfer::pacing::{Pacing, periodic_interval};
 use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
@@ -125,8 +125,15 @@ impl CrossShardDriver {
                 .streams(Pacing::Online)
                 .paused_until()
                 .is_some_and(|until| until > Instant::now());
-            if !is_paused && self.queue_due_transfers().await.is_err() {
-                return;
+            if !is_paused {
+                // Before the scan, so that the scan finds all transfers of that round.
+                let is_periodic_round_due = self.tracker.take_periodic_round_request();
+                if self.queue_due_transfers().await.is_err() {
+                    return;
+                }
+                if is_periodic_round_due {
+                    self.term_state.streams(Pacing::Periodic).end_pause(Instant::now());
+                }
             }
             for pacing in Pacing::ALL {
                 self.send_due_requests(pacing);
@@ -188,6 +195,10 @@ impl CrossShardDriver {
                 )
             });
             let (due, last_sequence, highest_split_peer, uses_ranges) = read.await?;
+            if uses_ranges && !work.allows_ranges_and_hints {
+                // Without hints, the credits of a round would not share entries.
+                self.tracker.pacing_selector().periodic_flow.set_interval(periodic_interval(self.config));
+            }
             work.allows_ranges_and_hints = uses_ranges;
             // Payers that were frozen for a split are served again if the split was abandoned.
             if std::mem::replace(&mut work.highest_split_partner_shard, highest_split_peer)
@@ -244,6 +255,7 @@ impl CrossShardDriver {
 
     fn send_directly(&mut self, pacing: Pacing, (key, transfers): StepRequest, hint: Option<RoundHint>) {
         let sender = self.step_sender.clone();
+        let hint = hint.or(self.term_state.allows_ranges_and_hints.then_some(RoundHint::NO_WAIT));
         self.term_state.tasks.spawn(async move {
             let result = delay_failure(sender.send(key, &transfers, hint).await).await;
             DriverTaskResult::TargetShardResponded(pacing, key, result)
@@ -291,7 +303,7 @@ impl CrossShardDriver {
                 self.term_state.finish_request(pacing, request.0);
                 self.term_state.unlogged_responses.append(responses);
             } else {
-                // Without a hint, because the request has already waited for its round.
+                // The request has already waited for its round.
                 self.send_directly(pacing, request, None);
             }
         }

@@ -392,7 +392,12 @@ impl ShardLedger {
             )?,
             steps::kind::APPLY_LEG_ON_TARGET => {
                 let (pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
-                self.apply_incoming_transfers(proposed_time_ns, pair, legs)?
+                self.apply_incoming_transfers(
+                    proposed_time_ns,
+                    pair,
+                    legs,
+                    steps::RoundHint::is_present(body),
+                )?
             }
             steps::kind::ABANDON_LEG_ON_TARGET => {
                 let (_pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;

@@ -50,7 +50,9 @@
 //! `tests/cross_shard.rs` (three nodes whose leaders are killed). `testing/sim/tests/cross_shard_model.rs` checks a
 //! model of the protocol exhaustively.
 
+pub(crate) mod decisions;
 pub mod pacing;
+mod periodic;
 pub mod ranges;
 pub mod requesters;
 pub mod steps;

@@ -143,7 +143,7 @@ fn op_name(packed: &PackedCommand) -> &'static str {
 pub(crate) fn packed_command_digest(packed: &PackedCommand) -> String {
     let (number, body) = unwrap_command(packed);
     let mut digest = Sha256::new().chain_update(number.to_le_bytes());
-    if number == steps::kind::APPLY_LEG_ON_TARGET && steps::RoundHint::read(body).is_some() {
+    if number == steps::kind::APPLY_LEG_ON_TARGET && steps::RoundHint::is_present(body) {
         digest.update(steps::RoundHint::NONE.attach(Bytes::copy_from_slice(body)));
     } else {
         digest.update(body);
@@ -346,6 +346,7 @@ mod tests {
         };
         assert_eq!(digest(7, Some((4, 5))), digest(7, None));
         assert_eq!(digest(7, Some((128, 23))), digest(7, None));
+        assert_eq!(digest(7, Some((0, 1))), digest(7, None));
         assert_ne!(digest(7, Some((4, 5))), digest(8, Some((4, 5))));
     }
 }

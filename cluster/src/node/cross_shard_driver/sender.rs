@@ -16,6 +16,7 @@ use crate::node::router::ShardRouter;
 use crate::node::router::backoff::RetryBackoff;
 use crate::node::router::credit_aggregation::{AddressedCredits, AggregationRequest};
 use crate::peer_request::PeerRequest;
+use crate::shard::cross_shard_transfer::decisions::decode_decisions;
 use crate::shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
 use crate::shard::cross_shard_transfer::steps::{
     self, LegDecision, LegEnd, RoundHint, TRANSFERS_PER_STEP_MAX, kind,
@@ -167,7 +168,9 @@ impl CrossShardStepSender {
         let mut credits = Vec::with_capacity(requests.len());
         for (destination, (key, transfers)) in &requests {
             let step = steps::encode_step(key.source_and_target_shards, &requested_transfers(transfers));
-            credits.push(AddressedCredits { destination: *destination, step });
+            // The credits wait on the aggregator instead of the target.
+            credits
+                .push(AddressedCredits { destination: *destination, step: RoundHint::NO_WAIT.attach(step) });
         }
         let result = self.router.send_credits_through(aggregator, AggregationRequest { hint, credits }).await;
         let decisions = result.unwrap_or_else(|error| {
@@ -177,8 +180,8 @@ impl CrossShardStepSender {
         });
         let mut outcomes = Vec::with_capacity(requests.len());
         for ((_, (key, transfers)), decisions) in requests.into_iter().zip(decisions) {
-            let ids = transfers.iter().map(|open| open.transfer.id);
-            let decisions = decisions.and_then(|decisions| decode_decisions(&decisions, ids));
+            let requested = transfers.iter().map(|open| &open.transfer);
+            let decisions = decisions.and_then(|decisions| decode_decisions(&decisions, requested));
             let responses =
                 decisions.map(|decisions| TargetShardResponses::from_decisions(&transfers, decisions));
             outcomes.push(((key, transfers), responses));
@@ -359,7 +362,7 @@ impl CrossShardStepSender {
             decisions =
                 Box::pin(self.abort_failing_payments(target, &mut requested, (decisions, failing))).await?;
         }
-        decode_decisions(&decisions, requested.iter().map(|transfer| transfer.id))
+        decode_decisions(&decisions, requested.iter())
             .ok_or_else(|| ServeError::malformed("cannot decode the target shard's decisions"))
     }
 
@@ -424,12 +427,6 @@ impl CrossShardStepSender {
 
 fn requested_transfers(transfers: &[CrossShardTransfer]) -> Vec<Transfer> {
     transfers.iter().map(|open| open.transfer).collect()
-}
-
-/// Decodes a target's response. Returns `None` unless it has one decision for each of these ids, in order.
-fn decode_decisions(response: &[u8], ids: impl Iterator<Item = TransferId>) -> Option<Vec<LegDecision>> {
-    let decisions = steps::copy_unaligned_records::<LegDecision>(response)?;
-    decisions.iter().map(|decision| decision.transfer_id).eq(ids).then_some(decisions)
 }
 
 /// Chooses the commands of [`CrossShardStepSender::run_step`]. `submit` returns `None` for one that fails deterministically.

@@ -18,6 +18,7 @@
 //! Each [`Pacing`] has its own streams. Those of batches and bulk transfers have a much longer interval, even with few shards,
 //! and their large requests are sent at once. Their small ones may wait longer on the target. Such a stream joins a round although one
 //! request is still in flight, and otherwise waits for the next. A late request would need a log entry of its own, just when the cluster is short of CPU time.
+//! The transfers of periodic batches have waited before their reservation, so the driver ends their pause as soon as all are reserved.
 //!
 //! The responses of a round share one log entry on the source too. They wait for the round's last response, but
 //! only for a time in proportion to its size, so that a slow shard holds up no others.
@@ -153,12 +154,17 @@ impl CrossShardStreams {
         self.paused_until
     }
 
+    /// Makes the next round due.
+    pub(super) fn end_pause(&mut self, now: Instant) {
+        self.paused_until = Some(now);
+    }
+
     /// Returns the number of transfers from which a request waits for no round.
     fn small_request_size(&self) -> usize {
-        if self.schedule.pacing == Pacing::Bulk {
-            SMALL_BULK_REQUEST_TRANSFERS
-        } else {
-            SMALL_REQUEST_TRANSFERS
+        match self.schedule.pacing {
+            Pacing::Online | Pacing::Batch => SMALL_REQUEST_TRANSFERS,
+            Pacing::Bulk => SMALL_BULK_REQUEST_TRANSFERS,
+            Pacing::Periodic => TRANSFERS_PER_STEP_MAX,
         }
     }
 
@@ -174,14 +180,17 @@ impl CrossShardStreams {
     fn credit_delay_ms(&self, request_count: u64, trigger: RoundTrigger, now: Instant) -> u64 {
         let paced_ms = match (self.schedule.pacing, trigger) {
             (Pacing::Bulk, _) => self.schedule.pause_ms_max / PACING_INTERVAL_PER_CREDIT_DELAY,
-            (Pacing::Batch, RoundTrigger::EndOfPause) => {
+            (Pacing::Batch | Pacing::Periodic, RoundTrigger::EndOfPause) => {
                 aligned_interval_ms(self.schedule.pause_ms(request_count)).unwrap_or(0) / 4
             }
             (Pacing::Online, RoundTrigger::EndOfPause) => {
                 let pause_ms = request_count.saturating_sub(1) * self.schedule.pause_per_request_ms;
                 (pause_ms / PACING_INTERVAL_PER_CREDIT_DELAY).min(PACED_CREDIT_DELAY_MS_MAX)
             }
-            (Pacing::Online | Pacing::Batch, RoundTrigger::Unpaced | RoundTrigger::LateResponse) => return 0,
+            (
+                Pacing::Online | Pacing::Batch | Pacing::Periodic,
+                RoundTrigger::Unpaced | RoundTrigger::LateResponse,
+            ) => return 0,
         };
         let interval_ms = aligned_interval_ms(self.congestion_pause_ms(request_count, now)).unwrap_or(0);
         paced_ms.max((self.congestion.queueing_delay_ms(now) / 2).min(interval_ms / 4))
@@ -221,7 +230,7 @@ impl CrossShardStreams {
                 self.late_streams = busy.copied().collect();
                 self.start_round(1, trigger, now)
             }
-            (false, Pacing::Batch | Pacing::Bulk) => {
+            (false, Pacing::Batch | Pacing::Bulk | Pacing::Periodic) => {
                 self.start_round(self.small_request_size(), RoundTrigger::Unpaced, now)
             }
             (false, Pacing::Online) => self.send_late_requests(now),

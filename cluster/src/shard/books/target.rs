@@ -2,6 +2,7 @@
 //! `cross_shard_transfer.rs`.
 
 use super::{ClearingAccounts, ShardLedger, invalid_entry_error};
+use crate::shard::cross_shard_transfer::decisions::{AllAccepted, is_credited_in_full};
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd};
 use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use bytes::{Bytes, BytesMut};
@@ -23,6 +24,7 @@ impl ShardLedger {
         proposal: u64,
         (source, target): (u32, u32),
         requested: &[Transfer],
+        allows_short_response: bool,
     ) -> io::Result<Bytes> {
         let mut clearing = ClearingAccounts::default();
         let mut legs = Vec::with_capacity(requested.len());
@@ -52,6 +54,9 @@ impl ShardLedger {
             self.storage.allow_cross_shard_steps();
         }
         let outcomes = self.post_with_receivable_payments(proposal, &legs, due)?;
+        if allows_short_response && let Some(response) = AllAccepted::from_outcomes(requested, &outcomes) {
+            return Ok(Bytes::copy_from_slice(response.as_bytes()));
+        }
         let mut response = BytesMut::with_capacity(requested.len() * size_of::<LegDecision>());
         for ((transfer, leg), outcome) in requested.iter().zip(&legs).zip(outcomes) {
             let leg_decision = if transfer.flags.contains(TransferFlags::TO_OTHER_SHARD) {
@@ -111,8 +116,7 @@ impl ShardLedger {
         id: TransferId,
         status: Status,
     ) -> io::Result<LegDecision> {
-        let balancing = TransferFlags::BALANCING_DEBIT.with(TransferFlags::BALANCING_CREDIT);
-        if status == Status::Created && !requested.flags.intersects(balancing) {
+        if is_credited_in_full(requested, status) {
             return Ok(LegDecision::new(requested.id, status, requested.amount));
         }
         if status.is_checked_after_id() {

@@ -8,8 +8,11 @@
 //! - **Throughput does not depend on latency.** Clients that send a batch as soon as they have the previous response would slow down, so
 //!   the wait ends when they are detected.
 //!
+//! A light, steady flow of batches waits before its reservation instead, and needs only two other shards (`periodic.rs`).
+//!
 //! **Limits.** Detection is per shard, not per client, so one client can change the pacing of all. The choice affects only latency and cost.
 
+use super::periodic::{PeriodicFlow, WAITING_TRANSFERS_MAX};
 use crate::config::CrossShardConfig;
 use crate::peer_request::{BATCH_JOB_OPERATIONS_MIN, Priority};
 use std::time::Duration;
@@ -17,6 +20,8 @@ use tokio::time::Instant;
 
 /// The number of other shards that must send credits. With fewer, a shared entry saves too little.
 const ACTIVE_SOURCES_MIN: usize = 3;
+/// The same for periodic batches, which also share the entry of their reservation.
+const PERIODIC_SOURCES_MIN: usize = 2;
 /// How long a shard counts as active after its last credit.
 const ACTIVE_SOURCE_LIFETIME: Duration = Duration::from_secs(4);
 /// A batch that arrives sooner than this after a response may have waited for it. This is half of the shortest default interval between rounds.
@@ -41,16 +46,19 @@ pub enum Pacing {
     Batch,
     /// Rounds are up to a second apart, because the client chose [`Priority::Bulk`].
     Bulk,
+    /// The batch waits for up to half a second before its reservation, and its round follows at once.
+    Periodic,
 }
 
 impl Pacing {
     /// All kinds, in the order of their discriminants.
-    pub(crate) const ALL: [Self; 3] = [Self::Online, Self::Batch, Self::Bulk];
+    pub(crate) const ALL: [Self; 4] = [Self::Online, Self::Batch, Self::Bulk, Self::Periodic];
 
     /// Returns the time within which a request normally completes. Until then its task does not check for a new leader.
     pub(crate) const fn expected_latency(self) -> Duration {
         Duration::from_millis(match self {
             Self::Online => 0,
+            Self::Periodic => 200,
             Self::Batch => 600,
             Self::Bulk => 1_200,
         })
@@ -72,14 +80,20 @@ pub(crate) struct RoundSchedule {
 impl RoundSchedule {
     pub(crate) fn new(pacing: Pacing, config: CrossShardConfig) -> Self {
         let (pacing, pause_per_request_ms, limit_ms) = match pacing {
-            Pacing::Batch if config.batch_pacing_ms > 0 => {
+            Pacing::Batch | Pacing::Periodic if config.batch_pacing_ms > 0 => {
                 (pacing, config.batch_pacing_ms, BATCH_PAUSE_MS_MAX)
             }
-            Pacing::Online | Pacing::Batch => (Pacing::Online, config.pacing_ms, PAUSE_MS_MAX),
+            Pacing::Online | Pacing::Batch | Pacing::Periodic => {
+                (Pacing::Online, config.pacing_ms, PAUSE_MS_MAX)
+            }
             Pacing::Bulk => (pacing, config.bulk_pacing_ms, PAUSE_MS_MAX),
         };
         let pause_ms_max = (pause_per_request_ms * PACED_REQUESTS_MAX).min(limit_ms);
-        let pause_ms_min = if pacing == Pacing::Online { 0 } else { pause_ms_max / 2 };
+        let pause_ms_min = match pacing {
+            Pacing::Online => 0,
+            Pacing::Batch | Pacing::Bulk => pause_ms_max / 2,
+            Pacing::Periodic => pause_ms_max,
+        };
         Self { pacing, pause_per_request_ms, pause_ms_min, pause_ms_max }
     }
 
@@ -97,7 +111,14 @@ pub(crate) fn aligned_interval_ms(pause_ms: u64) -> Option<u64> {
     Some(1 << pause_ms.checked_ilog2()?)
 }
 
-/// Returns the interval between the long rounds for which a request with this many cross-shard transfers waits, if every shard
+/// Returns the interval between the rounds of periodic batches, which is zero if they are configured not to wait.
+pub(crate) fn periodic_interval(config: CrossShardConfig) -> Duration {
+    let schedule = RoundSchedule::new(Pacing::Periodic, config);
+    let pause_ms = if schedule.pacing == Pacing::Periodic { schedule.pause_ms_max } else { 0 };
+    Duration::from_millis(aligned_interval_ms(pause_ms).unwrap_or(0))
+}
+
+/// Returns the longest interval between the rounds for which a request with this many cross-shard transfers waits, if every shard
 /// sends such requests to all others on a fixed schedule. It is zero if they do not wait for such rounds.
 pub fn long_round_interval(
     config: CrossShardConfig,
@@ -108,6 +129,12 @@ pub fn long_round_interval(
     let other_shards = shard_count.saturating_sub(1);
     let pacing = match priority {
         Priority::Bulk => Pacing::Bulk,
+        Priority::Normal
+            if (BATCH_JOB_OPERATIONS_MIN..=WAITING_TRANSFERS_MAX).contains(&transfer_count)
+                && other_shards >= PERIODIC_SOURCES_MIN =>
+        {
+            return periodic_interval(config);
+        }
         Priority::Normal if is_batch(priority, transfer_count) && other_shards >= ACTIVE_SOURCES_MIN => {
             Pacing::Batch
         }
@@ -126,6 +153,7 @@ pub(crate) struct PacingSelector {
     has_batch_since_response: bool,
     /// The number of consecutive responses after which all batches arrived within [`THINK_TIME_MIN`].
     closed_loop_response_count: u8,
+    pub(crate) periodic_flow: PeriodicFlow,
 }
 
 impl PacingSelector {
@@ -143,24 +171,46 @@ impl PacingSelector {
             return if priority == Priority::Bulk { Pacing::Bulk } else { Pacing::Online };
         }
         let is_first_since_response = !std::mem::replace(&mut self.has_batch_since_response, true);
-        if self.last_response_at.is_none_or(|at| now.saturating_duration_since(at) >= THINK_TIME_MIN) {
+        let is_independent =
+            self.last_response_at.is_none_or(|at| now.saturating_duration_since(at) >= THINK_TIME_MIN);
+        self.periodic_flow.record_batch(is_independent, now);
+        if is_independent {
             self.closed_loop_response_count = 0;
         } else if is_first_since_response {
             self.closed_loop_response_count = self.closed_loop_response_count.saturating_add(1);
         }
-        if self.has_several_sources(now) && self.closed_loop_response_count < CLOSED_LOOP_RESPONSES {
-            Pacing::Batch
-        } else {
-            Pacing::Online
+        if self.closed_loop_response_count >= CLOSED_LOOP_RESPONSES {
+            self.periodic_flow.end();
+            return Pacing::Online;
         }
+        if self.has_several_sources(now) { Pacing::Batch } else { Pacing::Online }
+    }
+
+    /// Returns the time until which a request that was passed to [`Self::select`] waits before its reservation, if it does. Its pacing is
+    /// then [`Pacing::Periodic`].
+    pub(crate) fn join_periodic_round(
+        &mut self,
+        priority: Priority,
+        transfer_count: usize,
+        now: Instant,
+        wall_clock_ns: u64,
+    ) -> Option<Instant> {
+        if !is_batch(priority, transfer_count) || !self.has_sources(PERIODIC_SOURCES_MIN, now) {
+            return None;
+        }
+        self.periodic_flow.join_round(transfer_count, now, wall_clock_ns)
     }
 
     /// Returns whether enough other shards have recently sent credits for a common round to be worthwhile.
     pub(crate) fn has_several_sources(&self, now: Instant) -> bool {
+        self.has_sources(ACTIVE_SOURCES_MIN, now)
+    }
+
+    fn has_sources(&self, count: usize, now: Instant) -> bool {
         let is_active = |entry: &Option<(u32, Instant)>| {
             entry.is_some_and(|(_, at)| now.saturating_duration_since(at) < ACTIVE_SOURCE_LIFETIME)
         };
-        self.recent_sources.iter().all(is_active)
+        self.recent_sources[..count].iter().all(is_active)
     }
 
     /// Records the response to a request that was passed to [`Self::select`].
@@ -247,6 +297,34 @@ mod tests {
         assert_eq!([5, 20, 50, 100, 333, 1_000].map(waiting_open_loop_batches), [200; 6]);
     }
 
+    /// Returns how many of 50 batches are periodic, if each is sent this long after the previous response.
+    fn periodic_batch_count(sources: &[u32], think_time_ms: u64, config: CrossShardConfig) -> usize {
+        let (mut selector, start) = (PacingSelector::default(), Instant::now());
+        selector.periodic_flow.set_interval(periodic_interval(config));
+        let mut now = start;
+        let is_periodic = |_: &u32| {
+            for source in sources {
+                selector.record_credits(*source, now);
+            }
+            selector.select(Priority::Normal, BATCH_SIZE, now);
+            let wall_clock_ns = u64::try_from((now - start).as_nanos()).unwrap();
+            let round_start = selector.join_periodic_round(Priority::Normal, BATCH_SIZE, now, wall_clock_ns);
+            now = round_start.unwrap_or(now) + Duration::from_millis(100);
+            selector.record_response(Priority::Normal, BATCH_SIZE, now);
+            now += Duration::from_millis(think_time_ms);
+            round_start.is_some()
+        };
+        (0..50).filter(is_periodic).count()
+    }
+
+    #[test]
+    fn batches_are_periodic_only_with_two_sources_and_a_client_that_pauses() {
+        let config = CrossShardConfig::default();
+        assert_eq!([0, 127, 128].map(|ms| periodic_batch_count(&[2, 3], ms, config)), [0, 0, 48]);
+        assert_eq!(periodic_batch_count(&[2], 128, config), 0);
+        assert_eq!(periodic_batch_count(&[2, 3], 128, CrossShardConfig { batch_pacing_ms: 0, ..config }), 0);
+    }
+
     #[test]
     fn a_batch_waits_only_while_three_other_shards_send_credits() {
         let pacing = |sources: &[u32], age_ms| {
@@ -265,13 +343,14 @@ mod tests {
     #[test]
     fn long_rounds_have_the_documented_intervals() {
         let intervals_ms = |priority, transfer_count| {
-            [3, 4, 17, 18].map(|shards| {
+            [2, 3, 4, 17, 18].map(|shards| {
                 long_round_interval(CrossShardConfig::default(), priority, transfer_count, shards).as_millis()
             })
         };
-        assert_eq!(intervals_ms(Priority::Normal, 255), [0; 4]);
-        assert_eq!(intervals_ms(Priority::Normal, 256), [0, 256, 256, 512]);
-        assert_eq!(intervals_ms(Priority::Bulk, 1), [512, 512, 512, 1_024]);
+        assert_eq!(intervals_ms(Priority::Normal, 255), [0; 5]);
+        assert_eq!(intervals_ms(Priority::Normal, 256), [0, 512, 512, 512, 512]);
+        assert_eq!(intervals_ms(Priority::Normal, 4_097), [0, 0, 256, 256, 512]);
+        assert_eq!(intervals_ms(Priority::Bulk, 1), [0, 512, 512, 512, 1_024]);
     }
 
     #[test]

@@ -9,12 +9,12 @@
 //! in       16 bytes: source and target shard u32, a [`RoundHint`] or zeros; then the transfers as the source reserved them,
 //!          marked [`TransferFlags::TO_OTHER_SHARD`] if they have one record on each side. The pair identifies
 //!          the clearing account and may differ from the sender and receiver: see `books/split_command.rs`
-//!          response: a [`LegDecision`] for each
+//!          response: a [`LegDecision`] for each, or the short form in `decisions.rs`
 //! decide   a [`LegDecision`] for each; response: a result for each
 //! accept   the `decide` step for [ranges](super::ranges) of payments that were accepted in full; response: one zero
 //! end      16 bytes as for `in`; then a [`LegEnd`] for each; response: a result for each
 //! ended    16-byte ids; no response
-//! abandon  as `in`; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
+//! abandon  as `in`, without a hint; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
 use super::ranges::AcceptedRange;
@@ -328,7 +328,8 @@ pub fn encode_step<T: IntoBytes + Immutable>((source, target): (u32, u32), steps
 }
 
 /// Describes the round of an `in` step, so that the target's leader can log the credits of many sources in one entry. It is
-/// stored as two `u16` after the shards in the step's header. No state machine reads it.
+/// stored as two `u16` after the shards in the step's header. A step with a hint may get a short response (`decisions.rs`). No replicated
+/// state depends on it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RoundHint {
     /// How long the step may wait for others.
@@ -341,8 +342,16 @@ impl RoundHint {
     const HEADER_OFFSET: usize = 8;
     /// The value in a step that has no hint.
     pub(crate) const NONE: Self = Self { delay_ms_max: 0, request_count: 0 };
+    /// The hint of a step that must not wait for others.
+    pub(crate) const NO_WAIT: Self = Self { delay_ms_max: 0, request_count: 1 };
 
-    /// Returns the hint in a step's header, if it has one.
+    /// Returns whether a step's header has a hint.
+    pub(crate) fn is_present(body: &[u8]) -> bool {
+        body.get(Self::HEADER_OFFSET..STEP_HEADER_BYTES)
+            .is_some_and(|hint| hint.iter().any(|byte| *byte != 0))
+    }
+
+    /// Returns the hint in a step's header, if it lets the step wait.
     pub fn read(body: &[u8]) -> Option<Self> {
         let [delay_low, delay_high, count_low, count_high] =
             *body.get(Self::HEADER_OFFSET..)?.first_chunk()?;

@@ -3,7 +3,7 @@
 
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::peer_request::Priority;
+use crate::peer_request::{BATCH_JOB_OPERATIONS_MIN, Priority};
 use crate::shard::cross_shard_transfer::pacing::Pacing;
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
 use crate::shard::cross_shard_transfer::tracker::{
@@ -112,18 +112,59 @@ pub(crate) async fn submit_cross_shard(
         return Err(ServeError::Busy);
     }
     let transfer_count = events.iter().filter(|event| event.flags.contains(steps::CROSS_SHARD_FLAG)).count();
-    let pacing = tracker.pacing_selector().select(priority, transfer_count, Instant::now());
-    if pacing == Pacing::Batch {
-        metrics::counter!("fen_cross_shard_delayed_batches_total").increment(1);
-    }
+    let timing = choose_timing(proposer, &events, transfer_count, priority);
     let results =
-        submit_and_await_final_results(proposer, &body, &events, slot_count, pacing, outages).await?;
+        submit_and_await_final_results(proposer, &body, &events, slot_count, timing, outages).await?;
     tracker.pacing_selector().record_response(priority, transfer_count, Instant::now());
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
     }
     Ok(packed.freeze())
+}
+
+/// The waits of a batch.
+#[derive(Clone, Copy)]
+struct BatchTiming {
+    pacing: Pacing,
+    /// The start of a periodic batch's round.
+    reserve_at: Option<Instant>,
+}
+
+fn choose_timing(
+    proposer: &Proposer,
+    events: &[Transfer],
+    transfer_count: usize,
+    priority: Priority,
+) -> BatchTiming {
+    let mut targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
+    let has_several_targets = targets.next().is_some_and(|first| targets.any(|target| target != first));
+    let (mut selector, now) = (proposer.outcomes().pacing_selector(), Instant::now());
+    let pacing = selector.select(priority, transfer_count, now);
+    let reserve_at = has_several_targets
+        .then(|| selector.join_periodic_round(priority, transfer_count, now, proposer.now()))
+        .flatten();
+    drop(selector);
+    if pacing == Pacing::Batch || reserve_at.is_some() {
+        metrics::counter!("fen_cross_shard_delayed_batches_total").increment(1);
+    }
+    BatchTiming { pacing: if reserve_at.is_some() { Pacing::Periodic } else { pacing }, reserve_at }
+}
+
+/// Submits an `out` command with this many events. If they are periodic, their round starts after the response.
+async fn reserve(
+    proposer: &Proposer,
+    command: PackedCommand,
+    event_count: usize,
+    pacing: Pacing,
+) -> Result<Bytes, ServeError> {
+    let (tracker, started_at) = (proposer.outcomes(), Instant::now());
+    let _round_guard = (pacing == Pacing::Periodic).then(|| tracker.start_periodic_reservation());
+    let response = proposer.submit(command).await;
+    if event_count >= BATCH_JOB_OPERATIONS_MIN {
+        tracker.pacing_selector().periodic_flow.record_reservation(started_at, Instant::now());
+    }
+    response
 }
 
 fn in_flight_timeout_error() -> ServeError {
@@ -222,7 +263,7 @@ async fn submit_and_await_final_results(
     batch: &Bytes,
     events: &[Transfer],
     slot_count: Option<u32>,
-    pacing: Pacing,
+    BatchTiming { pacing, mut reserve_at }: BatchTiming,
     outages: Option<&dyn OutageMonitor>,
 ) -> Result<Vec<(PackedResult, EventDisposition)>, ServeError> {
     let mut deadline = None;
@@ -233,14 +274,19 @@ async fn submit_and_await_final_results(
     while !remaining.is_empty() {
         // Listen before submitting, so that no result is missed.
         let mut outcomes = AwaitedOutcomes::listen(proposer.outcomes(), events, &remaining, pacing);
-        let split_count = proposer.outcomes().split_count();
         let body = if remaining.len() == events.len() {
             batch.clone()
         } else {
             encode_selected_events(events, &remaining)
         };
         let command = wrap_command(PackedCommand { kind: kind::RESERVE_ON_SOURCE, body }, slot_count);
-        let response = match proposer.submit(command).await {
+        // Only now, so that the batches of a round are queued together and share an entry.
+        if let Some(round_start) = reserve_at.take() {
+            tracing::debug!("batch waits for a periodic round");
+            tokio::time::sleep_until(round_start).await;
+        }
+        let split_count = proposer.outcomes().split_count();
+        let response = match reserve(proposer, command, remaining.len(), pacing).await {
             // An earlier round may have posted transfers. The router repeats the batch and records that it did.
             Err(error) if !is_first_round && error != ServeError::Busy && !error.is_outcome_unknown() => {
                 return Err(error.to_unavailable("cannot complete the batch"));

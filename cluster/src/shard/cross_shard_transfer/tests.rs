@@ -24,6 +24,7 @@ use std::sync::Arc;
 use zerocopy::IntoBytes;
 
 mod cuts;
+mod decisions;
 mod limits;
 mod payments;
 mod ranges;

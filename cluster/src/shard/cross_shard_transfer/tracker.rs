@@ -9,7 +9,7 @@ use fen_book::slots::{SlotIndex, hash_of};
 use fen_book::{Transfer, TransferId};
 use std::collections::HashMap;
 use std::num::NonZeroU32;
-use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
@@ -160,7 +160,22 @@ pub struct CrossShardTracker {
     congested_target_shards: Mutex<Vec<u32>>,
     work_available: Notify,
     pacing_selector: Mutex<PacingSelector>,
+    /// The number of [`PeriodicReservation`] guards.
+    periodic_reservation_count: AtomicUsize,
+    is_periodic_round_requested: AtomicBool,
     waiting_listeners: Arc<Mutex<WaitingListeners>>,
+}
+
+/// Held while a periodic batch is being reserved. Dropping the last one starts their round.
+pub(crate) struct PeriodicReservation<'a>(&'a CrossShardTracker);
+
+impl Drop for PeriodicReservation<'_> {
+    fn drop(&mut self) {
+        if self.0.periodic_reservation_count.fetch_sub(1, Ordering::AcqRel) == 1 {
+            self.0.is_periodic_round_requested.store(true, Ordering::Release);
+            self.0.work_available.notify_one();
+        }
+    }
 }
 
 fn lock_ignoring_poison<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -203,6 +218,17 @@ impl CrossShardTracker {
     /// Returns the recent traffic by which the pacing of a request is chosen.
     pub(crate) fn pacing_selector(&self) -> MutexGuard<'_, PacingSelector> {
         lock_ignoring_poison(&self.pacing_selector)
+    }
+
+    /// Makes the round of periodic batches wait for one more reservation.
+    pub(crate) fn start_periodic_reservation(&self) -> PeriodicReservation<'_> {
+        self.periodic_reservation_count.fetch_add(1, Ordering::AcqRel);
+        PeriodicReservation(self)
+    }
+
+    /// Returns whether the reservations of a periodic round have ended since the last call.
+    pub(crate) fn take_periodic_round_request(&self) -> bool {
+        self.is_periodic_round_requested.swap(false, Ordering::AcqRel)
     }
 
     /// Returns the number of open cross-shard transfers.
@@ -405,6 +431,16 @@ mod tests {
         assert_eq!(pacings(), [Pacing::Bulk, Pacing::Online, Pacing::Online]);
         drop(bulk);
         assert_eq!(pacings(), [Pacing::Online; 3]);
+    }
+
+    #[test]
+    fn a_periodic_round_is_requested_once_after_its_last_reservation() {
+        let tracker = CrossShardTracker::default();
+        let [first, second] = [(); 2].map(|()| tracker.start_periodic_reservation());
+        drop(first);
+        assert!(!tracker.take_periodic_round_request());
+        drop(second);
+        assert_eq!([(); 2].map(|()| tracker.take_periodic_round_request()), [true, false]);
     }
 
     #[test]

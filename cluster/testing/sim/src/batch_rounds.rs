@@ -22,8 +22,8 @@ const MEASURED_BATCHES: u64 = 4;
 const MESSAGES_SAVED_PER_BATCH_MIN: u64 = 10;
 /// The number of batches from each shard within which its leader must notice the failures.
 const DETECTION_BATCHES: u64 = 16;
-/// One round, and the aggregator's wait for other sources.
-const NORMAL_LATENCY_MAX: Duration = Duration::from_millis(400);
+/// The interval between periodic rounds, and the aggregator's wait for other sources.
+const NORMAL_LATENCY_MAX: Duration = Duration::from_millis(656);
 /// That latency and one aggregator timeout.
 const DETECTION_LATENCY_MAX: Duration = Duration::from_secs(2);
 

@@ -15,6 +15,7 @@ use crate::directory::Directory;
 use crate::entry_batch::{self, PackedCommand};
 use crate::shard::ShardMachine;
 use crate::shard::books::ShardLedger;
+use crate::shard::cross_shard_transfer::decisions::decode_decisions;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, kind};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
 use crate::shard::slot_check::unwrap_command;
@@ -138,10 +139,10 @@ impl<'a> LostShardStepCollector<'a> {
                 );
             } else if [kind::APPLY_LEG_ON_TARGET, kind::ABANDON_LEG_ON_TARGET].contains(&command.kind) {
                 let (source, target) = steps::decode_source_and_target(&command.body);
-                for (transfer, decision) in decode_unaligned_records::<Transfer>(body)
-                    .into_iter()
-                    .zip(decode_unaligned_records::<LegDecision>(&response))
-                {
+                let requested = decode_unaligned_records::<Transfer>(body);
+                // A step that was skipped or sent to the wrong shard has no decisions.
+                let decisions = decode_decisions(&response, requested.iter()).unwrap_or_default();
+                for (transfer, decision) in requested.into_iter().zip(decisions) {
                     if is_accepted(&decision) && self.is_on_lost_shard(transfer.debit_account_id, source) {
                         let (amount, reversed_post) =
                             (decision.amount, find_reversed_post(machine.books(), &transfer)?);

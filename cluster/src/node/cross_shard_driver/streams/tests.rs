@@ -139,6 +139,27 @@ fn a_stream_of_batches_joins_a_round_while_one_request_is_in_flight() {
 }
 
 #[test]
+fn periodic_transfers_wait_until_their_round_is_reserved_but_no_longer_than_an_interval() {
+    let (mut streams, start) = (default_streams(Pacing::Periodic), Instant::now());
+    let at = |ms| start + Duration::from_millis(ms);
+    let push_batch =
+        |streams: &mut CrossShardStreams| (0..2_000).for_each(|index| push(streams, 2 + index % 2));
+    let due_sizes = |streams: &mut CrossShardStreams, ms: u64| {
+        let requests = streams.take_due_requests(at(ms), ms * 1_000_000);
+        requests.iter().map(|(_, transfers)| transfers.len()).collect::<Vec<_>>()
+    };
+    push_batch(&mut streams);
+    assert_eq!(due_sizes(&mut streams, 3), [0; 0]);
+    push_batch(&mut streams);
+    streams.end_pause(at(5));
+    assert_eq!(due_sizes(&mut streams, 5), [2_000; 2]);
+    let hint = streams.round_hint(sample_stream_key(2));
+    assert_eq!(hint, Some(RoundHint { delay_ms_max: 128, request_count: 2 }));
+    push_batch(&mut streams);
+    assert_eq!([511, 512].map(|ms| due_sizes(&mut streams, ms).len()), [0, 2]);
+}
+
+#[test]
 fn responses_of_an_unpaced_round_wait_for_its_last() {
     let mut streams = default_streams(Pacing::Online);
     for target in [2, 3] {
