@@ -29,7 +29,7 @@ mod streams;
 use crate::config::CrossShardConfig;
 use crate::error::ServeError;
 use crate::node::router::ShardRouter;
-use crate::shard::cross_shard_transfer::pacing::{Pacing, periodic_interval};
+use crate::shard::cross_shard_transfer::pacing::Pacing;
 use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
@@ -197,7 +197,7 @@ impl CrossShardDriver {
             let (due, last_sequence, highest_split_peer, uses_ranges) = read.await?;
             if uses_ranges && !work.allows_ranges_and_hints {
                 // Without hints, the credits of a round would not share entries.
-                self.tracker.pacing_selector().periodic_flow.set_interval(periodic_interval(self.config));
+                self.tracker.pacing_selector().enable_periodic_batches(self.config);
             }
             work.allows_ranges_and_hints = uses_ranges;
             // Payers that were frozen for a split are served again if the split was abandoned.

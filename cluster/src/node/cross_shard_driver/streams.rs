@@ -27,7 +27,8 @@ use super::congestion::QueueingDelayEstimator;
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::pacing::{
-    BATCH_PAUSE_MS_MAX, PACED_REQUESTS_MAX, Pacing, RoundSchedule, aligned_interval_ms,
+    BATCH_PAUSE_MS_MAX, PACED_REQUESTS_MAX, Pacing, RoundSchedule, SMALL_REQUEST_TRANSFERS,
+    aligned_interval_ms,
 };
 use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
@@ -37,9 +38,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 use tokio::time::Instant;
 
-/// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
-const SMALL_REQUEST_TRANSFERS: usize = 256;
-/// The same for bulk transfers, whose callers prefer a low cost to a low latency.
+/// Replaces [`SMALL_REQUEST_TRANSFERS`] for bulk transfers, whose callers prefer a low cost to a low latency.
 const SMALL_BULK_REQUEST_TRANSFERS: usize = 1_024;
 /// The initial capacity of a queue of batches or bulk transfers.
 const BATCH_QUEUE_CAPACITY: usize = 128;

@@ -29,6 +29,8 @@ const THINK_TIME_MIN: Duration = Duration::from_millis(128);
 /// The number of consecutive responses that must be followed by such a batch. One or two happen by chance.
 const CLOSED_LOOP_RESPONSES: u8 = 3;
 
+/// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
+pub(crate) const SMALL_REQUEST_TRANSFERS: usize = 256;
 /// The number of requests beyond which a round's pause stops growing.
 pub(crate) const PACED_REQUESTS_MAX: u64 = 32;
 /// The longest pause with any configuration, in milliseconds. It is well below the timeouts of clients.
@@ -112,7 +114,7 @@ pub(crate) fn aligned_interval_ms(pause_ms: u64) -> Option<u64> {
 }
 
 /// Returns the interval between the rounds of periodic batches, which is zero if they are configured not to wait.
-pub(crate) fn periodic_interval(config: CrossShardConfig) -> Duration {
+fn periodic_interval(config: CrossShardConfig) -> Duration {
     let schedule = RoundSchedule::new(Pacing::Periodic, config);
     let pause_ms = if schedule.pacing == Pacing::Periodic { schedule.pause_ms_max } else { 0 };
     Duration::from_millis(aligned_interval_ms(pause_ms).unwrap_or(0))
@@ -154,9 +156,25 @@ pub(crate) struct PacingSelector {
     /// The number of consecutive responses after which all batches arrived within [`THINK_TIME_MIN`].
     closed_loop_response_count: u8,
     pub(crate) periodic_flow: PeriodicFlow,
+    /// The schedule of [`Pacing::Batch`], once periodic batches are enabled.
+    batch_schedule: Option<RoundSchedule>,
+}
+
+/// The cross-shard transfers of a request.
+#[derive(Clone, Copy)]
+pub(crate) struct BatchShape {
+    pub(crate) transfer_count: usize,
+    /// The number of shards that they pay.
+    pub(crate) target_count: usize,
 }
 
 impl PacingSelector {
+    /// Allows periodic batches, unless the configuration turns them off.
+    pub(crate) fn enable_periodic_batches(&mut self, config: CrossShardConfig) {
+        self.periodic_flow.set_interval(periodic_interval(config));
+        self.batch_schedule = Some(RoundSchedule::new(Pacing::Batch, config));
+    }
+
     /// Records a request with credits from another shard.
     pub(crate) fn record_credits(&mut self, source: u32, now: Instant) {
         let is_source = |entry: &Option<(u32, Instant)>| entry.is_some_and(|(shard, _)| shard == source);
@@ -191,14 +209,28 @@ impl PacingSelector {
     pub(crate) fn join_periodic_round(
         &mut self,
         priority: Priority,
-        transfer_count: usize,
+        BatchShape { transfer_count, target_count }: BatchShape,
         now: Instant,
         wall_clock_ns: u64,
     ) -> Option<Instant> {
-        if !is_batch(priority, transfer_count) || !self.has_sources(PERIODIC_SOURCES_MIN, now) {
+        if !is_batch(priority, transfer_count)
+            || target_count < 2
+            || !self.has_sources(PERIODIC_SOURCES_MIN, now)
+        {
             return None;
         }
-        self.periodic_flow.join_round(transfer_count, now, wall_clock_ns)
+        let waits_anyway =
+            self.has_several_sources(now) && transfer_count / target_count < SMALL_REQUEST_TRANSFERS;
+        let other_pause_ms = self
+            .batch_schedule
+            .filter(|_| waits_anyway)
+            .map_or(0, |schedule| schedule.pause_ms(target_count as u64));
+        self.periodic_flow.join_round(
+            transfer_count,
+            Duration::from_millis(other_pause_ms),
+            now,
+            wall_clock_ns,
+        )
     }
 
     /// Returns whether enough other shards have recently sent credits for a common round to be worthwhile.
@@ -300,7 +332,8 @@ mod tests {
     /// Returns how many of 50 batches are periodic, if each is sent this long after the previous response.
     fn periodic_batch_count(sources: &[u32], think_time_ms: u64, config: CrossShardConfig) -> usize {
         let (mut selector, start) = (PacingSelector::default(), Instant::now());
-        selector.periodic_flow.set_interval(periodic_interval(config));
+        selector.enable_periodic_batches(config);
+        let shape = BatchShape { transfer_count: BATCH_SIZE, target_count: 2 };
         let mut now = start;
         let is_periodic = |_: &u32| {
             for source in sources {
@@ -308,7 +341,7 @@ mod tests {
             }
             selector.select(Priority::Normal, BATCH_SIZE, now);
             let wall_clock_ns = u64::try_from((now - start).as_nanos()).unwrap();
-            let round_start = selector.join_periodic_round(Priority::Normal, BATCH_SIZE, now, wall_clock_ns);
+            let round_start = selector.join_periodic_round(Priority::Normal, shape, now, wall_clock_ns);
             now = round_start.unwrap_or(now) + Duration::from_millis(100);
             selector.record_response(Priority::Normal, BATCH_SIZE, now);
             now += Duration::from_millis(think_time_ms);
@@ -323,6 +356,19 @@ mod tests {
         assert_eq!([0, 127, 128].map(|ms| periodic_batch_count(&[2, 3], ms, config)), [0, 0, 48]);
         assert_eq!(periodic_batch_count(&[2], 128, config), 0);
         assert_eq!(periodic_batch_count(&[2, 3], 128, CrossShardConfig { batch_pacing_ms: 0, ..config }), 0);
+    }
+
+    #[test]
+    fn a_first_batch_is_periodic_only_if_it_would_wait_as_long_anyway() {
+        let is_periodic = |target_count| {
+            let (mut selector, now) = (PacingSelector::default(), Instant::now());
+            selector.enable_periodic_batches(CrossShardConfig::default());
+            (2..=4).for_each(|source| selector.record_credits(source, now));
+            selector.select(Priority::Normal, BATCH_SIZE, now);
+            let shape = BatchShape { transfer_count: BATCH_SIZE, target_count };
+            selector.join_periodic_round(Priority::Normal, shape, now, 0).is_some()
+        };
+        assert_eq!([1, 2, 16, 17].map(is_periodic), [false, false, false, true]);
     }
 
     #[test]

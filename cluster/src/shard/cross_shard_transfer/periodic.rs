@@ -9,6 +9,7 @@
 //! every shard at once, the batches of a round share these costs. The price is a latency of up to one interval, so a batch waits only if all of these hold:
 //!
 //! - **The flow is steady, and does not depend on responses.** A short job and a client that waits for each response are not delayed.
+//!   A batch that would wait just as long after its reservation needs no steady flow.
 //! - **The load is light.** Otherwise entries are full anyway, and an idle interval would reduce throughput.
 //! - **Reservations are fast.** A node that is short of CPU time should use the interval, and its credits would miss their round.
 //!
@@ -43,7 +44,7 @@ pub(crate) struct PeriodicFlow {
 }
 
 impl PeriodicFlow {
-    pub(crate) fn set_interval(&mut self, interval: Duration) {
+    pub(super) fn set_interval(&mut self, interval: Duration) {
         self.interval = interval;
     }
 
@@ -68,10 +69,12 @@ impl PeriodicFlow {
         }
     }
 
-    /// Adds a batch to the next round. Returns the round's start, or `None` if the batch must not wait.
+    /// Adds a batch to the next round. Returns the round's start, or `None` if the batch must not wait. `other_interval` is the
+    /// interval between the rounds for which it would otherwise wait.
     pub(super) fn join_round(
         &mut self,
         transfer_count: usize,
+        other_interval: Duration,
         now: Instant,
         wall_clock_ns: u64,
     ) -> Option<Instant> {
@@ -85,7 +88,8 @@ impl PeriodicFlow {
         let is_slow = self
             .last_slow_reservation_at
             .is_some_and(|at| now.saturating_duration_since(at) < SLOW_RESERVATION_BACKOFF);
-        (self.independent_batch_count >= STEADY_BATCHES_MIN && !is_slow)
+        let batches_min = if other_interval >= self.interval { 1 } else { STEADY_BATCHES_MIN };
+        (self.independent_batch_count >= batches_min && !is_slow)
             .then(|| now + Duration::from_nanos(interval_ns - wall_clock_ns % interval_ns))
     }
 }
@@ -113,7 +117,8 @@ mod tests {
         /// Submits an independent batch, and returns the start of its round.
         fn submit(&mut self, at_ms: u64, transfer_count: usize) -> Option<u128> {
             self.flow.record_batch(true, self.at(at_ms));
-            let round_start = self.flow.join_round(transfer_count, self.at(at_ms), at_ms * 1_000_000)?;
+            let round_start =
+                self.flow.join_round(transfer_count, Duration::ZERO, self.at(at_ms), at_ms * 1_000_000)?;
             Some((round_start - self.start).as_millis())
         }
     }

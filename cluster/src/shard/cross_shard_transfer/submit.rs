@@ -4,7 +4,7 @@
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{BATCH_JOB_OPERATIONS_MIN, Priority};
-use crate::shard::cross_shard_transfer::pacing::Pacing;
+use crate::shard::cross_shard_transfer::pacing::{BatchShape, Pacing};
 use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
 use crate::shard::cross_shard_transfer::tracker::{
     CrossShardTracker, TransferMilestone, TransferOutcomeWaiter,
@@ -137,18 +137,22 @@ fn choose_timing(
     transfer_count: usize,
     priority: Priority,
 ) -> BatchTiming {
-    let mut targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
-    let has_several_targets = targets.next().is_some_and(|first| targets.any(|target| target != first));
+    let shape = BatchShape { transfer_count, target_count: count_targets(events) };
     let (mut selector, now) = (proposer.outcomes().pacing_selector(), Instant::now());
     let pacing = selector.select(priority, transfer_count, now);
-    let reserve_at = has_several_targets
-        .then(|| selector.join_periodic_round(priority, transfer_count, now, proposer.now()))
-        .flatten();
+    let reserve_at = selector.join_periodic_round(priority, shape, now, proposer.now());
     drop(selector);
     if pacing == Pacing::Batch || reserve_at.is_some() {
         metrics::counter!("fen_cross_shard_delayed_batches_total").increment(1);
     }
     BatchTiming { pacing: if reserve_at.is_some() { Pacing::Periodic } else { pacing }, reserve_at }
+}
+
+/// Returns the number of other shards that these events pay. Shards whose numbers differ by a multiple of 128 count as one, which
+/// affects only timing.
+fn count_targets(events: &[Transfer]) -> usize {
+    let targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
+    targets.fold(0_u128, |seen, target| seen | (1 << (target % u128::BITS))).count_ones() as usize
 }
 
 /// Submits an `out` command with this many events. If they are periodic, their round starts after the response.
