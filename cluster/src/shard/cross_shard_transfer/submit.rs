@@ -111,11 +111,11 @@ pub(crate) async fn submit_cross_shard(
     if !tracker.can_admit_batch(&events) {
         return Err(ServeError::Busy);
     }
-    let transfer_count = events.iter().filter(|event| event.flags.contains(steps::CROSS_SHARD_FLAG)).count();
-    let timing = choose_timing(proposer, &events, transfer_count, priority);
+    let shape = shape_of(&events);
+    let timing = choose_timing(proposer, shape, priority);
     let results =
         submit_and_await_final_results(proposer, &body, &events, slot_count, timing, outages).await?;
-    tracker.pacing_selector().record_response(priority, transfer_count, Instant::now());
+    tracker.pacing_selector().record_response(priority, shape.transfer_count, Instant::now());
     let mut packed = BytesMut::with_capacity(results.len() * RESULT_BYTES);
     for (result, disposition) in results {
         steps::put_result(&mut packed, result, disposition);
@@ -131,15 +131,9 @@ struct BatchTiming {
     reserve_at: Option<Instant>,
 }
 
-fn choose_timing(
-    proposer: &Proposer,
-    events: &[Transfer],
-    transfer_count: usize,
-    priority: Priority,
-) -> BatchTiming {
-    let shape = BatchShape { transfer_count, target_count: count_targets(events) };
+fn choose_timing(proposer: &Proposer, shape: BatchShape, priority: Priority) -> BatchTiming {
     let (mut selector, now) = (proposer.outcomes().pacing_selector(), Instant::now());
-    let pacing = selector.select(priority, transfer_count, now);
+    let pacing = selector.select(priority, shape.transfer_count, now);
     let reserve_at = selector.join_periodic_round(priority, shape, now, proposer.now());
     drop(selector);
     if pacing == Pacing::Batch || reserve_at.is_some() {
@@ -148,11 +142,15 @@ fn choose_timing(
     BatchTiming { pacing: if reserve_at.is_some() { Pacing::Periodic } else { pacing }, reserve_at }
 }
 
-/// Returns the number of other shards that these events pay. Shards whose numbers differ by a multiple of 128 count as one, which
+/// Counts the cross-shard transfers and their target shards. Shards whose numbers differ by a multiple of 128 count as one, which
 /// affects only timing.
-fn count_targets(events: &[Transfer]) -> usize {
-    let targets = events.iter().filter_map(steps::unmark_cross_shard).map(|(_, target)| target);
-    targets.fold(0_u128, |seen, target| seen | (1 << (target % u128::BITS))).count_ones() as usize
+fn shape_of(events: &[Transfer]) -> BatchShape {
+    let (mut transfer_count, mut seen_targets) = (0, 0_u128);
+    for (_, target) in events.iter().filter_map(steps::unmark_cross_shard) {
+        transfer_count += 1;
+        seen_targets |= 1 << (target % u128::BITS);
+    }
+    BatchShape { transfer_count, target_count: seen_targets.count_ones() as usize }
 }
 
 /// Submits an `out` command with this many events. If they are periodic, their round starts after the response.
