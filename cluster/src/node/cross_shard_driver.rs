@@ -237,9 +237,16 @@ impl CrossShardDriver {
         let Some(hint) = first.and_then(|(key, _)| self.term_state.round_hint(pacing, *key)) else {
             return requests;
         };
-        if set_shards_max == 0 || !self.tracker.pacing_selector().has_several_sources(Instant::now()) {
+        let (selector, now) = (self.tracker.pacing_selector(), Instant::now());
+        if set_shards_max == 0 || !selector.has_several_sources(now) {
             return requests;
         }
+        let hint = if selector.is_congested(now) {
+            streams.congested_aggregation_hint(hint, self.proposer.now())
+        } else {
+            hint
+        };
+        drop(selector);
         let (candidates, mut direct): (Vec<_>, Vec<_>) =
             requests.into_iter().partition(|request| streams.can_aggregate(request));
         let (aggregated, unassigned) = self.step_sender.assign_aggregators(candidates, set_shards_max);

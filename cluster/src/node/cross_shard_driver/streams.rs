@@ -51,6 +51,8 @@ const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
 const PACING_INTERVAL_PER_CREDIT_DELAY: u64 = 8;
 /// The longest such wait of online payments. Sources must not mistake it for congestion.
 const PACED_CREDIT_DELAY_MS_MAX: u64 = 4;
+/// The point in the interval, in eighths, until which the credits of a congested source may wait on an aggregator.
+const CONGESTED_WAIT_EIGHTHS: u64 = 5;
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -201,6 +203,20 @@ impl CrossShardStreams {
         let request_count = u16::try_from(round.request_count).ok()?;
         let delay_ms_max = u16::try_from(round.credit_delay_ms).ok()?;
         (request_count > 1 && delay_ms_max > 0).then_some(RoundHint { delay_ms_max, request_count })
+    }
+
+    /// Returns the hint with which a congested source sends a round through aggregators.
+    ///
+    /// The requests of congested sources are spread over much of the interval. Each one that an aggregator delivers separately needs
+    /// a log entry on every target, which adds to the congestion. The hint therefore allows a wait until a fixed point in the
+    /// interval. A request that is later than that waits only briefly, because few others can follow.
+    pub(super) fn congested_aggregation_hint(&self, hint: RoundHint, wall_clock_ns: u64) -> RoundHint {
+        let pause_ms = self.schedule.pause_ms(hint.request_count.into()).min(BATCH_PAUSE_MS_MAX);
+        let Some(interval_ms) = aligned_interval_ms(pause_ms) else { return hint };
+        let elapsed_ms = wall_clock_ns / 1_000_000 % interval_ms;
+        let eighth_ms = interval_ms / 8;
+        let delay_ms = (eighth_ms * CONGESTED_WAIT_EIGHTHS).saturating_sub(elapsed_ms).max(eighth_ms);
+        RoundHint { delay_ms_max: u16::try_from(delay_ms).unwrap_or(u16::MAX), ..hint }
     }
 
     /// Returns whether a request in flight is a small one with credits that waits for those of other shards in a long round.

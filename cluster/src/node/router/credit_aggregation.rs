@@ -30,14 +30,15 @@ use bytes::Bytes;
 use fen_net::{NodeId, StreamKind};
 use fen_raft::{GroupId, task};
 use messages::{decode_decisions, encode_decisions};
-use open_rounds::{CollectedRound, Delivery, RoundProgress};
+use open_rounds::{CollectedRound, Delivery, RoundProgress, collection_delay};
 use std::time::Duration;
 
-/// The longest wait for other sources, whatever a source allows.
-const COLLECTION_DELAY_MAX: Duration = Duration::from_millis(128);
+/// The longest wait for other sources that a source allows unless it is congested.
+const USUAL_COLLECTION_DELAY_MAX: Duration = Duration::from_millis(128);
 /// Timeout for a target's decisions. A long election timeout extends it.
 const DELIVERY_TIMEOUT: Duration = PEER_TIMEOUT;
 /// The time by which a source's timeout exceeds its aggregator's, so that one lost target does not discard the decisions of the others.
+/// It also covers the longer wait that another, congested source may allow.
 const AGGREGATOR_TIMEOUT_MARGIN: Duration = Duration::from_millis(250);
 
 impl ShardRouter {
@@ -48,7 +49,8 @@ impl ShardRouter {
         request: AggregationRequest,
     ) -> Result<DecisionList, ServeError> {
         let targets: Vec<GroupId> = request.credits.iter().map(|credits| credits.destination.shard).collect();
-        let timeout = COLLECTION_DELAY_MAX + self.delivery_timeout() + AGGREGATOR_TIMEOUT_MARGIN;
+        let collection_delay = collection_delay(request.hint).max(USUAL_COLLECTION_DELAY_MAX);
+        let timeout = collection_delay + self.delivery_timeout() + AGGREGATOR_TIMEOUT_MARGIN;
         let decisions = if aggregator == self.node {
             self.aggregate_credits(shard, request).await
         } else {
@@ -81,15 +83,13 @@ impl ShardRouter {
 
     /// Adds a source's credits to the current round, and waits for their decisions.
     async fn aggregate_credits(&self, shard: GroupId, request: AggregationRequest) -> DecisionList {
-        let delay = Duration::from_millis(request.hint.delay_ms_max.into()).min(COLLECTION_DELAY_MAX);
         let (receivers, progress) = self.open_credit_rounds.add(shard, request);
         let router = self.clone();
         // A task of its own delivers the round, so that it does not depend on any one source's request.
         match progress {
             RoundProgress::Complete(round) => drop(task::spawn(router.deliver_round(round))),
             RoundProgress::Started(number) => drop(task::spawn(async move {
-                tokio::time::sleep(delay).await;
-                if let Some(round) = router.open_credit_rounds.take(shard, number) {
+                if let Some(round) = router.open_credit_rounds.take_at_deadline(shard, number).await {
                     router.deliver_round(round).await;
                 }
             })),

@@ -10,9 +10,12 @@
 //!
 //! A light, steady flow of batches waits before its reservation instead, and needs only two other shards (`periodic.rs`).
 //!
+//! A shard is **congested** for a while after a slow reservation. Additional log entries would then make it slower still, so it
+//! needs more evidence that clients wait for their responses, and lets aggregators wait longer for late credits.
+//!
 //! **Limits.** Detection is per shard, not per client, so one client can change the pacing of all. The choice affects only latency and cost.
 
-use super::periodic::{PeriodicFlow, WAITING_TRANSFERS_MAX};
+use super::periodic::{ImmediateReservation, PeriodicFlow, WAITING_TRANSFERS_MAX};
 use crate::config::CrossShardConfig;
 use crate::peer_request::{BATCH_JOB_OPERATIONS_MIN, Priority};
 use std::time::Duration;
@@ -28,6 +31,12 @@ const ACTIVE_SOURCE_LIFETIME: Duration = Duration::from_secs(4);
 const THINK_TIME_MIN: Duration = Duration::from_millis(128);
 /// The number of consecutive responses that must be followed by such a batch. One or two happen by chance.
 const CLOSED_LOOP_RESPONSES: u8 = 3;
+/// The same under congestion. A node that has stalled handles responses and new requests together, whenever these were sent.
+const CONGESTED_CLOSED_LOOP_RESPONSES: u8 = 8;
+/// A slower reservation indicates congestion. Its credits would miss the usual wait for those of other shards.
+const RESERVATION_LATENCY_MAX: Duration = Duration::from_millis(128);
+/// How long a shard counts as congested after such a reservation.
+const CONGESTION_LIFETIME: Duration = Duration::from_secs(10);
 
 /// A request with fewer transfers is small: its fixed cost is a significant part of its total cost.
 pub(crate) const SMALL_REQUEST_TRANSFERS: usize = 256;
@@ -155,7 +164,8 @@ pub(crate) struct PacingSelector {
     has_batch_since_response: bool,
     /// The number of consecutive responses after which all batches arrived within [`THINK_TIME_MIN`].
     closed_loop_response_count: u8,
-    pub(crate) periodic_flow: PeriodicFlow,
+    last_slow_reservation_at: Option<Instant>,
+    periodic_flow: PeriodicFlow,
     /// The schedule of [`Pacing::Batch`], once periodic batches are enabled.
     batch_schedule: Option<RoundSchedule>,
 }
@@ -183,6 +193,19 @@ impl PacingSelector {
         self.recent_sources[0] = Some((source, now));
     }
 
+    /// Records how long the `out` step of a batch took.
+    pub(crate) fn record_reservation(&mut self, started_at: Instant, now: Instant) {
+        if now.saturating_duration_since(started_at) > RESERVATION_LATENCY_MAX {
+            self.last_slow_reservation_at = Some(now);
+        }
+    }
+
+    /// Returns whether a recent reservation was slow.
+    pub(crate) fn is_congested(&self, now: Instant) -> bool {
+        self.last_slow_reservation_at
+            .is_some_and(|at| now.saturating_duration_since(at) < CONGESTION_LIFETIME)
+    }
+
     /// Records a request with this many cross-shard transfers, and returns its pacing.
     pub(crate) fn select(&mut self, priority: Priority, transfer_count: usize, now: Instant) -> Pacing {
         if !is_batch(priority, transfer_count) {
@@ -197,7 +220,9 @@ impl PacingSelector {
         } else if is_first_since_response {
             self.closed_loop_response_count = self.closed_loop_response_count.saturating_add(1);
         }
-        if self.closed_loop_response_count >= CLOSED_LOOP_RESPONSES {
+        let responses_min =
+            if self.is_congested(now) { CONGESTED_CLOSED_LOOP_RESPONSES } else { CLOSED_LOOP_RESPONSES };
+        if self.closed_loop_response_count >= responses_min {
             self.periodic_flow.end();
             return Pacing::Online;
         }
@@ -225,12 +250,11 @@ impl PacingSelector {
             .batch_schedule
             .filter(|_| waits_anyway)
             .map_or(0, |schedule| schedule.pause_ms(target_count as u64));
-        self.periodic_flow.join_round(
-            transfer_count,
-            Duration::from_millis(other_pause_ms),
-            now,
-            wall_clock_ns,
-        )
+        let alternative = ImmediateReservation {
+            round_interval: Duration::from_millis(other_pause_ms),
+            is_congested: self.is_congested(now),
+        };
+        self.periodic_flow.join_round(transfer_count, alternative, now, wall_clock_ns)
     }
 
     /// Returns whether enough other shards have recently sent credits for a common round to be worthwhile.
@@ -294,8 +318,8 @@ mod tests {
     }
 
     /// Returns how many of 200 batches wait, if each is sent this long after the previous response.
-    fn waiting_closed_loop_batches(think_time_ms: u64) -> usize {
-        let (mut shard, mut at_ms) = (BusyShard::new(), 0);
+    fn waiting_closed_loop_batches(mut shard: BusyShard, think_time_ms: u64) -> usize {
+        let mut at_ms = 0;
         let waits = |_: &u32| {
             let (pacing, response_ms) = shard.submit(at_ms);
             shard.respond(response_ms);
@@ -321,7 +345,24 @@ mod tests {
 
     #[test]
     fn a_client_that_waits_for_each_response_is_delayed_for_three_batches() {
-        assert_eq!([0, 5, 127].map(waiting_closed_loop_batches), [3; 3]);
+        assert_eq!([0, 5, 127].map(|ms| waiting_closed_loop_batches(BusyShard::new(), ms)), [3; 3]);
+    }
+
+    #[test]
+    fn under_congestion_such_a_client_is_delayed_for_eight_batches() {
+        let mut shard = BusyShard::new();
+        shard.selector.record_reservation(shard.start, shard.start + Duration::from_millis(200));
+        assert_eq!(waiting_closed_loop_batches(shard, 5), 8);
+    }
+
+    #[test]
+    fn a_shard_is_congested_for_ten_seconds_after_a_slow_reservation() {
+        let (mut selector, start) = (PacingSelector::default(), Instant::now());
+        let at = |ms| start + Duration::from_millis(ms);
+        assert!(!selector.is_congested(start));
+        selector.record_reservation(at(0), at(129));
+        selector.record_reservation(at(500), at(628));
+        assert_eq!([628, 10_128, 10_129].map(|ms| selector.is_congested(at(ms))), [true, true, false]);
     }
 
     #[test]

@@ -11,7 +11,8 @@
 //! - **The flow is steady, and does not depend on responses.** A short job and a client that waits for each response are not delayed.
 //!   A batch that would wait just as long after its reservation needs no steady flow.
 //! - **The load is light.** Otherwise entries are full anyway, and an idle interval would reduce throughput.
-//! - **Reservations are fast.** A node that is short of CPU time should use the interval, and its credits would miss their round.
+//! - **The shard is not congested**, because a node that is short of CPU time should use the interval. A batch that would wait just as
+//!   long after its reservation cannot use it, and would only add a log entry.
 //!
 //! **Invariant.** A waiting batch has no effect yet, like any other request that is not in the log. Only latency and cost change.
 
@@ -25,20 +26,23 @@ pub(super) const WAITING_TRANSFERS_MAX: usize = TRANSFERS_PER_STEP_MAX;
 const STEADY_BATCHES_MIN: u8 = 3;
 /// A longer gap between two batches ends a flow.
 const BATCH_GAP_MAX: Duration = Duration::from_secs(4);
-/// After a slower reservation, the credits would arrive too late to share an entry with those of other shards.
-const RESERVATION_LATENCY_MAX: Duration = Duration::from_millis(128);
-/// How long no batch waits after such a reservation.
-const SLOW_RESERVATION_BACKOFF: Duration = Duration::from_secs(10);
+
+/// The round that a batch would wait for after its reservation, and the state of its shard.
+#[derive(Clone, Copy, Default)]
+pub(super) struct ImmediateReservation {
+    /// The interval between those rounds.
+    pub(super) round_interval: Duration,
+    pub(super) is_congested: bool,
+}
 
 /// The recent batches of a shard's leader. See the module documentation.
 #[derive(Default)]
-pub(crate) struct PeriodicFlow {
+pub(super) struct PeriodicFlow {
     /// The time between rounds. With zero, no batch waits.
     interval: Duration,
     /// The number of this flow's batches that did not follow a response closely.
     independent_batch_count: u8,
     last_batch_at: Option<Instant>,
-    last_slow_reservation_at: Option<Instant>,
     /// The number of the latest round that had a batch, and the number of its transfers.
     latest_round: (u64, usize),
 }
@@ -62,19 +66,11 @@ impl PeriodicFlow {
         self.independent_batch_count = 0;
     }
 
-    /// Records how long the `out` step of a batch took.
-    pub(crate) fn record_reservation(&mut self, started_at: Instant, now: Instant) {
-        if now.saturating_duration_since(started_at) > RESERVATION_LATENCY_MAX {
-            self.last_slow_reservation_at = Some(now);
-        }
-    }
-
-    /// Adds a batch to the next round. Returns the round's start, or `None` if the batch must not wait. `other_interval` is the
-    /// interval between the rounds for which it would otherwise wait.
+    /// Adds a batch to the next round. Returns the round's start, or `None` if the batch must not wait.
     pub(super) fn join_round(
         &mut self,
         transfer_count: usize,
-        other_interval: Duration,
+        alternative: ImmediateReservation,
         now: Instant,
         wall_clock_ns: u64,
     ) -> Option<Instant> {
@@ -85,12 +81,12 @@ impl PeriodicFlow {
         if earlier_count + transfer_count > WAITING_TRANSFERS_MAX {
             self.end();
         }
-        let is_slow = self
-            .last_slow_reservation_at
-            .is_some_and(|at| now.saturating_duration_since(at) < SLOW_RESERVATION_BACKOFF);
-        let batches_min = if other_interval >= self.interval { 1 } else { STEADY_BATCHES_MIN };
-        (self.independent_batch_count >= batches_min && !is_slow)
-            .then(|| now + Duration::from_nanos(interval_ns - wall_clock_ns % interval_ns))
+        let may_wait = if alternative.round_interval >= self.interval {
+            self.independent_batch_count > 0
+        } else {
+            self.independent_batch_count >= STEADY_BATCHES_MIN && !alternative.is_congested
+        };
+        may_wait.then(|| now + Duration::from_nanos(interval_ns - wall_clock_ns % interval_ns))
     }
 }
 
@@ -100,6 +96,7 @@ mod tests {
 
     struct Leader {
         flow: PeriodicFlow,
+        alternative: ImmediateReservation,
         start: Instant,
     }
 
@@ -107,7 +104,7 @@ mod tests {
         fn with_interval_ms(interval_ms: u64) -> Self {
             let mut flow = PeriodicFlow::default();
             flow.set_interval(Duration::from_millis(interval_ms));
-            Self { flow, start: Instant::now() }
+            Self { flow, alternative: ImmediateReservation::default(), start: Instant::now() }
         }
 
         fn at(&self, ms: u64) -> Instant {
@@ -118,7 +115,7 @@ mod tests {
         fn submit(&mut self, at_ms: u64, transfer_count: usize) -> Option<u128> {
             self.flow.record_batch(true, self.at(at_ms));
             let round_start =
-                self.flow.join_round(transfer_count, Duration::ZERO, self.at(at_ms), at_ms * 1_000_000)?;
+                self.flow.join_round(transfer_count, self.alternative, self.at(at_ms), at_ms * 1_000_000)?;
             Some((round_start - self.start).as_millis())
         }
     }
@@ -145,11 +142,13 @@ mod tests {
     }
 
     #[test]
-    fn no_batch_waits_for_ten_seconds_after_a_slow_reservation() {
-        let mut leader = Leader::with_interval_ms(512);
-        leader.flow.record_reservation(leader.at(0), leader.at(129));
-        leader.flow.record_reservation(leader.at(500), leader.at(628));
-        let waits = [2_000, 4_000, 6_000, 8_000, 10_128, 10_129].map(|ms| leader.submit(ms, 1_000).is_some());
-        assert_eq!(waits, [false, false, false, false, false, true]);
+    fn under_congestion_a_batch_waits_only_if_it_would_wait_as_long_anyway() {
+        let waits = |interval_ms| {
+            let mut leader = Leader::with_interval_ms(512);
+            let round_interval = Duration::from_millis(interval_ms);
+            leader.alternative = ImmediateReservation { round_interval, is_congested: true };
+            [0, 300, 600, 900].map(|ms| leader.submit(ms, 1_000).is_some())
+        };
+        assert_eq!([0, 256, 512].map(waits), [[false; 4], [false; 4], [true; 4]]);
     }
 }

@@ -164,7 +164,7 @@ async fn reserve(
     let _round_guard = (pacing == Pacing::Periodic).then(|| tracker.start_periodic_reservation());
     let response = proposer.submit(command).await;
     if event_count >= BATCH_JOB_OPERATIONS_MIN {
-        tracker.pacing_selector().periodic_flow.record_reservation(started_at, Instant::now());
+        tracker.pacing_selector().record_reservation(started_at, Instant::now());
     }
     response
 }

@@ -124,6 +124,18 @@ impl WaitingListeners {
         }));
     }
 
+    /// Like [`Self::preload_index`], but also loads the rows that wait for these ids.
+    fn preload_rows(&self, ids: impl Iterator<Item = TransferId> + Clone) {
+        self.preload_index(ids.clone());
+        let rows =
+            ids.filter_map(|id| RowNumber::new(self.row_index_by_transfer_id.candidate(hash_of(id.get()))?));
+        std::hint::black_box(
+            rows.fold(0, |ids, row| {
+                ids ^ self.awaited_milestones[row_number_to_index(row)].transfer_id.get()
+            }),
+        );
+    }
+
     /// Returns the first row that waits for this event.
     fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
         let is_match = |row| {
@@ -288,7 +300,7 @@ impl CrossShardTracker {
             drop(waiting);
             return transfers.for_each(|open| visit(open, Pacing::Online));
         }
-        waiting.preload_index(transfers.clone().map(|open| open.transfer.id));
+        waiting.preload_rows(transfers.clone().map(|open| open.transfer.id));
         for open in transfers {
             let is_undecided = open.stage() == CrossShardStage::AwaitingTargetDecision;
             let milestone = if is_undecided {
@@ -313,7 +325,7 @@ impl CrossShardTracker {
         if waiting.inboxes.is_empty() {
             return;
         }
-        waiting.preload_index(results.iter().map(|(_, id, _)| *id));
+        waiting.preload_rows(results.iter().map(|(_, id, _)| *id));
         // Transfers that settle together were usually submitted together.
         let (mut listener, mut batch) = (0, DeliveredResults::new());
         for (milestone, id, result) in results {

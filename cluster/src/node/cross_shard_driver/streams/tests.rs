@@ -292,3 +292,16 @@ fn credits_wait_for_each_other_only_while_rounds_are_paced() {
     assert_eq!([2, 3, 8, 24, 200].map(|shards| delay_ms(shards, 1)), [None, None, Some(1), Some(4), Some(4)]);
     assert_eq!(delay_ms(24, SMALL_REQUEST_TRANSFERS), None);
 }
+
+#[test]
+fn a_congested_source_allows_a_wait_until_five_eighths_of_the_interval() {
+    let delays_ms = |pacing, request_count| {
+        let streams = default_streams(pacing);
+        let hint = RoundHint { delay_ms_max: 1, request_count };
+        [0, 100, 250, 500, 512]
+            .map(|ms| streams.congested_aggregation_hint(hint, ms * 1_000_000).delay_ms_max)
+    };
+    assert_eq!(delays_ms(Pacing::Periodic, 5), [320, 220, 70, 64, 320]);
+    assert_eq!(delays_ms(Pacing::Batch, 5), [160, 60, 32, 32, 160]);
+    assert_eq!(delays_ms(Pacing::Bulk, 23), [320, 220, 70, 64, 320]);
+}

@@ -1,14 +1,27 @@
 //! The credits that an aggregator has received but not yet delivered.
+//!
+//! A round ends when all expected sources have sent theirs, or after the longest wait that any of its sources allows. One congested
+//! source thus extends the wait of all, because others are probably late too.
 
 use super::messages::{AddressedCredits, AggregationRequest, CreditDestination};
+use crate::shard::cross_shard_transfer::steps::RoundHint;
 use bytes::Bytes;
 use fen_raft::GroupId;
 use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 use tokio::sync::oneshot;
+use tokio::time::Instant;
 
 /// A round ends early once it has this many bytes for one shard, so that each delivery fits into a frame.
 const DELIVERY_BYTES_MAX: usize = 512 << 10;
+/// The longest wait for other sources, whatever a source allows.
+const COLLECTION_DELAY_MAX: Duration = Duration::from_millis(320);
+
+/// Returns how long a source lets its round wait for other sources.
+pub(super) fn collection_delay(hint: RoundHint) -> Duration {
+    Duration::from_millis(hint.delay_ms_max.into()).min(COLLECTION_DELAY_MAX)
+}
 
 /// The credits from all sources for one shard.
 #[derive(Default)]
@@ -24,7 +37,7 @@ pub(super) type CollectedRound = BTreeMap<CreditDestination, Delivery>;
 
 /// The state of a round after a source's credits were added.
 pub(super) enum RoundProgress {
-    /// They are the first. The caller must [take](OpenRounds::take) the round with this number after the delay.
+    /// They are the first. The caller must [take](OpenRounds::take_at_deadline) the round with this number.
     Started(u64),
     Collecting,
     /// No more are expected, or no more fit. The caller must deliver the round.
@@ -33,6 +46,8 @@ pub(super) enum RoundProgress {
 
 struct OpenRound {
     number: u64,
+    started_at: Instant,
+    delay: Duration,
     source_count: usize,
     expected_source_count: usize,
     deliveries: CollectedRound,
@@ -60,12 +75,15 @@ impl OpenRounds {
             *last_number += 1;
             OpenRound {
                 number: *last_number,
+                started_at: Instant::now(),
+                delay: Duration::ZERO,
                 source_count: 0,
                 expected_source_count: 0,
                 deliveries: BTreeMap::new(),
             }
         });
         round.source_count += 1;
+        round.delay = round.delay.max(collection_delay(request.hint));
         // If all shards have similar traffic, this source and each of its targets send credits.
         round.expected_source_count =
             round.expected_source_count.max(1 + usize::from(request.hint.request_count));
@@ -91,20 +109,26 @@ impl OpenRounds {
         (receivers, progress)
     }
 
-    /// Ends a round, unless it was completed earlier.
-    pub(super) fn take(&self, shard: GroupId, number: u64) -> Option<CollectedRound> {
-        let by_shard = &mut self.0.lock().unwrap_or_else(PoisonError::into_inner).by_shard;
-        if by_shard.get(&shard)?.number != number {
-            return None;
+    /// Ends a round when its wait is over, unless it was completed earlier.
+    pub(super) async fn take_at_deadline(&self, shard: GroupId, number: u64) -> Option<CollectedRound> {
+        loop {
+            let deadline = {
+                let by_shard = &mut self.0.lock().unwrap_or_else(PoisonError::into_inner).by_shard;
+                let round = by_shard.get(&shard).filter(|round| round.number == number)?;
+                let deadline = round.started_at + round.delay;
+                if deadline <= Instant::now() {
+                    return by_shard.remove(&shard).map(|round| round.deliveries);
+                }
+                deadline
+            };
+            tokio::time::sleep_until(deadline).await;
         }
-        by_shard.remove(&shard).map(|round| round.deliveries)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shard::cross_shard_transfer::steps::RoundHint;
     use fen_net::NodeId;
 
     const SHARD: GroupId = GroupId(1);
@@ -124,8 +148,8 @@ mod tests {
         round.iter().map(|(destination, delivery)| (destination.shard.0, sizes(delivery))).collect()
     }
 
-    #[test]
-    fn the_last_source_completes_a_round_and_its_timer_does_not_end_the_next() {
+    #[tokio::test(start_paused = true)]
+    async fn the_last_source_completes_a_round_and_its_timer_does_not_end_the_next() {
         let rounds = OpenRounds::default();
         let (_, RoundProgress::Started(first)) = rounds.add(SHARD, request(&[2, 3], 1)) else { panic!() };
         assert!(matches!(rounds.add(SHARD, request(&[1, 3], 2)).1, RoundProgress::Collecting));
@@ -133,8 +157,33 @@ mod tests {
         assert_eq!(step_sizes(&round), [(1, vec![2, 3]), (2, vec![1, 3]), (3, vec![1, 2])]);
 
         let (_, RoundProgress::Started(second)) = rounds.add(SHARD, request(&[2], 4)) else { panic!() };
-        assert!(rounds.take(SHARD, first).is_none());
-        assert_eq!(step_sizes(&rounds.take(SHARD, second).unwrap()), [(2, vec![4])]);
+        assert!(rounds.take_at_deadline(SHARD, first).await.is_none());
+        assert_eq!(step_sizes(&rounds.take_at_deadline(SHARD, second).await.unwrap()), [(2, vec![4])]);
+    }
+
+    /// Returns the length of a round with two of its three sources, of which the second arrives after 50 ms.
+    async fn incomplete_round_ms(delays_ms_max: [u16; 2]) -> u128 {
+        let (rounds, start) = (OpenRounds::default(), Instant::now());
+        let [first, second] = delays_ms_max.map(|delay_ms_max| AggregationRequest {
+            hint: RoundHint { delay_ms_max, request_count: 2 },
+            ..request(&[2], 1)
+        });
+        let (_, RoundProgress::Started(number)) = rounds.add(SHARD, first) else { panic!() };
+        let late_source = async {
+            tokio::time::sleep(Duration::from_millis(50)).await;
+            rounds.add(SHARD, second)
+        };
+        let (round, _) = tokio::join!(rounds.take_at_deadline(SHARD, number), late_source);
+        assert_eq!(step_sizes(&round.unwrap()), [(2, vec![1, 1])]);
+        start.elapsed().as_millis()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn an_incomplete_round_lasts_as_long_as_any_source_allows_up_to_a_limit() {
+        assert_eq!(incomplete_round_ms([128, 128]).await, 128);
+        assert_eq!(incomplete_round_ms([128, 270]).await, 270);
+        assert_eq!(incomplete_round_ms([270, 64]).await, 270);
+        assert_eq!(incomplete_round_ms([128, u16::MAX]).await, 320);
     }
 
     #[test]
