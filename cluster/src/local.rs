@@ -30,8 +30,8 @@ use thiserror::Error;
 
 /// The offset of the peer ports from the client ports.
 const PEER_PORT_OFFSET: u16 = 100;
-/// The range searched for free ports. The clusters in `compat/` and the end-to-end checks use ports from 21,600,
-/// and Linux allocates ephemeral ports from 32,768.
+/// The range searched for free base ports. Checks that do not [reserve](RESERVED_PORTS) their ports must stay above it: the object storage
+/// drill uses ports from 21,300, and `compat/` and the end-to-end checks from 21,600. Linux allocates ephemeral ports from 32,768.
 const FREE_PORT_SEARCH_RANGE: Range<u16> = 10_000..21_000;
 /// The maximum number of base ports to try.
 const BASE_PORT_ATTEMPTS_MAX: usize = 1_000;

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import atexit
 import http.client
 import json
 import random
@@ -12,7 +13,7 @@ import struct
 import subprocess
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
 from pathlib import Path
 from typing import Any
 
@@ -22,15 +23,22 @@ STARTUP_SECONDS = 180
 
 
 def free_ports(offsets: Sequence[int]) -> int:
-    """A base port, below the ephemeral range, at which all `offsets` are free."""
+    """Returns a base port, below the ephemeral range, at which all `offsets` are free.
+
+    They stay reserved until this process exits, even while no node listens. As in `cluster/src/local.rs`, which searches the
+    same range, the reservation is a UDP socket on each port.
+    """
     for _ in range(100):
         base = random.SystemRandom().randrange(10_000, 19_000)
-        try:
-            for offset in offsets:
-                with socket.socket() as probe:
-                    probe.bind(("127.0.0.1", base + offset))
-        except OSError:
-            continue
+        with ExitStack() as reservations:
+            try:
+                for offset in offsets:
+                    reservations.enter_context(socket.socket(type=socket.SOCK_DGRAM)).bind(("127.0.0.1", base + offset))
+                    with socket.socket() as probe:
+                        probe.bind(("127.0.0.1", base + offset))
+            except OSError:
+                continue
+            atexit.register(reservations.pop_all().close)
         return base
     raise RuntimeError("no free ports")
 

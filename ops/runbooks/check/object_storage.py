@@ -42,9 +42,9 @@ def wait_until(goal: str, is_reached: Callable[[], bool]) -> None:
 
 
 def free_ports(count: int) -> list[int]:
-    """Returns ports below the ephemeral range, so that no client takes one while its server is down."""
+    """Returns ports that neither a client nor another check takes while their server is down. `cluster/src/local.rs` lists the ranges."""
     ports = []
-    for port in range(19_000, 20_000):
+    for port in range(21_300, 21_600):
         with socket.socket() as probe:
             try:
                 probe.bind(("127.0.0.1", port))
