@@ -6,7 +6,7 @@ pub use crate::mapping::{u128_from_wire, u128_to_wire};
 
 use crate::mapping::{MessageField as _, message_mappings};
 use crate::wire;
-use bytes::{BufMut, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use fen_book::{
     Account, AccountFilter, AccountOpening, AccountWithReservations, Amount, Balances, BalancesAfterEntry,
     ChainEnd, CreateAccountStatus, CreateTransferStatus, LimitChange, OpenPending, QueryFilter, Timestamp,
@@ -171,11 +171,18 @@ pub struct PackedResult {
     pub status: u16,
 }
 
+impl PackedResult {
+    /// Returns the encoded result: the timestamp, the status and six zeros.
+    #[inline]
+    pub fn to_bytes(self) -> [u8; RESULT_BYTES] {
+        (u128::from(self.status) << 64 | u128::from(self.timestamp.get())).to_le_bytes()
+    }
+}
+
 /// Appends a packed result to a buffer.
+#[inline]
 pub fn pack_result(buffer: &mut BytesMut, result: PackedResult) {
-    buffer.put_u64_le(result.timestamp.get());
-    buffer.put_u16_le(result.status);
-    buffer.put_bytes(0, RESULT_BYTES - 10);
+    buffer.extend_from_slice(&result.to_bytes());
 }
 
 /// Unpacks results. Returns `None` if the length is not a multiple of the result size.

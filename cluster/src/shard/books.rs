@@ -14,6 +14,7 @@ pub(crate) mod cut;
 mod day_end;
 pub(crate) mod grants;
 mod id_homes;
+mod plain_payments;
 pub(crate) mod products;
 mod quotas;
 mod setting_requests;

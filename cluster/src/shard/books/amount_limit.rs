@@ -17,6 +17,7 @@ const _: () =
 
 impl ShardLedger {
     /// Returns whether an amount is too large to pass through a clearing account.
+    #[inline]
     pub(super) fn exceeds_clearing_limit(&self, amount: Amount) -> bool {
         amount > CROSS_SHARD_AMOUNT_MAX && self.storage.book().behaviour().limits_cross_shard_amounts()
     }

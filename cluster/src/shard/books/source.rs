@@ -54,6 +54,11 @@ impl ShardLedger {
         events: &[Transfer],
         trust: CrossShardFlags,
     ) -> io::Result<Bytes> {
+        if trust == CrossShardFlags::Trusted
+            && let Some(response) = self.try_reserve_plain_payments(proposal, events)?
+        {
+            return Ok(response);
+        }
         let (unmarked, closed_payees) = self.take_closed_payees(events, trust);
         let limited = self.cap_balancing_amounts(&unmarked)?;
         let events = &limited[..];
@@ -382,6 +387,7 @@ impl ShardLedger {
     }
 
     /// Returns the spending rule of a paying account, if it has one.
+    #[inline]
     fn spending_rule_of(&self, payer: AccountId) -> Option<&SpendingRule> {
         let book = self.storage.book();
         if !book.account_restrictions().has_any() {
@@ -390,7 +396,8 @@ impl ShardLedger {
         book.account_restrictions().get(book.accounts().slot_of(payer)?)?.rule.as_ref()
     }
 
-    fn has_spending_rule(&self, payer: AccountId) -> bool {
+    #[inline]
+    pub(super) fn has_spending_rule(&self, payer: AccountId) -> bool {
         self.spending_rule_of(payer).is_some()
     }
 
@@ -446,7 +453,7 @@ impl ShardLedger {
     }
 
     /// Handles the outcome of reserving a payment to another shard.
-    fn handle_payment_outcome(
+    pub(super) fn handle_payment_outcome(
         &mut self,
         event: &Transfer,
         (target, caller): (u32, u32),

@@ -237,9 +237,9 @@ pub enum EventDisposition {
 /// Appends an event's result.
 #[inline]
 pub fn put_result(into: &mut BytesMut, result: PackedResult, disposition: EventDisposition) {
-    records::pack_result(into, result);
-    let offset = into.len() - RESULT_BYTES + 10;
-    into[offset] = disposition as u8;
+    let mut bytes = result.to_bytes();
+    bytes[10] = disposition as u8;
+    into.extend_from_slice(&bytes);
 }
 
 /// Decodes results with their dispositions. Returns `None` if they are malformed.

@@ -257,15 +257,38 @@ impl CrossShardTable {
     /// Opens a cross-shard transfer.
     #[inline]
     pub fn insert(&mut self, entry: CrossShardTransfer) {
-        if self.backlog_by_target_shard.len() <= row_index(entry.target_shard) {
-            self.backlog_by_target_shard.resize(row_index(entry.target_shard) + 1, 0);
-        }
         if entry.has_one_record() {
-            self.last_step_queue_sequence += 1;
-            self.backlog_by_target_shard[row_index(entry.target_shard)] += 1;
-            self.undecided_payments.push(CrossShardPaymentRow::new(&entry, self.last_step_queue_sequence));
+            self.push_payment_row(CrossShardPaymentRow::from_transfer(&entry));
         } else {
+            self.add_target_shard(entry.target_shard);
             self.insert_complete_row(entry);
+        }
+    }
+
+    /// Opens a payment that was reserved on this shard at `timestamp`, given its target shard and the index of its initiator.
+    #[inline]
+    pub(crate) fn insert_payment(
+        &mut self,
+        payment: &Transfer,
+        timestamp: Timestamp,
+        (target, initiator): (u32, u32),
+    ) {
+        self.push_payment_row(CrossShardPaymentRow::new(payment, timestamp, (target, initiator)));
+    }
+
+    #[inline]
+    fn push_payment_row(&mut self, mut row: CrossShardPaymentRow) {
+        self.add_target_shard(row.target_shard);
+        self.backlog_by_target_shard[row_index(row.target_shard)] += 1;
+        self.last_step_queue_sequence += 1;
+        row.step_queue_sequence = self.last_step_queue_sequence;
+        self.undecided_payments.push(row);
+    }
+
+    #[inline]
+    fn add_target_shard(&mut self, shard: u32) {
+        if self.backlog_by_target_shard.len() <= row_index(shard) {
+            self.backlog_by_target_shard.resize(row_index(shard) + 1, 0);
         }
     }
 

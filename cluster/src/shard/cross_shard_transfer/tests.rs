@@ -27,6 +27,7 @@ mod cuts;
 mod decisions;
 mod limits;
 mod payments;
+mod plain_payments;
 mod ranges;
 mod summaries;
 

@@ -113,6 +113,19 @@ impl Accounts {
         if self.serves(id) { self.slot_including_unserved(id) } else { None }
     }
 
+    /// Like [`Accounts::slot_of`], but skips the index if the account is in the slot `guess`.
+    #[inline(always)]
+    pub(crate) fn slot_of_with_guess(
+        &self,
+        id: AccountId,
+        guess: Option<AccountSlot>,
+    ) -> Option<AccountSlot> {
+        if !self.serves(id) {
+            return None;
+        }
+        guess.filter(|slot| self.id_of(*slot) == id).or_else(|| self.slot_including_unserved(id))
+    }
+
     /// Returns whether this book serves the account. Always true unless the shard has been split.
     #[inline]
     pub fn serves(&self, id: AccountId) -> bool {

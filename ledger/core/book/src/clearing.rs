@@ -191,6 +191,7 @@ pub fn build_full_reservation_post(id: TransferId) -> Transfer {
 }
 
 /// Returns a record as the client submitted it: from payer to payee, regardless of their shards.
+#[inline]
 pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
     if !record.flags.intersects(TransferFlags::CROSS_SHARD) {
         return *record;

@@ -136,6 +136,7 @@ impl Home {
 }
 
 /// Returns the placement of the account with this id.
+#[inline]
 pub fn home(account: AccountId) -> Home {
     let id = account.get();
     let (upper, lower) = ((id >> 64) & u128::from(u64::MAX), id & u128::from(u64::MAX));

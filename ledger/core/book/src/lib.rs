@@ -17,6 +17,10 @@
 //! | [`account`], [`transfer`], [`status`], [`quantity`] and others | types and constants |
 
 #![deny(clippy::arithmetic_side_effects, clippy::as_conversions, clippy::float_arithmetic)]
+#![allow(
+    clippy::inline_always,
+    reason = "`command_batch/payment_steps.rs` relies on the rules being compiled for constant flags"
+)]
 
 #[cfg(target_endian = "big")]
 compile_error!("Fen's records are little-endian in memory and on disk");

@@ -15,8 +15,8 @@ use crate::transfer::{Transfer, TransferFlags};
 
 /// The number of transfers that one call covers. More requests at once would overflow the CPU's queue of misses.
 const TRANSFERS_PER_PREFETCH: usize = 2;
-const INDEX_PREFETCH_DISTANCE: usize = 16;
-const RECORD_PREFETCH_DISTANCE: usize = 8;
+pub(crate) const INDEX_PREFETCH_DISTANCE: usize = 16;
+pub(crate) const RECORD_PREFETCH_DISTANCE: usize = 8;
 const PAYER_PREFETCH_DISTANCE: usize = 4;
 
 /// Returns whether an event posts or voids a payment to another shard.
@@ -41,7 +41,7 @@ impl Book {
     pub(crate) fn prefetch_transfers(&self, transfers: &[Transfer], next: usize) -> usize {
         // Decisions are never mixed with other events.
         if self.is_cross_shard_command && transfers.get(next).is_some_and(is_cross_shard_resolution) {
-            self.prefetch_cross_shard_resolutions(transfers, next, |decision| decision.id);
+            self.prefetch_cross_shard_resolutions(transfers, next);
             return TRANSFERS_PER_PREFETCH;
         }
         for transfer in events_ahead(transfers, next, INDEX_PREFETCH_DISTANCE) {
@@ -53,20 +53,21 @@ impl Book {
         TRANSFERS_PER_PREFETCH
     }
 
-    /// Like [`Book::prefetch_transfers`], for the ids of accepted cross-shard payments.
+    /// Prefetches for a payment after the one at `next`, given the ids of accepted cross-shard payments and the positions of their reservations.
     #[inline]
-    pub(crate) fn prefetch_accepted_payments(&self, ids: &[TransferId], next: usize) -> usize {
-        self.prefetch_cross_shard_resolutions(ids, next, |id| *id);
-        TRANSFERS_PER_PREFETCH
+    pub(crate) fn prefetch_accepted_payment(&self, ids: &[TransferId], positions: &[usize], next: usize) {
+        let ahead = next.saturating_add(RECORD_PREFETCH_DISTANCE);
+        let Some((id, position)) = ids.get(ahead).zip(positions.get(ahead)) else { return };
+        let payer = self.pendings.payer_at(*position);
+        self.accounts.prefetch(payer);
+        self.deposits.prefetch_up_to_date(payer);
+        self.pendings.table.prefetch(*position);
+        self.pendings.prefetch_index_entry(hash_of(id.get()));
+        self.journal_tail.prefetch_insertion(*id);
     }
 
-    fn prefetch_cross_shard_resolutions<T>(
-        &self,
-        decisions: &[T],
-        next: usize,
-        id_of: impl Fn(&T) -> TransferId,
-    ) {
-        let ids_ahead = |distance| events_ahead(decisions, next, distance).iter().map(&id_of);
+    fn prefetch_cross_shard_resolutions(&self, decisions: &[Transfer], next: usize) {
+        let ids_ahead = |distance| events_ahead(decisions, next, distance).iter().map(|decision| decision.id);
         for id in ids_ahead(INDEX_PREFETCH_DISTANCE) {
             self.pendings.prefetch_index_entry(hash_of(id.get()));
             self.journal_tail.prefetch_insertion(id);
@@ -81,7 +82,7 @@ impl Book {
     }
 
     #[inline]
-    fn prefetch_index_entries(&self, transfer: &Transfer) {
+    pub(crate) fn prefetch_index_entries(&self, transfer: &Transfer) {
         self.accounts.prefetch_index_entry(hash_of(transfer.debit_account_id.get()));
         self.accounts.prefetch_index_entry(hash_of(transfer.credit_account_id.get()));
         self.journal_tail.prefetch_index_entries(transfer.id);
@@ -91,7 +92,7 @@ impl Book {
     }
 
     #[inline]
-    fn prefetch_transfer_state(&self, transfer: &Transfer) {
+    pub(crate) fn prefetch_transfer_state(&self, transfer: &Transfer) {
         for account in [transfer.debit_account_id, transfer.credit_account_id] {
             let Some(slot) = self.accounts.likely_slot_for_hash(hash_of(account.get())) else { continue };
             self.accounts.prefetch(slot);

@@ -292,9 +292,28 @@ impl<T: Record, const PER_PAGE: usize> PagedTable<T, PER_PAGE> {
         }
         match &mut self.pages[page] {
             PageRepresentation::Plain(page) => &mut page.0[index_in_page],
+            page @ (PageRepresentation::RestoredPacked(_)
+            | PageRepresentation::Packed(_)
+            | PageRepresentation::PartlyEvicted(_)
+            | PageRepresentation::Evicted) => {
+                Self::get_mut_from_compacted_page(page, index_in_page, &mut self.has_unpacked_pages)
+            }
+        }
+    }
+
+    /// Handles the rare cases of [`PagedTable::get_mut`], so that the common case can be inlined.
+    #[cold]
+    #[inline(never)]
+    fn get_mut_from_compacted_page<'a>(
+        page: &'a mut PageRepresentation<T, PER_PAGE>,
+        index_in_page: usize,
+        has_unpacked_pages: &mut AtomicBool,
+    ) -> &'a mut T {
+        match page {
+            PageRepresentation::Plain(page) => &mut page.0[index_in_page],
             PageRepresentation::RestoredPacked(_) => unreachable!("a page is unpacked when it becomes dirty"),
             PageRepresentation::Packed(page) => {
-                page.get_mut(index_in_page, || *self.has_unpacked_pages.get_mut() = true)
+                page.get_mut(index_in_page, || *has_unpacked_pages.get_mut() = true)
             }
             PageRepresentation::PartlyEvicted(page) => {
                 page.get_mut(index_in_page).expect(RESIDENCY_INVARIANT)

@@ -128,33 +128,66 @@ impl Pendings {
         self.find_position(id).map(|position| self.table.get(position))
     }
 
+    /// Returns the positions of these in-flight payments, or `None` if one is missing. The payments of a batch are usually
+    /// adjacent, in ascending or descending order, which saves their index lookups.
+    pub(crate) fn payment_positions(&self, ids: &[TransferId]) -> Option<Vec<usize>> {
+        let (mut positions, mut previous) = (Vec::with_capacity(ids.len()), [0_usize; 2]);
+        for id in ids {
+            let guess = previous[1].wrapping_add(previous[1]).wrapping_sub(previous[0]);
+            let is_right = guess < self.table.len() && self.table.get(guess).transfer.id == *id;
+            let position = if is_right { guess } else { self.find_position(*id)? };
+            self.unrecorded_payers.get(position).filter(|payer| **payer != NO_SLOT)?;
+            positions.push(position);
+            previous = [previous[1], position];
+        }
+        Some(positions)
+    }
+
+    /// Returns the payer of the in-flight payment at a position.
+    #[inline]
+    pub(crate) fn payer_at(&self, position: usize) -> AccountSlot {
+        self.unrecorded_payers[position]
+    }
+
     pub(crate) fn open(&mut self, pending: Pending) {
-        let position = match self.free_slots.pop() {
-            Some(position) => {
-                *self.table.get_mut(position) = pending;
-                position
-            }
-            None => self.table.push(pending),
-        };
+        let position = self.store(pending);
         self.add_to_indexes(position, &pending);
     }
 
-    fn add_to_indexes(&mut self, position: usize, pending: &Pending) {
-        let timestamp = pending.transfer.timestamp;
-        let slot = u32::try_from(position).expect("a shard holds fewer than 2^32 open pending transfers");
-        self.index.insert(hash_of(pending.transfer.id.get()), slot);
-        if !pending.is_recorded() {
-            if self.unrecorded_count == 0 {
-                self.unrecorded_highest_ids = HighestIds::default();
-            }
-            self.unrecorded_count = self.unrecorded_count.saturating_add(1);
-            self.unrecorded_highest_ids.record(pending.transfer.id.get());
-            if self.unrecorded_payers.len() <= position {
-                self.unrecorded_payers.resize(position.saturating_add(1), NO_SLOT);
-            }
-            self.unrecorded_payers[position] = pending.debit;
-            return;
+    /// Like [`Self::open`], for an in-flight payment.
+    #[inline(always)]
+    pub(crate) fn open_payment(&mut self, payment: Pending) {
+        let position = self.store(payment);
+        self.index_payment(position, payment.transfer.id, payment.debit);
+    }
+
+    #[inline(always)]
+    fn store(&mut self, pending: Pending) -> usize {
+        let position = self.free_slots.pop().unwrap_or_else(|| self.table.push(Pending::default()));
+        *self.table.get_mut(position) = pending;
+        position
+    }
+
+    #[inline(always)]
+    fn index_payment(&mut self, position: usize, id: TransferId, payer: AccountSlot) {
+        self.index.insert(hash_of(id.get()), position_to_u32(position));
+        if self.unrecorded_count == 0 {
+            self.unrecorded_highest_ids = HighestIds::default();
         }
+        self.unrecorded_count = self.unrecorded_count.saturating_add(1);
+        self.unrecorded_highest_ids.record(id.get());
+        if self.unrecorded_payers.len() <= position {
+            self.unrecorded_payers.resize(position.saturating_add(1), NO_SLOT);
+        }
+        self.unrecorded_payers[position] = payer;
+    }
+
+    fn add_to_indexes(&mut self, position: usize, pending: &Pending) {
+        if !pending.is_recorded() {
+            return self.index_payment(position, pending.transfer.id, pending.debit);
+        }
+        let timestamp = pending.transfer.timestamp;
+        self.index.insert(hash_of(pending.transfer.id.get()), position_to_u32(position));
         self.recorded_totals.add(pending.debit, AccountSide::Debit, pending.transfer.amount);
         self.recorded_totals.add(pending.credit, AccountSide::Credit, pending.transfer.amount);
         if let Some(expires_at) = pending.expires_at()
@@ -196,25 +229,37 @@ impl Pendings {
     pub(crate) fn close(&mut self, id: TransferId) -> Pending {
         let position = self.find_position(id).expect("only an open pending transfer is closed");
         let pending = *self.table.get(position);
-        let timestamp = pending.transfer.timestamp;
-        let slot = u32::try_from(position).expect("it was indexed under a 32-bit slot");
-        self.index.remove(hash_of(id.get()), slot);
-        if pending.is_recorded() {
-            self.recorded_totals.release(pending.debit, AccountSide::Debit, pending.transfer.amount);
-            self.recorded_totals.release(pending.credit, AccountSide::Credit, pending.transfer.amount);
-            if let Some(expires_at) = pending.expires_at() {
-                self.expiries.remove(&(expires_at, timestamp));
-            }
-            self.by_account.remove(&(pending.debit, timestamp));
-            self.by_account.remove(&(pending.credit, timestamp));
-            self.by_chain.remove(&(pending.chain, timestamp));
-        } else {
-            self.unrecorded_count = self.unrecorded_count.saturating_sub(1);
-            self.unrecorded_payers[position] = NO_SLOT;
+        if !pending.is_recorded() {
+            self.close_payment_at(position);
+            return pending;
         }
-        *self.table.get_mut(position) = Pending::default();
-        self.free_slots.push(position);
+        let timestamp = pending.transfer.timestamp;
+        self.recorded_totals.release(pending.debit, AccountSide::Debit, pending.transfer.amount);
+        self.recorded_totals.release(pending.credit, AccountSide::Credit, pending.transfer.amount);
+        if let Some(expires_at) = pending.expires_at() {
+            self.expiries.remove(&(expires_at, timestamp));
+        }
+        self.by_account.remove(&(pending.debit, timestamp));
+        self.by_account.remove(&(pending.credit, timestamp));
+        self.by_chain.remove(&(pending.chain, timestamp));
+        self.free(position);
         pending
+    }
+
+    /// Removes the in-flight payment at a position.
+    #[inline(always)]
+    pub(crate) fn close_payment_at(&mut self, position: usize) {
+        self.unrecorded_count = self.unrecorded_count.saturating_sub(1);
+        self.unrecorded_payers[position] = NO_SLOT;
+        self.free(position);
+    }
+
+    #[inline(always)]
+    fn free(&mut self, position: usize) {
+        let pending = self.table.get_mut(position);
+        self.index.remove(hash_of(pending.transfer.id.get()), position_to_u32(position));
+        *pending = Pending::default();
+        self.free_slots.push(position);
     }
 
     /// Returns the time of the next expiry.
@@ -308,6 +353,10 @@ impl Pendings {
         all.sort_by_key(|pending| pending.transfer.timestamp);
         all
     }
+}
+
+fn position_to_u32(position: usize) -> u32 {
+    u32::try_from(position).expect("a shard holds fewer than 2^32 open pending transfers")
 }
 
 fn position_to_usize(position: u32) -> usize {

@@ -32,6 +32,7 @@ mod loans;
 mod microfinance;
 mod openings;
 mod payment_restrictions;
+mod payment_steps;
 mod published_scenarios;
 mod purpose;
 #[path = "random_bank/main.rs"]

@@ -36,20 +36,31 @@ pub(crate) struct CrossShardPaymentRow {
 const _: () = assert!(size_of::<CrossShardPaymentRow>() == 48);
 
 impl CrossShardPaymentRow {
+    /// Creates the row of a payment that started on this shard. The caller assigns its sequence number.
     #[inline]
-    pub(super) fn new(payment: &CrossShardTransfer, step_queue_sequence: u64) -> Self {
+    pub(super) fn new(
+        payment: &Transfer,
+        timestamp: Timestamp,
+        (target_shard, initiator): (u32, u32),
+    ) -> Self {
         Self {
-            id: payment.transfer.id,
-            timestamp: payment.transfer.timestamp,
-            step_queue_sequence,
-            initiator_name_index: payment.initiator_index(),
-            target_shard: payment.target_shard,
-            source_shard: payment.source_shard,
-            payer_slot: home(payment.transfer.debit_account_id).slot().map_or(NO_PAYER_SLOT, Slot::number),
-            has_id_conflict: payment.has_id_conflict,
-            is_ledger_initiated: payment.transfer.flags.contains(LEDGER_INITIATED_FLAG),
+            id: payment.id,
+            timestamp,
+            step_queue_sequence: 0,
+            initiator_name_index: initiator,
+            target_shard,
+            source_shard: [0; 2],
+            payer_slot: home(payment.debit_account_id).slot().map_or(NO_PAYER_SLOT, Slot::number),
+            has_id_conflict: 0,
+            is_ledger_initiated: payment.flags.contains(LEDGER_INITIATED_FLAG),
             has_target_decided: false,
         }
+    }
+
+    pub(super) fn from_transfer(open: &CrossShardTransfer) -> Self {
+        let row =
+            Self::new(&open.transfer, open.transfer.timestamp, (open.target_shard, open.initiator_index()));
+        Self { source_shard: open.source_shard, has_id_conflict: open.has_id_conflict, ..row }
     }
 
     pub(crate) fn payer_slot(&self) -> Option<Slot> {

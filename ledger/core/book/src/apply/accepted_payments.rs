@@ -8,8 +8,7 @@ use crate::bank_ids::Originator;
 use crate::book::Book;
 use crate::clearing::build_full_reservation_post;
 use crate::outcome::EVENTS_MAX;
-use crate::plan::{PlanningView, TransferRequest};
-use crate::prefetch::Prefetch;
+use crate::plan::{TransferRequest, plan_payment_resolution};
 use crate::quantity::{Timestamp, TransferId};
 
 impl Book {
@@ -32,22 +31,21 @@ impl Book {
         crate::fault_injection::fail_if_any_injected(ids);
         self.expire_pending_transfers(now);
         self.record_caller();
-        let (first, prefetch) = (Timestamp::new(now.get().saturating_add(1)), Prefetch::empty());
-        let mut next_prefetch = 0;
-        for ((index, id), timestamp) in ids.iter().enumerate().zip(first.get()..) {
-            if index == next_prefetch {
-                next_prefetch = index.saturating_add(self.prefetch_accepted_payments(ids, index));
-            }
+        let first = Timestamp::new(now.get().saturating_add(1));
+        let positions = self.pendings.payment_positions(ids).expect("only a reserved payment is accepted");
+        for (index, (position, timestamp)) in positions.iter().zip(first.get()..).enumerate() {
+            self.prefetch_accepted_payment(ids, &positions, index);
+            let reservation = self.pendings.table.get(*position);
+            assert!(!reservation.is_recorded(), "a payment is accepted only once");
             let request = TransferRequest {
-                transfer: &build_full_reservation_post(*id),
+                transfer: &build_full_reservation_post(reservation.transfer.id),
                 timestamp: Timestamp::new(timestamp),
                 chain_start_timestamp: Timestamp::ZERO,
                 initiator: Originator::Client,
             };
-            let view = PlanningView { book: self, prefetch: &prefetch, planned_chain_changes: None };
             let plan =
-                view.plan_cross_shard_resolution(request).expect("only a reserved payment is accepted");
-            self.post_client_transfer(&plan);
+                plan_payment_resolution(request, reservation).expect("a full post is within the reservation");
+            self.post_accepted_payment(&plan, *position);
         }
         self.end_command(last);
         first

@@ -23,7 +23,10 @@ mod receivables;
 
 use crate::book::Book;
 use crate::command::{Command, Reply};
-use crate::command_batch::{AccountBatch, AccountOpeningBatch, TransferBatch, TransferWithReceiptBatch, run};
+use crate::command_batch::{
+    AccountBatch, AccountOpeningBatch, TransferBatch, TransferWithReceiptBatch, has_payment_steps, run,
+    run_payment_steps,
+};
 use crate::payment_files::{BatchOperation, BatchReply, BatchStatus};
 use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
@@ -52,6 +55,9 @@ impl Book {
         let reply = match command {
             Command::CreateAccounts(events) => {
                 Reply::Accounts(run::<AccountBatch>(self, events, timestamp, prefetch))
+            }
+            Command::CreateTransfers(events) if has_payment_steps(self, events) => {
+                Reply::Transfers(run_payment_steps(self, events, timestamp, prefetch))
             }
             Command::CreateTransfers(events) => {
                 Reply::Transfers(self.apply_client_transfers::<TransferBatch>(events, timestamp, prefetch))

@@ -6,6 +6,7 @@
 mod accounts;
 mod envelope;
 mod openings;
+mod payment_steps;
 mod transfers;
 
 use crate::book::Book;
@@ -16,6 +17,7 @@ use crate::quantity::Timestamp;
 
 pub(crate) use accounts::AccountBatch;
 pub(crate) use openings::AccountOpeningBatch;
+pub(crate) use payment_steps::{has_payment_steps, run_payment_steps};
 pub(crate) use transfers::{InternalTransferBatch, TransferBatch, TransferWithReceiptBatch};
 
 /// The timestamps of a batch, ending at `last`.
@@ -100,36 +102,38 @@ pub(crate) fn run<B: BatchProcessor>(
     let timestamps = BatchTimestamps::ending_at(events.len(), B::TIMESTAMPS_PER_EVENT, last);
     let mut results = Vec::with_capacity(events.len());
     let mut prefetched = 0usize;
-    while let Some(event) = events.get(results.len()) {
+    while results.len() < events.len() {
         let index = results.len();
         if index >= prefetched {
             prefetched = index.saturating_add(B::look_ahead(book, events, index));
         }
-        if B::is_linked(event) {
-            run_linked_chain::<B>(
-                book,
-                events,
-                EventPosition { index, timestamps, chain_start_timestamp: Timestamp::ZERO },
-                prefetch,
-                &mut results,
-            );
-            continue;
-        }
-        let view = PlanningView { book, prefetch, planned_chain_changes: None };
-        let planned = B::plan(
-            view,
-            events,
-            EventPosition { index, timestamps, chain_start_timestamp: Timestamp::ZERO },
-        );
-        results.push(match planned {
-            Ok(plan) => B::post(book, &plan),
-            Err(rejected) => {
-                B::record_rejection(book, event, rejected.status);
-                B::rejected(rejected)
-            }
-        });
+        run_next::<B>(book, events, timestamps, prefetch, &mut results);
     }
     results
+}
+
+/// Processes the first event that has no result, or the chain that it starts.
+#[inline(always)]
+fn run_next<B: BatchProcessor>(
+    book: &mut Book,
+    events: &[B::Event],
+    timestamps: BatchTimestamps,
+    prefetch: &Prefetch,
+    results: &mut Vec<B::Output>,
+) {
+    let position = EventPosition { index: results.len(), timestamps, chain_start_timestamp: Timestamp::ZERO };
+    let event = &events[position.index];
+    if B::is_linked(event) {
+        return run_linked_chain::<B>(book, events, position, prefetch, results);
+    }
+    let view = PlanningView { book, prefetch, planned_chain_changes: None };
+    results.push(match B::plan(view, events, position) {
+        Ok(plan) => B::post(book, &plan),
+        Err(rejected) => {
+            B::record_rejection(book, event, rejected.status);
+            B::rejected(rejected)
+        }
+    });
 }
 
 /// The extent of the chain that starts at an event, and whether it is unterminated.

@@ -39,15 +39,39 @@ impl PlanningView<'_> {
         (events, index): (&[Transfer], usize),
     ) -> Result<TransferPlan, TransferRejection> {
         let plan = self.plan_transfer(request)?;
+        self.check_client_transfer(request, &plan, (events, index))?;
+        Ok(plan)
+    }
+
+    /// Applies the checks of this module to a planned transfer.
+    #[inline(always)]
+    pub(super) fn check_client_transfer(
+        &self,
+        request: TransferRequest<'_>,
+        plan: &TransferPlan,
+        context: (&[Transfer], usize),
+    ) -> Result<(), TransferRejection> {
         if request.initiator == Originator::Bank || !self.book.behaviour().validates_client_transfers() {
-            return Ok(plan);
+            return Ok(());
         }
         if self.book.account_restrictions.customers.has_restricted_customers()
-            && let Some(status) = self.customer_state_rejection(request, &plan)
+            && let Some(status) = self.customer_state_rejection(request, plan)
         {
             return request.reject_with(status);
         }
-        let Some(payment) = reversed_payment_id(request.transfer) else { return Ok(plan) };
+        let Some(payment) = reversed_payment_id(request.transfer) else { return Ok(()) };
+        self.check_reversal(request, plan, payment, context)
+    }
+
+    /// Checks a transfer that reverses `payment`.
+    #[cold]
+    fn check_reversal(
+        &self,
+        request: TransferRequest<'_>,
+        plan: &TransferPlan,
+        payment: TransferId,
+        (events, index): (&[Transfer], usize),
+    ) -> Result<(), TransferRejection> {
         // Transfers replayed from an export refer to the ids of another ledger.
         let is_known = || !request.has_flags(TransferFlags::IMPORTED) || self.find_record(payment).is_some();
         if (is_bank_generated_id(payment.get()) && is_known())
@@ -60,7 +84,7 @@ impl PlanningView<'_> {
         {
             return request.reject_with(Status::TakesBackNothing);
         }
-        if self.is_attempt_out_of_sequence(request, &plan, payment) {
+        if self.is_attempt_out_of_sequence(request, plan, payment) {
             return request.reject_with(Status::TakesBackNothing);
         }
         if self.is_partial_reversal(request, payment, (events, index)) {
@@ -79,7 +103,7 @@ impl PlanningView<'_> {
         {
             return request.reject_with(Status::PayeeNotAllowed);
         }
-        Ok(plan)
+        Ok(())
     }
 
     /// Returns whether `payment` is a receivable, recourse or remainder that day-end paid across shards. Its id does not

@@ -22,6 +22,7 @@ use crate::status::{CreateAccountStatus, CreateTransferStatus};
 use crate::transfer::{Transfer, TransferFlags};
 
 pub(crate) use account::{AccountRequest, can_have_limit};
+pub(crate) use cross_shard::plan_payment_resolution;
 pub use exists::first_difference;
 pub(crate) use purpose::PaymentToCheck;
 pub(crate) use request::TransferRequest;
@@ -114,7 +115,7 @@ fn subtract_from_balance(balance: &mut Amount, amount: Amount) {
 }
 
 impl BalanceEffect {
-    #[inline]
+    #[inline(always)]
     pub(crate) fn apply_to_debit_account(&self, account: &mut Account, amount: Amount) {
         match self {
             BalanceEffect::Post => add_to_balance(&mut account.debits_posted, amount),
@@ -137,7 +138,7 @@ impl BalanceEffect {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub(crate) fn apply_to_credit_account(&self, account: &mut Account, amount: Amount) {
         match self {
             BalanceEffect::Post => add_to_balance(&mut account.credits_posted, amount),

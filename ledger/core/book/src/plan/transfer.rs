@@ -39,6 +39,17 @@ impl PlanningView<'_> {
                 return self.plan_cross_shard_resolution(request);
             }
         }
+        self.check_new_id(request)?;
+        if transfer.flags.intersects(resolution_flags) {
+            return self.plan_post_or_void(request);
+        }
+        self.plan_new_transfer(request, None)
+    }
+
+    /// Checks that the transfer's id is valid and unused.
+    #[inline(always)]
+    pub(super) fn check_new_id(&self, request: TransferRequest<'_>) -> Result<(), TransferRejection> {
+        let transfer = request.transfer;
         if transfer.id.is_zero() {
             return request.reject_with(Status::IdMustNotBeZero);
         }
@@ -51,13 +62,21 @@ impl PlanningView<'_> {
         if let Some(existing) = self.find_record(transfer.id) {
             return Err(self.duplicate_transfer_outcome(request, existing));
         }
-        if transfer.flags.intersects(resolution_flags) {
-            return self.plan_post_or_void(request);
-        }
+        Ok(())
+    }
+
+    /// Plans a transfer that has a new id and resolves no reservation. `known_slots` are those of its debit and credit accounts.
+    #[inline(always)]
+    pub(super) fn plan_new_transfer(
+        &self,
+        request: TransferRequest<'_>,
+        known_slots: Option<[AccountSlot; 2]>,
+    ) -> Result<TransferPlan, TransferRejection> {
+        let transfer = request.transfer;
         if let Some(status) = first_invalid_field(transfer) {
             return request.reject_with(status);
         }
-        let sides = self.resolve_accounts(request)?;
+        let sides = self.resolve_accounts(request, known_slots)?;
         let timestamp = self.transfer_timestamp(request, sides)?;
         if let Some(status) =
             closed_account_status(sides).filter(|_| !self.replaces_earlier_reservation(request))
@@ -86,16 +105,21 @@ impl PlanningView<'_> {
         })
     }
 
-    #[inline]
+    #[inline(always)]
     fn resolve_accounts(
         &self,
         request: TransferRequest<'_>,
+        known_slots: Option<[AccountSlot; 2]>,
     ) -> Result<TransferAccounts<'_>, TransferRejection> {
         let transfer = request.transfer;
-        let Some(debit_slot) = self.slot_of(transfer.debit_account_id) else {
+        let Some(debit_slot) =
+            known_slots.map(|[slot, _]| slot).or_else(|| self.slot_of(transfer.debit_account_id))
+        else {
             return request.reject_with(Status::DebitAccountNotFound);
         };
-        let Some(credit_slot) = self.slot_of(transfer.credit_account_id) else {
+        let Some(credit_slot) =
+            known_slots.map(|[_, slot]| slot).or_else(|| self.slot_of(transfer.credit_account_id))
+        else {
             return request.reject_with(Status::CreditAccountNotFound);
         };
         let (debit, credit) = (self.account(debit_slot), self.account(credit_slot));
@@ -120,7 +144,7 @@ impl PlanningView<'_> {
     }
 
     /// Returns the timestamp for the record.
-    #[inline]
+    #[inline(always)]
     fn transfer_timestamp(
         &self,
         request: TransferRequest<'_>,
@@ -151,7 +175,7 @@ impl PlanningView<'_> {
 
     /// Checks that no total overflows, that the timeout is in range, and that both accounts stay within their
     /// limits.
-    #[inline]
+    #[inline(always)]
     fn check_balances(
         &self,
         request: TransferRequest<'_>,
@@ -271,7 +295,7 @@ impl PlanningView<'_> {
 }
 
 /// Returns the amount to move: the requested amount, reduced by any balancing flags.
-#[inline]
+#[inline(always)]
 fn amount_after_balancing(request: TransferRequest<'_>, sides: TransferAccounts<'_>) -> Amount {
     let mut amount = request.transfer.amount;
     // A clearing account never caps a balancing amount: the other shard checks the balance of the account it represents.
@@ -307,7 +331,7 @@ fn pending_plus_posted_credits(account: &Account) -> Amount {
 }
 
 /// Returns the first rule that the fields violate on their own, regardless of the book's state.
-#[inline]
+#[inline(always)]
 fn first_invalid_field(transfer: &Transfer) -> Option<Status> {
     if transfer.debit_account_id.is_zero() {
         return Some(Status::DebitAccountIdMustNotBeZero);

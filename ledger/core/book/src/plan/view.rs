@@ -202,7 +202,7 @@ impl<'a> PlanningView<'a> {
 
     /// Returns the record with this id, however old: a transfer or a burned id marker. Also returns an
     /// in-flight cross-shard payment, which will get a record.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn find_record(&self, id: TransferId) -> Option<&'a Transfer> {
         if let Some(overlay) = self.planned_chain_changes
             && let Some(record) = overlay.journal_records.get(&id)

@@ -12,9 +12,12 @@ use crate::transfer::TransferFlags;
 
 impl Book {
     /// Reserves the funds of an outgoing payment.
+    #[inline(always)]
     pub(super) fn reserve_outgoing_payment(&mut self, plan: &TransferPlan) {
         self.record_outgoing_spending(plan);
-        if self.behaviour().counts_queued_remainders() {
+        if !self.account_restrictions.cross_shard_remainders.is_empty()
+            && self.behaviour().counts_queued_remainders()
+        {
             // The account's rule may have been removed since its remainder was queued.
             self.account_restrictions.cross_shard_remainders.remove(&plan.record.id);
         }
@@ -29,10 +32,11 @@ impl Book {
             }
         }
         self.update_pending_balances(plan.effect, plan.record.amount, [plan.debit, plan.credit]);
-        self.pendings.open(plan.build_pending());
+        self.pendings.open_payment(plan.build_pending());
     }
 
-    /// Posts the reserved funds of an outgoing payment.
+    /// Posts the reserved funds of an outgoing payment. The caller must then remove its reservation.
+    #[inline(always)]
     pub(super) fn post_outgoing_payment(&mut self, plan: &TransferPlan) {
         let id = plan.record.id;
         if self.accounts.get(plan.debit).flags.contains(AccountFlags::RESTRICTED) {
@@ -53,7 +57,6 @@ impl Book {
             );
         }
         self.journal_tail.push(&plan.record, [plan.debit, plan.credit]);
-        self.remove_open_pending(id);
     }
 
     /// Releases the reserved funds. The id is burned, and its marker stores the other shard's rejection
@@ -76,6 +79,7 @@ impl Book {
         self.remove_open_pending(id);
     }
 
+    #[inline(always)]
     fn record_outgoing_spending(&mut self, plan: &TransferPlan) {
         if self.accounts.get(plan.debit).flags.contains(AccountFlags::RESTRICTED) {
             self.record_spending(plan);
@@ -83,6 +87,7 @@ impl Book {
     }
 
     /// Changes only the pending balances, without writing to history.
+    #[inline(always)]
     fn update_pending_balances(
         &mut self,
         effect: BalanceEffect,

@@ -39,15 +39,23 @@ impl Book {
     /// Writes a planned transfer to both accounts, the open pending transfers and the journal.
     #[inline]
     pub(crate) fn post_transfer(&mut self, plan: &TransferPlan) {
-        let record = &plan.record;
-        if record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
-            match plan.effect {
-                BalanceEffect::PostReservation { .. } => self.post_outgoing_payment(plan),
-                BalanceEffect::Release { .. } => self.void_outgoing_payment(plan),
-                BalanceEffect::Reserve(_) | BalanceEffect::Post => self.reserve_outgoing_payment(plan),
-            }
-            return;
+        if !plan.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
+            return self.post_recorded_transfer(plan);
         }
+        match plan.effect {
+            BalanceEffect::PostReservation { .. } => {
+                self.post_outgoing_payment(plan);
+                self.remove_open_pending(plan.record.id);
+            }
+            BalanceEffect::Release { .. } => self.void_outgoing_payment(plan),
+            BalanceEffect::Reserve(_) | BalanceEffect::Post => self.reserve_outgoing_payment(plan),
+        }
+    }
+
+    /// Posts a transfer that gets its journal record at once, as all do except payments to other shards.
+    #[inline(always)]
+    fn post_recorded_transfer(&mut self, plan: &TransferPlan) {
+        let record = &plan.record;
         if self.accounts.get(plan.spending_account()).flags.contains(AccountFlags::RESTRICTED) {
             self.record_spending(plan);
         }
@@ -71,6 +79,31 @@ impl Book {
     #[inline]
     pub(crate) fn post_client_transfer(&mut self, plan: &TransferPlan) {
         self.post_transfer(plan);
+        self.record_counterparty_payments(plan);
+    }
+
+    /// Like [`Book::post_client_transfer`], for a step that reserves or credits a cross-shard payment.
+    #[inline(always)]
+    pub(crate) fn post_payment_step(&mut self, plan: &TransferPlan) {
+        if plan.record.flags.contains(TransferFlags::TO_OTHER_SHARD) {
+            self.reserve_outgoing_payment(plan);
+        } else {
+            self.post_recorded_transfer(plan);
+        }
+        self.record_counterparty_payments(plan);
+    }
+
+    /// Like [`Book::post_client_transfer`], for the post of the cross-shard payment at this position.
+    #[inline(always)]
+    pub(crate) fn post_accepted_payment(&mut self, plan: &TransferPlan, position: usize) {
+        self.post_outgoing_payment(plan);
+        self.remove_reservation_details(plan.record.id);
+        self.pendings.close_payment_at(position);
+        self.record_counterparty_payments(plan);
+    }
+
+    #[inline(always)]
+    fn record_counterparty_payments(&mut self, plan: &TransferPlan) {
         let Transfer { debit_account_id, credit_account_id, amount, .. } = plan.record;
         for (account, sign) in [(debit_account_id, 1), (credit_account_id, -1)] {
             if counterparty_product_and_role(account).is_some() {
@@ -142,17 +175,23 @@ impl Book {
         self.ended_pendings.insert(id, resolved.transfer);
     }
 
-    /// Removes a reservation from the open ones and discards how it was counted as spending.
+    /// Removes a reservation from the open ones.
     fn remove_open_pending(&mut self, id: TransferId) -> Pending {
+        self.remove_reservation_details(id);
+        self.pendings.close(id)
+    }
+
+    /// Discards how a reservation was counted as spending, and which payment it returns.
+    #[inline]
+    fn remove_reservation_details(&mut self, id: TransferId) {
         if !self.account_restrictions.spending_timestamps.is_empty() {
             self.account_restrictions.spending_timestamps.remove(&id);
         }
         self.deposits.sparse_details.end_payment_return(id);
-        self.pendings.close(id)
     }
 
     /// Moves the funds of a planned transfer and updates the affected deposits.
-    #[inline]
+    #[inline(always)]
     fn move_planned_funds(&mut self, plan: &TransferPlan) {
         let slots = [plan.debit, plan.credit];
         let needs_deposit_update = slots.iter().any(|slot| self.needs_deposit_update(*slot));
@@ -163,13 +202,13 @@ impl Book {
     }
 
     /// Returns whether a posting may need to update the account's deposit record.
-    #[inline]
+    #[inline(always)]
     fn needs_deposit_update(&self, slot: AccountSlot) -> bool {
         self.accounts.get(slot).flags.contains(AccountFlags::INTEREST_BEARING)
             && !self.deposits.is_up_to_date(slot, self.loans.today())
     }
 
-    #[inline]
+    #[inline(always)]
     fn apply_effect_to_accounts(
         &mut self,
         effect: BalanceEffect,
