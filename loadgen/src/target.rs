@@ -282,9 +282,11 @@ impl ClusterTarget {
     /// Verifies the ledger on all replicas. The reply has no findings if everything is correct and all
     /// replicas of each shard have the same digest. Waits for lagging replicas.
     pub(crate) fn verify(&self) -> LoadResult<wire::VerifyLedgerReply> {
-        let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
+        let mut deadline = None;
         loop {
             let mut reply = self.block_on(self.next_client().verify(&|_loans| ()))?;
+            // The first attempt reads all history, and may time out. Nodes cache that work, so it must not use up the time for retries.
+            let deadline = *deadline.get_or_insert_with(|| Instant::now() + CONVERGENCE_TIMEOUT);
             for replica in &reply.members {
                 let (shard, node) = (replica.group, replica.node);
                 let messages =
