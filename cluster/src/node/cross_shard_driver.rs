@@ -22,6 +22,7 @@
 
 mod aggregation;
 mod congestion;
+mod grouping;
 mod leaders;
 mod sender;
 mod streams;
@@ -34,6 +35,7 @@ use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MA
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
 use fen_raft::task;
+use grouping::StreamGroups;
 use sender::{CrossShardStepSender, TargetShardResponses};
 use std::sync::Arc;
 use std::time::Duration;
@@ -208,10 +210,13 @@ impl CrossShardDriver {
                 continue;
             }
             let (directory, source) = (self.router.directory(), self.proposer.group().id().0);
+            let mut groups = StreamGroups::default();
             self.tracker.visit_with_pacing(due.iter().map(|(_, transfer)| transfer), |transfer, pacing| {
-                work.streams(pacing)
-                    .push(CrossShardStreamKey::for_transfer(transfer, source, &directory), *transfer);
+                groups.add(pacing, CrossShardStreamKey::for_transfer(transfer, source, &directory), transfer);
             });
+            for (pacing, (key, transfers)) in groups.finish() {
+                work.streams(pacing).push(key, transfers);
+            }
             let Some((last, _)) = due.get(TRANSFERS_PER_STEP_MAX - 1) else {
                 (work.last_scanned_sequence, work.last_scan_at) = (last_sequence, Some(Instant::now()));
                 return Ok(());

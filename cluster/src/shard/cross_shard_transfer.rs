@@ -55,6 +55,7 @@ pub mod pacing;
 mod periodic;
 pub mod ranges;
 pub mod requesters;
+mod sorted_waits;
 pub mod steps;
 pub(crate) mod submit;
 pub mod table;

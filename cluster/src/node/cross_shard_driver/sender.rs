@@ -167,10 +167,10 @@ impl CrossShardStepSender {
     ) -> Vec<(StepRequest, Option<TargetShardResponses>)> {
         let mut credits = Vec::with_capacity(requests.len());
         for (destination, (key, transfers)) in &requests {
-            let step = steps::encode_step(key.source_and_target_shards, &requested_transfers(transfers));
+            let requested = transfers.iter().map(|open| &open.transfer);
+            let step = steps::encode_step_from_iter(key.source_and_target_shards, requested);
             // The credits wait on the aggregator instead of the target.
-            credits
-                .push(AddressedCredits { destination: *destination, step: RoundHint::NO_WAIT.attach(step) });
+            credits.push(AddressedCredits::new(*destination, RoundHint::NO_WAIT.attach(step)));
         }
         let result = self.router.send_credits_through(aggregator, AggregationRequest { hint, credits }).await;
         let decisions = result.unwrap_or_else(|error| {
@@ -356,7 +356,7 @@ impl CrossShardStepSender {
         target: StepDestination<'_>,
         transfers: &[CrossShardTransfer],
     ) -> Result<Vec<LegDecision>, ServeError> {
-        let mut requested = requested_transfers(transfers);
+        let mut requested: Vec<Transfer> = transfers.iter().map(|open| open.transfer).collect();
         let (mut decisions, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, &requested).await?;
         if !failing.is_empty() {
             decisions =
@@ -423,10 +423,6 @@ impl CrossShardStepSender {
         }
         Ok(resolved)
     }
-}
-
-fn requested_transfers(transfers: &[CrossShardTransfer]) -> Vec<Transfer> {
-    transfers.iter().map(|open| open.transfer).collect()
 }
 
 /// Chooses the commands of [`CrossShardStepSender::run_step`]. `submit` returns `None` for one that fails deterministically.

@@ -27,8 +27,8 @@ use super::congestion::QueueingDelayEstimator;
 use crate::config::CrossShardConfig;
 use crate::directory::Directory;
 use crate::shard::cross_shard_transfer::pacing::{
-    BATCH_PAUSE_MS_MAX, PACED_REQUESTS_MAX, Pacing, RoundSchedule, SMALL_REQUEST_TRANSFERS,
-    aligned_interval_ms,
+    BATCH_PAUSE_MS_MAX, CONGESTED_WAIT_EIGHTHS, PACED_REQUESTS_MAX, Pacing, RoundSchedule,
+    SMALL_REQUEST_TRANSFERS, aligned_interval_ms,
 };
 use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
@@ -40,8 +40,6 @@ use tokio::time::Instant;
 
 /// Replaces [`SMALL_REQUEST_TRANSFERS`] for bulk transfers, whose callers prefer a low cost to a low latency.
 const SMALL_BULK_REQUEST_TRANSFERS: usize = 1_024;
-/// The initial capacity of a queue of batches or bulk transfers.
-const BATCH_QUEUE_CAPACITY: usize = 128;
 /// Responses may wait one millisecond longer for every this many transfers in their round.
 const TRANSFERS_PER_MS: usize = 128;
 /// The pause under congestion, as a multiple of the queueing delay. A higher one adds little capacity, and would leave
@@ -51,8 +49,6 @@ const PAUSE_PER_QUEUEING_DELAY: u64 = 4;
 const PACING_INTERVAL_PER_CREDIT_DELAY: u64 = 8;
 /// The longest such wait of online payments. Sources must not mistake it for congestion.
 const PACED_CREDIT_DELAY_MS_MAX: u64 = 4;
-/// The point in the interval, in eighths, until which the credits of a congested source may wait on an aggregator.
-const CONGESTED_WAIT_EIGHTHS: u64 = 5;
 
 /// Identifies a stream. Its transfers can be sent in one command.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -70,6 +66,7 @@ pub(super) struct CrossShardStreamKey {
 }
 
 impl CrossShardStreamKey {
+    #[inline]
     pub(super) fn for_transfer(
         transfer: &CrossShardTransfer,
         local_shard: u32,
@@ -252,12 +249,13 @@ impl CrossShardStreams {
         }
     }
 
-    pub(super) fn push(&mut self, key: CrossShardStreamKey, transfer: CrossShardTransfer) {
-        let capacity = if self.schedule.pacing == Pacing::Online { 0 } else { BATCH_QUEUE_CAPACITY };
-        self.waiting_transfers
-            .entry(key)
-            .or_insert_with(|| VecDeque::with_capacity(capacity))
-            .push_back(transfer);
+    pub(super) fn push(&mut self, key: CrossShardStreamKey, transfers: Vec<CrossShardTransfer>) {
+        let queue = self.waiting_transfers.entry(key).or_default();
+        if queue.is_empty() {
+            *queue = transfers.into();
+        } else {
+            queue.extend(transfers);
+        }
     }
 
     pub(super) fn clear_waiting(&mut self) {

@@ -22,14 +22,12 @@ pub(crate) use messages::{AddressedCredits, AggregationRequest, CreditDestinatio
 pub(super) use open_rounds::OpenRounds;
 
 use super::{PEER_TIMEOUT, ShardRouter};
-use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::join::join_all;
-use crate::shard::cross_shard_transfer::steps::kind::APPLY_LEG_ON_TARGET;
 use bytes::Bytes;
 use fen_net::{NodeId, StreamKind};
 use fen_raft::{GroupId, task};
-use messages::{decode_decisions, encode_decisions};
+use messages::{decode_decisions, decompress_step, encode_decisions};
 use open_rounds::{CollectedRound, Delivery, RoundProgress, collection_delay};
 use std::time::Duration;
 
@@ -131,10 +129,11 @@ impl ShardRouter {
     /// Submits `in` steps to this node's replica. They are queued together, so they usually share a log entry.
     async fn submit_credits(&self, shard: GroupId, steps: Vec<Bytes>) -> DecisionList {
         let Some(proposer) = &self.proposer(shard) else { return vec![None; steps.len()] };
-        let submit = |body| async move {
-            self.submit_if_writable(proposer, PackedCommand { kind: APPLY_LEG_ON_TARGET, body }).await.ok()
-        };
-        join_all(steps.into_iter().map(submit)).await
+        // All are decompressed first, so that the proposer does not start an entry with only some of them.
+        let commands: Vec<_> = steps.into_iter().map(decompress_step).collect();
+        let submit =
+            |command: Option<_>| async move { self.submit_if_writable(proposer, command?).await.ok() };
+        join_all(commands.into_iter().map(submit)).await
     }
 
     async fn send_credit_message(

@@ -47,6 +47,8 @@ const PAUSE_MS_MAX: u64 = 1_024;
 /// The longest pause of batches, and the longest that congestion causes. Requests are then so rare that a longer one would
 /// mostly add latency.
 pub(crate) const BATCH_PAUSE_MS_MAX: u64 = 512;
+/// The point in the interval, in eighths, until which the credits of a congested source may wait on an aggregator.
+pub(crate) const CONGESTED_WAIT_EIGHTHS: u64 = 5;
 
 /// The kind of round that a cross-shard transfer waits for. Each kind has its own streams, so none waits for a slower one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

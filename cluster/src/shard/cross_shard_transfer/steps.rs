@@ -318,12 +318,20 @@ impl LegEnd {
 }
 
 /// Encodes the body of a step command: the source and target shards, then the records.
-pub fn encode_step<T: IntoBytes + Immutable>((source, target): (u32, u32), steps: &[T]) -> Bytes {
-    let mut bytes = BytesMut::with_capacity(STEP_HEADER_BYTES + size_of_val(steps));
+pub fn encode_step<T: IntoBytes + Immutable>(shards: (u32, u32), steps: &[T]) -> Bytes {
+    encode_step_from_iter(shards, steps.iter())
+}
+
+/// Like [`encode_step`], for records that are not adjacent in memory.
+pub(crate) fn encode_step_from_iter<'a, T: IntoBytes + Immutable + 'a>(
+    (source, target): (u32, u32),
+    steps: impl ExactSizeIterator<Item = &'a T>,
+) -> Bytes {
+    let mut bytes = BytesMut::with_capacity(STEP_HEADER_BYTES + steps.len() * size_of::<T>());
     bytes.put_u32_le(source);
     bytes.put_u32_le(target);
     bytes.put_bytes(0, STEP_HEADER_BYTES - 8);
-    bytes.put_slice(steps.as_bytes());
+    steps.for_each(|step| bytes.extend_from_slice(step.as_bytes()));
     bytes.freeze()
 }
 

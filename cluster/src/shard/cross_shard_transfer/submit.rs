@@ -16,6 +16,7 @@ use fen_api::records::{PackedResult, RESULT_BYTES};
 use fen_book::clearing::{Step, step_id};
 use fen_book::{CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use futures_util::future::BoxFuture;
+use std::borrow::Cow;
 use std::time::Duration;
 use tokio::time::Instant;
 use zerocopy::IntoBytes;
@@ -104,9 +105,11 @@ pub(crate) async fn submit_cross_shard(
     outages: Option<&dyn OutageMonitor>,
 ) -> Result<Bytes, ServeError> {
     let (body, slot_count) = unwrap_batch(&batch);
-    let events = steps::copy_unaligned_records::<Transfer>(&body).ok_or_else(|| {
-        ServeError::invalid_input(format!("{} bytes are not a whole number of records", body.len()))
-    })?;
+    let borrowed = steps::borrow_aligned_records::<Transfer>(&body).ok().map(Cow::Borrowed);
+    let events =
+        borrowed.or_else(|| steps::copy_unaligned_records(&body).map(Cow::Owned)).ok_or_else(|| {
+            ServeError::invalid_input(format!("{} bytes are not a whole number of records", body.len()))
+        })?;
     let tracker = proposer.outcomes();
     if !tracker.can_admit_batch(&events) {
         return Err(ServeError::Busy);

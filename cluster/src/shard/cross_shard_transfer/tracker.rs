@@ -2,6 +2,7 @@
 //! work notification, and the listeners that wait for transfer outcomes.
 
 use crate::shard::cross_shard_transfer::pacing::{Pacing, PacingSelector};
+use crate::shard::cross_shard_transfer::sorted_waits::SortedWaits;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTable, CrossShardTransfer};
 use fen_api::records::PackedResult;
@@ -70,6 +71,8 @@ struct WaitingListeners {
     row_index_by_transfer_id: SlotIndex,
     awaited_milestones: Vec<AwaitedMilestone>,
     free_rows: Vec<RowNumber>,
+    /// The listeners that need no rows.
+    sorted_waits: SortedWaits,
 }
 
 fn row_number_to_index(row: RowNumber) -> usize {
@@ -119,25 +122,31 @@ impl WaitingListeners {
     /// Loads the index entries of these ids into the CPU cache. These reads overlap, whereas the lookups that follow
     /// would wait for each miss in turn.
     fn preload_index(&self, ids: impl Iterator<Item = TransferId>) {
+        if self.row_index_by_transfer_id.is_empty() {
+            return;
+        }
         std::hint::black_box(ids.fold(0, |entries, id| {
             entries ^ self.row_index_by_transfer_id.touch_home_bucket(hash_of(id.get()))
         }));
     }
 
-    /// Like [`Self::preload_index`], but also loads the rows that wait for these ids.
-    fn preload_rows(&self, ids: impl Iterator<Item = TransferId> + Clone) {
-        self.preload_index(ids.clone());
-        let rows =
-            ids.filter_map(|id| RowNumber::new(self.row_index_by_transfer_id.candidate(hash_of(id.get()))?));
-        std::hint::black_box(
-            rows.fold(0, |ids, row| {
-                ids ^ self.awaited_milestones[row_number_to_index(row)].transfer_id.get()
-            }),
-        );
+    /// Returns the pacing of the oldest listener among the first row and the sorted batch that wait for this event.
+    #[inline]
+    fn pacing_of(&mut self, id: TransferId, milestone: TransferMilestone) -> Option<Pacing> {
+        let row = self
+            .first_waiting_row(id, milestone)
+            .map(|row| &self.awaited_milestones[row_number_to_index(row)]);
+        let row = row.map(|row| (row.listener_id, row.pacing));
+        let sorted = self.sorted_waits.find(id, milestone).map(|wait| (wait.listener_id, wait.pacing));
+        row.into_iter().chain(sorted).min_by_key(|(listener_id, _)| *listener_id).map(|(_, pacing)| pacing)
     }
 
     /// Returns the first row that waits for this event.
+    #[inline]
     fn first_waiting_row(&self, id: TransferId, milestone: TransferMilestone) -> Option<RowNumber> {
+        if self.row_index_by_transfer_id.is_empty() {
+            return None;
+        }
         let is_match = |row| {
             let awaited = RowNumber::new(row).map(|row| &self.awaited_milestones[row_number_to_index(row)]);
             awaited.is_some_and(|awaited| awaited.transfer_id == id && awaited.milestone == milestone)
@@ -146,6 +155,7 @@ impl WaitingListeners {
     }
 
     /// Removes and returns one row that waits for this event, if any.
+    #[inline]
     fn take_milestone_waiter(
         &mut self,
         id: TransferId,
@@ -154,10 +164,12 @@ impl WaitingListeners {
         self.first_waiting_row(id, milestone).map(|row| self.remove(row))
     }
 
-    fn deliver_to_listener(&self, listener: u64, results: DeliveredResults) {
+    /// Passes results to a listener, and clears them.
+    fn deliver_to_listener(&self, listener: u64, results: &mut DeliveredResults) {
         if let Some(inbox) = self.inboxes.get(&listener) {
             inbox.push_results(results);
         }
+        results.clear();
     }
 }
 
@@ -261,11 +273,13 @@ impl CrossShardTracker {
     ) -> TransferOutcomeWaiter {
         let inbox = Arc::new(OutcomeInbox::default());
         let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
-        waiting.preload_index(milestones.iter().map(|(id, _)| *id));
         waiting.last_listener_id += 1;
         waiting.delayed_listener_count += usize::from(pacing != Pacing::Online);
         let listener_id = waiting.last_listener_id;
         waiting.inboxes.insert(listener_id, inbox.clone());
+        let is_sorted = waiting.sorted_waits.try_insert(listener_id, pacing, milestones);
+        let milestones = if is_sorted { &[] } else { milestones };
+        waiting.preload_index(milestones.iter().map(|(id, _)| *id));
         let register = |(index_in_listener, (id, milestone)): (usize, &(TransferId, TransferMilestone))| {
             let (previous_row, next_row) = (None, None);
             waiting.insert(AwaitedMilestone {
@@ -295,12 +309,12 @@ impl CrossShardTracker {
         transfers: impl Iterator<Item = &'a CrossShardTransfer> + Clone,
         mut visit: impl FnMut(&CrossShardTransfer, Pacing),
     ) {
-        let waiting = lock_ignoring_poison(&self.waiting_listeners);
+        let mut waiting = lock_ignoring_poison(&self.waiting_listeners);
         if waiting.delayed_listener_count == 0 {
             drop(waiting);
             return transfers.for_each(|open| visit(open, Pacing::Online));
         }
-        waiting.preload_rows(transfers.clone().map(|open| open.transfer.id));
+        waiting.preload_index(transfers.clone().map(|open| open.transfer.id));
         for open in transfers {
             let is_undecided = open.stage() == CrossShardStage::AwaitingTargetDecision;
             let milestone = if is_undecided {
@@ -308,11 +322,7 @@ impl CrossShardTracker {
             } else {
                 TransferMilestone::PostedOrVoided
             };
-            let row = waiting.first_waiting_row(open.transfer.id, milestone);
-            visit(
-                open,
-                row.map_or(Pacing::Online, |row| waiting.awaited_milestones[row_number_to_index(row)].pacing),
-            );
+            visit(open, waiting.pacing_of(open.transfer.id, milestone).unwrap_or(Pacing::Online));
         }
     }
 
@@ -325,25 +335,30 @@ impl CrossShardTracker {
         if waiting.inboxes.is_empty() {
             return;
         }
-        waiting.preload_rows(results.iter().map(|(_, id, _)| *id));
+        waiting.preload_index(results.iter().map(|(_, id, _)| *id));
         // Transfers that settle together were usually submitted together.
-        let (mut listener, mut batch) = (0, DeliveredResults::new());
+        let (mut listener, mut batch) = (0, DeliveredResults::with_capacity(results.len()));
         for (milestone, id, result) in results {
-            while let Some(awaited) = waiting.take_milestone_waiter(id, milestone) {
-                if awaited.listener_id != listener {
-                    waiting.deliver_to_listener(listener, std::mem::take(&mut batch));
-                    listener = awaited.listener_id;
+            let mut deliver = |waiting: &WaitingListeners, listener_id, index_in_listener| {
+                if listener_id != listener {
+                    waiting.deliver_to_listener(std::mem::replace(&mut listener, listener_id), &mut batch);
                 }
-                batch.push((awaited.index_in_listener, result));
+                batch.push((index_in_listener, result));
+            };
+            if let Some(wait) = waiting.sorted_waits.find(id, milestone) {
+                deliver(&waiting, wait.listener_id, wait.index_in_listener);
+            }
+            while let Some(awaited) = waiting.take_milestone_waiter(id, milestone) {
+                deliver(&waiting, awaited.listener_id, awaited.index_in_listener);
             }
         }
-        waiting.deliver_to_listener(listener, batch);
+        waiting.deliver_to_listener(listener, &mut batch);
     }
 }
 
 impl OutcomeInbox {
-    fn push_results(&self, results: DeliveredResults) {
-        lock_ignoring_poison(&self.delivered_results).extend(results);
+    fn push_results(&self, results: &[(usize, PackedResult)]) {
+        lock_ignoring_poison(&self.delivered_results).extend_from_slice(results);
         self.notify.notify_one();
     }
 }
@@ -371,6 +386,9 @@ impl Drop for TransferOutcomeWaiter {
     fn drop(&mut self) {
         let mut waiting = lock_ignoring_poison(&self.all_waiting_listeners);
         waiting.inboxes.remove(&self.listener_id);
+        if self.wait_table_rows.is_empty() {
+            waiting.sorted_waits.remove(self.listener_id);
+        }
         waiting.delayed_listener_count -= usize::from(self.pacing != Pacing::Online);
         for row in &self.wait_table_rows {
             // Most results have been delivered, and their rows may now belong to another listener.
@@ -424,6 +442,42 @@ mod tests {
             waiting.row_index_by_transfer_id.is_empty() && waiting.inboxes.is_empty(),
             "no listener remains"
         );
+    }
+
+    proptest::proptest! {
+        /// The batches ascend or descend, and may overlap or repeat each other. Some listeners have been dropped.
+        #[test]
+        fn every_listener_of_a_batch_receives_its_decisions(
+            batches in proptest::collection::vec((1..12_u128, 1..=2_usize, 60..70_usize, 0..8_u8), 1..8),
+            decided in proptest::collection::btree_set(1..900_u128, 0..600),
+        ) {
+            let (tracker, decision) = (CrossShardTracker::default(), TransferMilestone::TargetShardDecided);
+            let mut listeners = Vec::new();
+            for (start, step, count, kind) in batches {
+                let mut ids: Vec<u128> = (start * 64..).step_by(step).take(count).collect();
+                if kind == 0 {
+                    ids.reverse();
+                }
+                let milestones: Vec<_> = ids.iter().map(|id| (TransferId::new(*id), decision)).collect();
+                let listener = tracker.register_listener(&milestones, Pacing::Batch);
+                listeners.extend((kind != 1).then_some((listener, ids)));
+            }
+            for id in &decided {
+                let open = CrossShardTransfer::new_reserved(Transfer { id: TransferId::new(*id), ..Transfer::default() }, 2);
+                let is_awaited = listeners.iter().any(|(_, ids)| ids.contains(id));
+                tracker.visit_with_pacing([open].iter(), |_, pacing| assert_eq!(pacing == Pacing::Batch, is_awaited));
+            }
+            let results = |milestone| {
+                decided.iter().map(move |id| (milestone, TransferId::new(*id), sample_result(u16::try_from(*id).unwrap())))
+            };
+            tracker.deliver_results(results(TransferMilestone::PostedOrVoided).chain(results(decision)).collect());
+            for (listener, ids) in listeners {
+                let mut received = received_outcomes(&listener);
+                received.sort_unstable();
+                let expected = ids.iter().enumerate().filter(|(_, id)| decided.contains(id));
+                proptest::prop_assert!(expected.map(|(index, id)| (index, u16::try_from(*id).unwrap())).eq(received));
+            }
+        }
     }
 
     #[test]

@@ -56,6 +56,17 @@ impl Pending {
     }
 }
 
+/// Clearing this many bytes of the index takes about as long as removing one entry.
+const CLEARED_BYTES_PER_REMOVAL: usize = 256;
+
+/// The time at which a closed transfer leaves the index.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum IndexRemoval {
+    Now,
+    /// After all open transfers are closed. Until then no lookup finds it, because its record is zeroed, but [`Pendings::len`] counts it.
+    AllAtOnce,
+}
+
 /// All open pending transfers.
 pub struct Pendings {
     pub(crate) table: PagedTable<Pending, { per_page::<Pending>() }>,
@@ -118,6 +129,7 @@ impl Pendings {
         self.index.is_empty()
     }
 
+    #[inline]
     fn find_position(&self, id: TransferId) -> Option<usize> {
         let has_id = |position| self.table.get(position_to_usize(position)).transfer.id == id;
         self.index.find(hash_of(id.get()), has_id).map(position_to_usize)
@@ -230,7 +242,7 @@ impl Pendings {
         let position = self.find_position(id).expect("only an open pending transfer is closed");
         let pending = *self.table.get(position);
         if !pending.is_recorded() {
-            self.close_payment_at(position);
+            self.close_payment_at(position, IndexRemoval::Now);
             return pending;
         }
         let timestamp = pending.transfer.timestamp;
@@ -242,22 +254,41 @@ impl Pendings {
         self.by_account.remove(&(pending.debit, timestamp));
         self.by_account.remove(&(pending.credit, timestamp));
         self.by_chain.remove(&(pending.chain, timestamp));
-        self.free(position);
+        self.free(position, IndexRemoval::Now);
         pending
     }
 
     /// Removes the in-flight payment at a position.
     #[inline(always)]
-    pub(crate) fn close_payment_at(&mut self, position: usize) {
+    pub(crate) fn close_payment_at(&mut self, position: usize, removal: IndexRemoval) {
         self.unrecorded_count = self.unrecorded_count.saturating_sub(1);
         self.unrecorded_payers[position] = NO_SLOT;
-        self.free(position);
+        self.free(position, removal);
+    }
+
+    /// Returns the faster way to remove this many transfers from the index. Call [`Self::finish_removal`] after closing them.
+    pub(crate) fn choose_removal(&self, count: usize) -> IndexRemoval {
+        let is_dense = self.index.allocated_bytes() <= count.saturating_mul(CLEARED_BYTES_PER_REMOVAL);
+        if count == self.len() && is_dense { IndexRemoval::AllAtOnce } else { IndexRemoval::Now }
+    }
+
+    pub(crate) fn finish_removal(&mut self, removal: IndexRemoval) {
+        if removal == IndexRemoval::AllAtOnce {
+            assert_eq!(
+                self.free_slots.len(),
+                self.table.len(),
+                "only the index of an empty table is cleared"
+            );
+            self.index.clear();
+        }
     }
 
     #[inline(always)]
-    fn free(&mut self, position: usize) {
+    fn free(&mut self, position: usize, removal: IndexRemoval) {
         let pending = self.table.get_mut(position);
-        self.index.remove(hash_of(pending.transfer.id.get()), position_to_u32(position));
+        if removal == IndexRemoval::Now {
+            self.index.remove(hash_of(pending.transfer.id.get()), position_to_u32(position));
+        }
         *pending = Pending::default();
         self.free_slots.push(position);
     }

@@ -17,7 +17,8 @@ fn sample_stream_key(target: u32) -> CrossShardStreamKey {
 }
 
 fn push(streams: &mut CrossShardStreams, target: u32) {
-    streams.push(sample_stream_key(target), CrossShardTransfer::new_reserved(Transfer::default(), target));
+    streams
+        .push(sample_stream_key(target), vec![CrossShardTransfer::new_reserved(Transfer::default(), target)]);
 }
 
 /// Counts the requests for one second of load: each millisecond, 10 transfers to the next shards in turn.

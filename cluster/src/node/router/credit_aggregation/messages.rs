@@ -5,10 +5,12 @@
 //! deliver     tag 204; a chunk with the `in` step of each source
 //! response    a chunk with the decisions for each step, which is empty if there are none
 //! ```
-//! Nodes send them from behaviour version 6.
+//! A step crosses the network twice, so it is compressed, as an [entry batch](crate::entry_batch) with one command. Nodes send these messages from behaviour version 6.
 
+use crate::entry_batch::{EntryBatchPacker, PackedCommand, unpack_entry_batch};
 use crate::peer_request::put_log_time;
 use crate::shard::cross_shard_transfer::steps::RoundHint;
+use crate::shard::cross_shard_transfer::steps::kind::APPLY_LEG_ON_TARGET;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -33,8 +35,23 @@ pub(crate) struct CreditDestination {
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct AddressedCredits {
     pub(crate) destination: CreditDestination,
-    /// The body of the `in` step.
-    pub(crate) step: Bytes,
+    /// The compressed `in` step.
+    pub(super) step: Bytes,
+}
+
+impl AddressedCredits {
+    /// Compresses the body of an `in` step.
+    pub(crate) fn new(destination: CreditDestination, body: Bytes) -> Self {
+        let mut packer = EntryBatchPacker::default().with_compression(true);
+        packer.add_command(&PackedCommand { kind: APPLY_LEG_ON_TARGET, body });
+        Self { destination, step: packer.finish() }
+    }
+}
+
+/// Returns the command of a compressed step, or `None` if it is anything but one `in` step.
+pub(super) fn decompress_step(step: Bytes) -> Option<PackedCommand> {
+    let [command] = <[PackedCommand; 1]>::try_from(unpack_entry_batch(step).ok()?).ok()?;
+    (command.kind == APPLY_LEG_ON_TARGET).then_some(command)
 }
 
 /// A source's credits for the shards of one aggregator.
@@ -50,7 +67,7 @@ pub(crate) struct AggregationRequest {
 pub(crate) enum CreditMessage {
     /// From a source to an aggregator.
     Aggregate(AggregationRequest),
-    /// From an aggregator to a target's leader: the bodies of `in` steps.
+    /// From an aggregator to a target's leader: compressed `in` steps.
     Deliver(Vec<Bytes>),
 }
 
@@ -187,6 +204,22 @@ mod tests {
                 (0..encoded.len()).filter_map(|length| CreditMessage::decode(encoded.slice(..length)));
             assert_eq!(decoded.map(|message| message.step_count()).collect::<Vec<_>>(), [0, 1]);
         }
+    }
+
+    #[test]
+    fn a_step_is_compressed_and_no_other_command_passes_for_one() {
+        let body: Bytes = (0..16 + 64 * 128).map(|offset| u8::from(offset % 1_000 == 0)).collect();
+        let destination = CreditDestination { shard: GroupId(2), leader: NodeId(2) };
+        let step = AddressedCredits::new(destination, body.clone()).step;
+        assert!(step.len() < body.len() / 2);
+        assert_eq!(decompress_step(step.slice(..step.len() - 16)), None);
+        assert_eq!(
+            decompress_step(step),
+            Some(PackedCommand { kind: APPLY_LEG_ON_TARGET, body: body.clone() })
+        );
+        let mut packer = EntryBatchPacker::default();
+        packer.add_command(&PackedCommand { kind: APPLY_LEG_ON_TARGET + 1, body });
+        assert_eq!(decompress_step(packer.finish()), None);
     }
 
     #[test]

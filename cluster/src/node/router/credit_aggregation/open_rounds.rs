@@ -4,6 +4,7 @@
 //! source thus extends the wait of all, because others are probably late too.
 
 use super::messages::{AddressedCredits, AggregationRequest, CreditDestination};
+use crate::shard::cross_shard_transfer::pacing::{BATCH_PAUSE_MS_MAX, CONGESTED_WAIT_EIGHTHS};
 use crate::shard::cross_shard_transfer::steps::RoundHint;
 use bytes::Bytes;
 use fen_raft::GroupId;
@@ -16,7 +17,7 @@ use tokio::time::Instant;
 /// A round ends early once it has this many bytes for one shard, so that each delivery fits into a frame.
 const DELIVERY_BYTES_MAX: usize = 512 << 10;
 /// The longest wait for other sources, whatever a source allows.
-const COLLECTION_DELAY_MAX: Duration = Duration::from_millis(320);
+const COLLECTION_DELAY_MAX: Duration = Duration::from_millis(BATCH_PAUSE_MS_MAX / 8 * CONGESTED_WAIT_EIGHTHS);
 
 /// Returns how long a source lets its round wait for other sources.
 pub(super) fn collection_delay(hint: RoundHint) -> Duration {

@@ -33,6 +33,7 @@ impl Book {
         self.record_caller();
         let first = Timestamp::new(now.get().saturating_add(1));
         let positions = self.pendings.payment_positions(ids).expect("only a reserved payment is accepted");
+        let removal = self.pendings.choose_removal(positions.len());
         for (index, (position, timestamp)) in positions.iter().zip(first.get()..).enumerate() {
             self.prefetch_accepted_payment(ids, &positions, index);
             let reservation = self.pendings.table.get(*position);
@@ -45,8 +46,9 @@ impl Book {
             };
             let plan =
                 plan_payment_resolution(request, reservation).expect("a full post is within the reservation");
-            self.post_accepted_payment(&plan, *position);
+            self.post_accepted_payment(&plan, *position, removal);
         }
+        self.pendings.finish_removal(removal);
         self.end_command(last);
         first
     }

@@ -10,7 +10,7 @@ use crate::book::Book;
 use crate::journal::NO_SLOT;
 use crate::loan::control::counterparty_product_and_role;
 use crate::loan::money::Money;
-use crate::pendings::Pending;
+use crate::pendings::{IndexRemoval, Pending};
 use crate::plan::{AccountPlan, BalanceEffect, SpendingKind, TransferPlan};
 use crate::quantity::{AccountSlot, Amount, Timestamp, TransferId};
 use crate::status::CreateTransferStatus;
@@ -95,10 +95,15 @@ impl Book {
 
     /// Like [`Book::post_client_transfer`], for the post of the cross-shard payment at this position.
     #[inline(always)]
-    pub(crate) fn post_accepted_payment(&mut self, plan: &TransferPlan, position: usize) {
+    pub(crate) fn post_accepted_payment(
+        &mut self,
+        plan: &TransferPlan,
+        position: usize,
+        removal: IndexRemoval,
+    ) {
         self.post_outgoing_payment(plan);
         self.remove_reservation_details(plan.record.id);
-        self.pendings.close_payment_at(position);
+        self.pendings.close_payment_at(position, removal);
         self.record_counterparty_payments(plan);
     }
 

@@ -60,6 +60,9 @@ impl Journal {
         ids: &[TransferId],
         below: RecordNumber,
     ) -> Result<Vec<(usize, FoundRecord)>, JournalError> {
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
         let mut hits: Vec<(RecordNumber, usize)> = Vec::new();
         let result = for_each_candidate(&view.index_runs, kind, ids, below, |index, number| {
             hits.push((number, index));
