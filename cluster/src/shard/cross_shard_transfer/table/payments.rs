@@ -200,7 +200,8 @@ mod tests {
             let mut rows = PaymentRows::default();
             for &time in &undecided {
                 let transfer = Transfer { timestamp: Timestamp::new(time), ..Transfer::default() };
-                rows.push(CrossShardPaymentRow::new(&CrossShardTransfer::new_single_record(transfer, 2, 0), time));
+                let row = CrossShardPaymentRow::from_transfer(&CrossShardTransfer::new_single_record(transfer, 2, 0));
+                rows.push(CrossShardPaymentRow { step_queue_sequence: time, ..row });
             }
             for (first, payment_count) in ranges {
                 let mut removed = Vec::new();
