@@ -51,6 +51,7 @@
 //! model of the protocol exhaustively.
 
 pub(crate) mod decisions;
+mod milestone;
 pub mod pacing;
 mod periodic;
 pub mod ranges;

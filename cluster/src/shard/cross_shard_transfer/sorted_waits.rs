@@ -4,8 +4,8 @@
 //!
 //! **Invariant.** The id ranges of the batches do not overlap, so an id belongs to at most one. The tracker's hash table has all other listeners.
 
+use super::milestone::TransferMilestone;
 use super::pacing::Pacing;
-use super::tracker::TransferMilestone;
 use fen_book::TransferId;
 
 /// A smaller batch gains too little.

@@ -14,14 +14,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// The event that a listener waits for.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum TransferMilestone {
-    /// The target's decision and the source's resulting status.
-    TargetShardDecided,
-    /// The end of a pending leg.
-    PostedOrVoided,
-}
+pub use crate::shard::cross_shard_transfer::milestone::TransferMilestone;
 
 /// The results delivered to a listener, each with its index in the listener's list.
 type DeliveredResults = Vec<(usize, PackedResult)>;
