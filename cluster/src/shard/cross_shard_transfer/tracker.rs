@@ -115,12 +115,16 @@ impl WaitingListeners {
     /// Loads the index entries of these ids into the CPU cache. These reads overlap, whereas the lookups that follow
     /// would wait for each miss in turn.
     fn preload_index(&self, ids: impl Iterator<Item = TransferId>) {
-        if self.row_index_by_transfer_id.is_empty() {
-            return;
-        }
         std::hint::black_box(ids.fold(0, |entries, id| {
             entries ^ self.row_index_by_transfer_id.touch_home_bucket(hash_of(id.get()))
         }));
+    }
+
+    /// Like [`Self::preload_index`], before lookups. They do not read an empty index.
+    fn preload_for_lookups(&self, ids: impl Iterator<Item = TransferId>) {
+        if !self.row_index_by_transfer_id.is_empty() {
+            self.preload_index(ids);
+        }
     }
 
     /// Returns the pacing of the oldest listener among the first row and the sorted batch that wait for this event.
@@ -307,7 +311,7 @@ impl CrossShardTracker {
             drop(waiting);
             return transfers.for_each(|open| visit(open, Pacing::Online));
         }
-        waiting.preload_index(transfers.clone().map(|open| open.transfer.id));
+        waiting.preload_for_lookups(transfers.clone().map(|open| open.transfer.id));
         for open in transfers {
             let is_undecided = open.stage() == CrossShardStage::AwaitingTargetDecision;
             let milestone = if is_undecided {
@@ -328,7 +332,7 @@ impl CrossShardTracker {
         if waiting.inboxes.is_empty() {
             return;
         }
-        waiting.preload_index(results.iter().map(|(_, id, _)| *id));
+        waiting.preload_for_lookups(results.iter().map(|(_, id, _)| *id));
         // Transfers that settle together were usually submitted together.
         let (mut listener, mut batch) = (0, DeliveredResults::with_capacity(results.len()));
         for (milestone, id, result) in results {
