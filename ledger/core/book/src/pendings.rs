@@ -67,6 +67,11 @@ pub(crate) enum IndexRemoval {
     AllAtOnce,
 }
 
+/// The positions of the last two lookups. The payments of a batch are usually adjacent, in ascending or descending order, so these
+/// predict the next position. A wrong prediction costs only time.
+#[derive(Clone, Copy, Default, Debug)]
+pub struct PendingCursor([usize; 2]);
+
 /// All open pending transfers.
 pub struct Pendings {
     pub(crate) table: PagedTable<Pending, { per_page::<Pending>() }>,
@@ -140,17 +145,29 @@ impl Pendings {
         self.find_position(id).map(|position| self.table.get(position))
     }
 
-    /// Returns the positions of these in-flight payments, or `None` if one is missing. The payments of a batch are usually
-    /// adjacent, in ascending or descending order, which saves their index lookups.
+    /// Like [`Self::get`], but faster for transfers that are looked up in the order of their creation.
+    #[inline]
+    pub fn get_next(&self, id: TransferId, cursor: &mut PendingCursor) -> Option<&Pending> {
+        self.next_position(id, cursor).map(|position| self.table.get(position))
+    }
+
+    #[inline]
+    fn next_position(&self, id: TransferId, PendingCursor(previous): &mut PendingCursor) -> Option<usize> {
+        let guess = previous[1].wrapping_add(previous[1]).wrapping_sub(previous[0]);
+        // A free slot has the id zero.
+        let is_right = guess < self.table.len() && self.table.get(guess).transfer.id == id && !id.is_zero();
+        let position = if is_right { guess } else { self.find_position(id)? };
+        *previous = [previous[1], position];
+        Some(position)
+    }
+
+    /// Returns the positions of these in-flight payments, or `None` if one is missing.
     pub(crate) fn payment_positions(&self, ids: &[TransferId]) -> Option<Vec<usize>> {
-        let (mut positions, mut previous) = (Vec::with_capacity(ids.len()), [0_usize; 2]);
+        let (mut positions, mut cursor) = (Vec::with_capacity(ids.len()), PendingCursor::default());
         for id in ids {
-            let guess = previous[1].wrapping_add(previous[1]).wrapping_sub(previous[0]);
-            let is_right = guess < self.table.len() && self.table.get(guess).transfer.id == *id;
-            let position = if is_right { guess } else { self.find_position(*id)? };
+            let position = self.next_position(*id, &mut cursor)?;
             self.unrecorded_payers.get(position).filter(|payer| **payer != NO_SLOT)?;
             positions.push(position);
-            previous = [previous[1], position];
         }
         Some(positions)
     }

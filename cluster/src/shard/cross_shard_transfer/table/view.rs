@@ -5,6 +5,7 @@ use super::{CrossShardTable, CrossShardTransfer, PAGE_HEADER_BYTES, TRANSFERS_PE
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::LegDecision;
 use fen_book::home::{Slot, home};
+use fen_book::pendings::PendingCursor;
 use fen_book::{AccountId, Book, CreateTransferStatus, LedgerCode, TransferId};
 use fen_ledger::Total;
 use fen_store::checkpoint::PAGE_BYTES;
@@ -43,9 +44,17 @@ impl<'a> OpenTransfers<'a> {
 
     #[inline]
     fn complete_payment(self, row: &CrossShardPaymentRow) -> CrossShardTransfer {
-        row.with_reservation(
-            &self.book.pendings().get(row.id).expect("an undecided payment is reserved").transfer,
-        )
+        self.complete_next_payment(row, &mut PendingCursor::default())
+    }
+
+    #[inline]
+    fn complete_next_payment(
+        self,
+        row: &CrossShardPaymentRow,
+        cursor: &mut PendingCursor,
+    ) -> CrossShardTransfer {
+        let reservation = self.book.pendings().get_next(row.id, cursor);
+        row.with_reservation(&reservation.expect("an undecided payment is reserved").transfer)
     }
 
     /// Returns the open transfer with this id.
@@ -128,11 +137,13 @@ impl<'a> OpenTransfers<'a> {
         });
         let payments = table.undecided_payments.after(sequence).filter(move |row| is_wanted(row));
         let (mut rows, mut payments) = (rows.peekable(), payments.peekable());
+        let mut cursor = PendingCursor::default();
         std::iter::from_fn(move || {
             let next_row = rows.peek().map_or(u64::MAX, |row| row.step_queue_sequence);
             let payment = payments.next_if(|payment| payment.step_queue_sequence < next_row);
-            let payment =
-                payment.map(|payment| (payment.step_queue_sequence, self.complete_payment(payment)));
+            let payment = payment.map(|payment| {
+                (payment.step_queue_sequence, self.complete_next_payment(payment, &mut cursor))
+            });
             payment.or_else(|| rows.next().map(|row| (row.step_queue_sequence, row.transfer)))
         })
     }
