@@ -6,12 +6,12 @@
 //!
 //! ```text
 //! entry batch:  version u16, commands u16, 4 zeros, log time u64 (see `log_time.rs`), then for each command:
-//! command: kind u16, 2 zeros, body length u32, original length u32, 4 zeros, body, zeros up to a multiple of 16
+//! command: kind u16, prefix length u16, body length u32, original length u32, 4 zeros, body, zeros up to a multiple of 16
 //! responses: for each command, length u32 and its bytes
 //! ```
 //!
 //! The original length is zero unless the body is compressed (`entry_batch/compression.rs`), which requires behaviour
-//! version 6. The size limit applies to the uncompressed entry.
+//! version 6. The prefix is the part of such a body that precedes its records, and is stored unchanged. The size limit applies to the uncompressed entry.
 //!
 //! A standby site appends replicated entries unchanged except for the version number and the 4 zeros, which
 //! then hold the low bytes of the entry's index in the primary's log. See `shard/machine/followed.rs`.
@@ -19,6 +19,7 @@
 mod compression;
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
+use fen_api::records::RECORD_BYTES;
 use fen_book::command::kind::PULSE;
 use fen_raft::ENTRY_BATCH_BYTES_MAX;
 use thiserror::Error;
@@ -29,6 +30,8 @@ const REPLICATED_ENTRY_VERSION: u16 = 2;
 /// The version of the entry that marks the end of replication.
 const REPLICATION_END_VERSION: u16 = 3;
 const HEADER_BYTES: usize = 16;
+/// A body with this many bytes besides whole records is taken to start with them, as a cross-shard step starts with its header.
+const RECORD_PREFIX_BYTES: u8 = 16;
 /// The maximum number of commands in one entry batch.
 pub const COMMANDS_PER_ENTRY_MAX: usize = 1_024;
 /// The maximum body size of a command that has an entry batch to itself.
@@ -122,10 +125,15 @@ impl EntryBatchPacker {
         let start = self.bytes.len();
         self.bytes.put_u16_le(command.kind);
         self.bytes.put_bytes(0, HEADER_BYTES - 2);
-        if self.is_compression_enabled && compression::append_compressed(&command.body, &mut self.bytes) {
+        let has_prefix = command.body.len() % RECORD_BYTES == usize::from(RECORD_PREFIX_BYTES);
+        let prefix_bytes = if has_prefix { RECORD_PREFIX_BYTES } else { 0 };
+        let (prefix, records) = command.body.split_at(prefix_bytes.into());
+        self.bytes.put_slice(prefix);
+        if self.is_compression_enabled && compression::append_compressed(records, &mut self.bytes) {
+            self.bytes[start + 2] = prefix_bytes;
             self.bytes[start + 8..start + 12].copy_from_slice(&encode(command.body.len()));
         } else {
-            self.bytes.put_slice(&command.body);
+            self.bytes.put_slice(records);
         }
         let length = self.bytes.len() - start - HEADER_BYTES;
         self.bytes[start + 4..start + 8].copy_from_slice(&encode(length));
@@ -203,12 +211,12 @@ pub fn only_advances_time(entry_batch: &[u8]) -> bool {
 /// Decodes the commands of an entry batch.
 pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, EntryBatchError> {
     let mut bytes_left = ENTRY_BATCH_BYTES_MAX;
-    let decompress = |StoredCommand { kind, body, uncompressed_size_bytes }| {
+    let decompress = |StoredCommand { kind, body, prefix_bytes, uncompressed_size_bytes }| {
         if uncompressed_size_bytes == 0 {
             return Ok(PackedCommand { kind, body });
         }
         bytes_left = bytes_left.checked_sub(uncompressed_size_bytes).ok_or(EntryBatchError::TooLarge)?;
-        let body = compression::decompress(&body, uncompressed_size_bytes);
+        let body = compression::decompress(&body, prefix_bytes, uncompressed_size_bytes);
         Ok(PackedCommand { kind, body: body.ok_or(EntryBatchError::CorruptCompression)?.into() })
     };
     parse_stored_commands(entry_batch)?.into_iter().map(decompress).collect()
@@ -219,6 +227,8 @@ pub(crate) struct StoredCommand {
     pub(crate) kind: u16,
     /// The body, which may be compressed. Its first record never is.
     pub(crate) body: Bytes,
+    /// The number of bytes before the compressed records.
+    prefix_bytes: usize,
     /// The uncompressed size, or zero if the body is not compressed.
     uncompressed_size_bytes: usize,
 }
@@ -239,7 +249,7 @@ pub(crate) fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<Stored
             return Err(EntryBatchError::TruncatedHeader);
         }
         let kind = entry_batch.get_u16_le();
-        entry_batch.advance(2);
+        let prefix_bytes = usize::from(entry_batch.get_u16_le());
         let length = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
         let uncompressed_size_bytes = usize::try_from(entry_batch.get_u32_le()).unwrap_or(usize::MAX);
         entry_batch.advance(4);
@@ -248,7 +258,7 @@ pub(crate) fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<Stored
             .filter(|padded_length| *padded_length <= entry_batch.len());
         let padded_length = padded_length.ok_or(EntryBatchError::TruncatedBody)?;
         let body = entry_batch.split_to(padded_length).slice(..length);
-        commands.push(StoredCommand { kind, body, uncompressed_size_bytes });
+        commands.push(StoredCommand { kind, body, prefix_bytes, uncompressed_size_bytes });
     }
     if entry_batch.is_empty() { Ok(commands) } else { Err(EntryBatchError::TrailingBytes) }
 }
@@ -355,6 +365,28 @@ mod tests {
         let mut oversized = BytesMut::from(&entry_batch[..]);
         oversized[3 * HEADER_BYTES + 11] = 1;
         assert!(unpack_entry_batch(oversized.freeze()).is_err());
+    }
+
+    #[test]
+    fn a_header_before_the_records_does_not_count_as_their_variation() {
+        let packed = |header_bytes: usize| {
+            let records = (0..64 * RECORD_BYTES).map(|offset| u8::from(offset % (2 * RECORD_BYTES) == 0));
+            let command = PackedCommand {
+                kind: 7,
+                body: std::iter::repeat_n(0xff, header_bytes).chain(records).collect(),
+            };
+            let mut packer = EntryBatchPacker::default().with_compression(true);
+            packer.add_command(&command);
+            let entry_batch = packer.finish();
+            assert_eq!(unpack_entry_batch(entry_batch.clone()).unwrap(), [command]);
+            entry_batch
+        };
+        assert_eq!(packed(16).len(), packed(0).len() + 16);
+        for prefix_bytes in [0, 15, 17, 144, u16::MAX] {
+            let mut corrupt = BytesMut::from(&packed(16)[..]);
+            corrupt[HEADER_BYTES + 2..][..2].copy_from_slice(&prefix_bytes.to_le_bytes());
+            assert_eq!(unpack_entry_batch(corrupt.freeze()), Err(EntryBatchError::CorruptCompression));
+        }
     }
 
     #[test]

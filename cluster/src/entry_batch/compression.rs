@@ -124,15 +124,19 @@ pub(super) fn append_compressed(body: &[u8], out: &mut BytesMut) -> bool {
     true
 }
 
-/// Restores a body of `original_bytes`. Returns `None` if the compressed bytes do not describe one.
-pub(super) fn decompress(compressed: &[u8], original_bytes: usize) -> Option<Vec<u8>> {
+/// Restores a body of `body_bytes`, of which the first `prefix_bytes` are not compressed. Returns `None` if the stored bytes do not
+/// describe one.
+pub(super) fn decompress(stored: &[u8], prefix_bytes: usize, body_bytes: usize) -> Option<Vec<u8>> {
+    let (prefix, compressed) = stored.split_at_checked(prefix_bytes)?;
+    let original_bytes = body_bytes.checked_sub(prefix_bytes)?;
     let (first, rest) = compressed.split_first_chunk::<RECORD_BYTES>()?;
     let (ranges, mut rest) = rest.split_first_chunk::<RECORD_WORDS>()?;
     let layout = RecordLayout::decode(ranges)?;
     if layout.compressed_size_bytes(original_bytes) != compressed.len() {
         return None;
     }
-    let (first_words, mut body) = (words_of(first), Vec::with_capacity(original_bytes));
+    let (first_words, mut body) = (words_of(first), Vec::with_capacity(body_bytes));
+    body.extend_from_slice(prefix);
     for _ in 0..original_bytes / RECORD_BYTES {
         let start = body.len();
         body.extend_from_slice(first);
@@ -181,7 +185,7 @@ mod tests {
             compressed_count += 1;
             assert!(out.len() <= body.len() / 4 * 3, "seed {seed}");
             assert_eq!(out[..RECORD_BYTES], body[..RECORD_BYTES], "seed {seed}");
-            assert_eq!(decompress(&out, body.len()), Some(body), "seed {seed}");
+            assert_eq!(decompress(&out, 0, body.len()), Some(body), "seed {seed}");
         }
         assert!((100..400).contains(&compressed_count), "{compressed_count}");
     }
@@ -205,13 +209,13 @@ mod tests {
         let (body, mut out) = (sample_body(5), BytesMut::new());
         assert!(append_compressed(&body, &mut out));
         for length in 0..out.len() {
-            assert_eq!(decompress(&out[..length], body.len()), None);
+            assert_eq!(decompress(&out[..length], 0, body.len()), None);
         }
-        assert_eq!(decompress(&out, body.len() + 1), None);
+        assert_eq!(decompress(&out, 0, body.len() + 1), None);
         for range in 0..=u8::MAX {
             let mut changed = out.clone();
             changed[COMPRESSED_HEADER_BYTES - 1] = range;
-            assert!(decompress(&changed, body.len()).is_none_or(|other| other.len() == body.len()));
+            assert!(decompress(&changed, 0, body.len()).is_none_or(|other| other.len() == body.len()));
         }
     }
 }
