@@ -24,6 +24,7 @@ mod aggregation;
 mod congestion;
 mod grouping;
 mod leaders;
+mod responses;
 mod sender;
 mod streams;
 
@@ -36,7 +37,8 @@ use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
 use fen_raft::task;
 use grouping::StreamGroups;
-use sender::{CrossShardStepSender, TargetShardResponses};
+use responses::TargetShardResponses;
+use sender::{AggregatedOutcome, CrossShardStepSender};
 use std::sync::Arc;
 use std::time::Duration;
 use streams::{CrossShardStreamKey, CrossShardStreams, StepRequest};
@@ -53,7 +55,7 @@ enum DriverTaskResult {
     /// A target shard has responded.
     TargetShardResponded(Pacing, CrossShardStreamKey, Result<TargetShardResponses, ServeError>),
     /// An aggregator has responded or failed. The requests without responses must be sent directly.
-    AggregatorResponded(Pacing, Vec<(StepRequest, Option<TargetShardResponses>)>),
+    AggregatorResponded(Pacing, Vec<AggregatedOutcome>),
     /// Responses were recorded in this shard's log.
     ResponsesLogged(Result<(), ServeError>),
 }
@@ -269,7 +271,7 @@ impl CrossShardDriver {
         let sender = self.step_sender.clone();
         let hint = hint.or(self.term_state.allows_ranges_and_hints.then_some(RoundHint::NO_WAIT));
         self.term_state.tasks.spawn(async move {
-            let result = delay_failure(sender.send(key, &transfers, hint).await).await;
+            let result = delay_failure(sender.send(key, transfers, hint).await).await;
             DriverTaskResult::TargetShardResponded(pacing, key, result)
         });
     }
@@ -300,23 +302,20 @@ impl CrossShardDriver {
         }
     }
 
-    fn handle_aggregated_outcomes(
-        &mut self,
-        pacing: Pacing,
-        outcomes: Vec<(StepRequest, Option<TargetShardResponses>)>,
-    ) {
-        let retried_count = outcomes.iter().filter(|(_, responses)| responses.is_none()).count();
+    fn handle_aggregated_outcomes(&mut self, pacing: Pacing, outcomes: Vec<AggregatedOutcome>) {
+        let retried_count = outcomes.iter().filter(|(_, responses)| responses.is_err()).count();
         for (outcome, count) in [("decided", outcomes.len() - retried_count), ("retried", retried_count)] {
             metrics::counter!("fen_cross_shard_aggregated_steps_total", "outcome" => outcome)
                 .increment(count as u64);
         }
-        for (request, responses) in outcomes {
-            if let Some(responses) = responses {
-                self.term_state.finish_request(pacing, request.0);
-                self.term_state.unlogged_responses.append(responses);
-            } else {
+        for (key, responses) in outcomes {
+            match responses {
+                Ok(responses) => {
+                    self.term_state.finish_request(pacing, key);
+                    self.term_state.unlogged_responses.append(responses);
+                }
                 // The request has already waited for its round.
-                self.send_directly(pacing, request, None);
+                Err(transfers) => self.send_directly(pacing, (key, transfers), None),
             }
         }
     }

@@ -7,6 +7,7 @@
 
 use super::aggregation::{AggregatedRequests, AggregatorChoice};
 use super::leaders::KnownLeaders;
+use super::responses::TargetShardResponses;
 use super::streams::{CrossShardStreamKey, StepRequest};
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
@@ -25,7 +26,7 @@ use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTrans
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records;
-use fen_book::{CreateTransferStatus as Status, Timestamp, Transfer, TransferId};
+use fen_book::{CreateTransferStatus as Status, Transfer, TransferId};
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use futures_util::future::join3;
@@ -44,43 +45,9 @@ const RANGES_TIMEOUT: Duration = Duration::from_secs(5);
 /// The shortest delay between attempts.
 const STEP_RETRY_DELAY_MIN: Duration = Duration::from_millis(10);
 
-/// The responses of target shards, which the source shard records in its log.
-#[derive(Default)]
-pub(super) struct TargetShardResponses {
-    /// The payments that were accepted in full, with the timestamps of their reservations.
-    fully_accepted_payments: Vec<(Timestamp, LegDecision)>,
-    /// All other decisions.
-    other_decisions: Vec<LegDecision>,
-    /// The reservations whose legs were posted or voided.
-    posted_or_voided_ids: Vec<TransferId>,
-}
-
-impl TargetShardResponses {
-    pub(super) fn is_empty(&self) -> bool {
-        self.fully_accepted_payments.is_empty()
-            && self.other_decisions.is_empty()
-            && self.posted_or_voided_ids.is_empty()
-    }
-
-    /// Sorts a target's decisions on these transfers. Aborted payments are out of order, and their ids then do not match.
-    fn from_decisions(transfers: &[CrossShardTransfer], decisions: Vec<LegDecision>) -> Self {
-        let mut responses = Self::default();
-        responses.fully_accepted_payments.reserve(transfers.len());
-        for (open, decision) in transfers.iter().zip(decisions) {
-            match open.timestamp_if_accepted(&decision) {
-                Some(timestamp) => responses.fully_accepted_payments.push((timestamp, decision)),
-                None => responses.other_decisions.push(decision),
-            }
-        }
-        responses
-    }
-
-    pub(super) fn append(&mut self, other: Self) {
-        self.fully_accepted_payments.extend(other.fully_accepted_payments);
-        self.other_decisions.extend(other.other_decisions);
-        self.posted_or_voided_ids.extend(other.posted_or_voided_ids);
-    }
-}
+/// The responses of a stream whose request went through an aggregator, or its transfers if they must be sent directly.
+pub(super) type AggregatedOutcome =
+    (CrossShardStreamKey, Result<TargetShardResponses, Vec<CrossShardTransfer>>);
 
 /// The shard that a command is for.
 #[derive(Clone, Copy)]
@@ -108,7 +75,7 @@ impl CrossShardStepSender {
     pub(super) async fn send(
         &self,
         key: CrossShardStreamKey,
-        transfers: &[CrossShardTransfer],
+        transfers: Vec<CrossShardTransfer>,
         hint: Option<RoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
         // Pinned here, so that the step's large future is not moved into each enclosing one.
@@ -119,17 +86,24 @@ impl CrossShardStepSender {
     async fn run_target_step(
         &self,
         key: CrossShardStreamKey,
-        transfers: &[CrossShardTransfer],
+        transfers: Vec<CrossShardTransfer>,
         hint: Option<RoundHint>,
     ) -> Result<TargetShardResponses, ServeError> {
         let target =
-            StepDestination::TargetShard(key, transfers, hint.filter(|_| key.awaits_target_decision));
+            StepDestination::TargetShard(key, &transfers, hint.filter(|_| key.awaits_target_decision));
         if !key.awaits_target_decision {
-            let posted_or_voided_ids = Box::pin(self.resolve_legs(target, transfers)).await?;
-            return Ok(TargetShardResponses { posted_or_voided_ids, ..TargetShardResponses::default() });
+            let ids = Box::pin(self.resolve_legs(target, &transfers)).await?;
+            return Ok(TargetShardResponses::from_ended_legs(ids));
         }
-        let decisions = self.deliver_incoming_legs(target, transfers).await?;
-        Ok(TargetShardResponses::from_decisions(transfers, decisions))
+        let requested = transfers.iter().map(requested_transfer);
+        let (response, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, requested).await?;
+        if failing.is_empty() {
+            return TargetShardResponses::decode(transfers, &response)
+                .map_err(|_| malformed_decisions_error());
+        }
+        let decisions =
+            Box::pin(self.abort_failing_payments(target, &transfers, (response, failing))).await?;
+        Ok(TargetShardResponses::from_decisions(&transfers, decisions))
     }
 
     /// Divides requests with credits into those for each aggregator and those that are sent directly.
@@ -159,15 +133,15 @@ impl CrossShardStepSender {
         .assign(requests)
     }
 
-    /// Makes one attempt to send credits through an aggregator. Returns each request with its target's responses, if they arrived.
+    /// Makes one attempt to send credits through an aggregator. Returns the responses of each stream, or its transfers if none arrived.
     pub(super) async fn send_aggregated(
         &self,
         AggregatedRequests { aggregator, requests }: AggregatedRequests,
         hint: RoundHint,
-    ) -> Vec<(StepRequest, Option<TargetShardResponses>)> {
+    ) -> Vec<AggregatedOutcome> {
         let mut credits = Vec::with_capacity(requests.len());
         for (destination, (key, transfers)) in &requests {
-            let requested = transfers.iter().map(|open| &open.transfer);
+            let requested = transfers.iter().map(requested_transfer);
             let step = steps::encode_step_from_iter(key.source_and_target_shards, requested);
             // The credits wait on the aggregator instead of the target.
             credits.push(AddressedCredits::new(*destination, RoundHint::NO_WAIT.attach(step)));
@@ -179,12 +153,8 @@ impl CrossShardStepSender {
             vec![None; requests.len()]
         });
         let mut outcomes = Vec::with_capacity(requests.len());
-        for ((_, (key, transfers)), decisions) in requests.into_iter().zip(decisions) {
-            let requested = transfers.iter().map(|open| &open.transfer);
-            let decisions = decisions.and_then(|decisions| decode_decisions(&decisions, requested));
-            let responses =
-                decisions.map(|decisions| TargetShardResponses::from_decisions(&transfers, decisions));
-            outcomes.push(((key, transfers), responses));
+        for ((_, (key, transfers)), response) in requests.into_iter().zip(decisions) {
+            outcomes.push((key, TargetShardResponses::decode(transfers, &response.unwrap_or_default())));
         }
         outcomes
     }
@@ -196,8 +166,8 @@ impl CrossShardStepSender {
         responses: &TargetShardResponses,
         uses_ranges: bool,
     ) -> Result<(), ServeError> {
-        let accepted = responses.fully_accepted_payments.chunks(TRANSFERS_PER_STEP_MAX);
-        let accepted = accepted.map(|chunk| self.record_accepted(chunk, uses_ranges));
+        let accepted: Vec<_> =
+            responses.accepted_groups().map(|group| self.record_accepted(group, uses_ranges)).collect();
         let decided = responses
             .other_decisions
             .chunks(TRANSFERS_PER_STEP_MAX)
@@ -214,27 +184,31 @@ impl CrossShardStepSender {
     /// are retried and can isolate a payment that fails an assertion.
     async fn record_accepted(
         &self,
-        accepted: &[(Timestamp, LegDecision)],
+        accepted: &[Vec<CrossShardTransfer>],
         uses_ranges: bool,
     ) -> Result<(), ServeError> {
+        let payments = || accepted.iter().flatten().map(requested_transfer);
         if uses_ranges && !self.router.directory().has_skipped_commands(GroupId(self.source_shard)) {
-            let ranges =
-                ranges::merge_into_ranges(accepted.iter().map(|(timestamp, _)| *timestamp).collect());
-            let command =
-                encode_step_command(StepDestination::SourceShard, kind::ACCEPT_RANGES_ON_SOURCE, &ranges);
+            let ranges = ranges::merge_into_ranges(payments().map(|payment| payment.timestamp).collect());
+            let command = encode_step_command(
+                StepDestination::SourceShard,
+                kind::ACCEPT_RANGES_ON_SOURCE,
+                ranges.iter(),
+            );
             let response = self.router.submit_if_writable(&self.proposer, command);
             let response = tokio::time::timeout(RANGES_TIMEOUT, response).await;
             if matches!(response, Ok(Ok(response)) if response == RANGES_ACCEPTED_RESPONSE) {
                 return Ok(());
             }
         }
-        let decisions: Vec<LegDecision> = accepted.iter().map(|(_, decision)| *decision).collect();
+        let decisions: Vec<LegDecision> =
+            payments().map(|payment| LegDecision::new(payment.id, Status::Created, payment.amount)).collect();
         Box::pin(self.record_decisions(&decisions)).await
     }
 
     async fn record_decisions(&self, decisions: &[LegDecision]) -> Result<(), ServeError> {
         let (_, failing) =
-            self.run_step(StepDestination::SourceShard, kind::DECIDE_ON_SOURCE, decisions).await?;
+            self.run_step(StepDestination::SourceShard, kind::DECIDE_ON_SOURCE, decisions.iter()).await?;
         for decision in failing.into_iter().filter_map(|index| decisions.get(index)) {
             tracing::error!(
                 transfer = decision.transfer_id.get(),
@@ -247,7 +221,7 @@ impl CrossShardStepSender {
     async fn record_leg_ends(&self, ids: &[TransferId]) -> Result<(), ServeError> {
         self.submit_with_retry(
             StepDestination::SourceShard,
-            &encode_step_command(StepDestination::SourceShard, kind::RECORD_LEG_END_ON_SOURCE, ids),
+            &encode_step_command(StepDestination::SourceShard, kind::RECORD_LEG_END_ON_SOURCE, ids.iter()),
         )
         .await
         .map(drop)
@@ -338,11 +312,11 @@ impl CrossShardStepSender {
     /// Runs one step for a batch of payments. If the shard fails deterministically on one of them, sends each
     /// individually so that it blocks no others. Returns the concatenated responses and the indexes of the
     /// failing payments.
-    async fn run_step<T: IntoBytes + Immutable>(
+    async fn run_step<'a, T: IntoBytes + Immutable + 'a>(
         &self,
         destination: StepDestination<'_>,
         command_kind: u16,
-        steps: &[T],
+        steps: impl ExactSizeIterator<Item = &'a T> + Clone,
     ) -> Result<(Bytes, Vec<usize>), ServeError> {
         let (group, directory) = (self.destination_group(destination), self.router.directory());
         let submit =
@@ -350,44 +324,28 @@ impl CrossShardStepSender {
         submit_isolating_failures(&directory, (group, destination), command_kind, steps, submit).await
     }
 
-    /// Sends the incoming legs to the target shard and returns its decisions.
-    async fn deliver_incoming_legs(
-        &self,
-        target: StepDestination<'_>,
-        transfers: &[CrossShardTransfer],
-    ) -> Result<Vec<LegDecision>, ServeError> {
-        let mut requested: Vec<Transfer> = transfers.iter().map(|open| open.transfer).collect();
-        let (mut decisions, failing) = self.run_step(target, kind::APPLY_LEG_ON_TARGET, &requested).await?;
-        if !failing.is_empty() {
-            decisions =
-                Box::pin(self.abort_failing_payments(target, &mut requested, (decisions, failing))).await?;
-        }
-        decode_decisions(&decisions, requested.iter())
-            .ok_or_else(|| ServeError::malformed("cannot decode the target shard's decisions"))
-    }
-
     /// Has the target permanently reject the payments on which it fails deterministically, which returns the
-    /// payers' funds. These payments are moved to the end of both the result and `requested`.
+    /// payers' funds. Returns the decisions on all transfers, with those payments at the end.
     async fn abort_failing_payments(
         &self,
         target: StepDestination<'_>,
-        requested: &mut Vec<Transfer>,
+        transfers: &[CrossShardTransfer],
         (decisions, failing): (Bytes, Vec<usize>),
-    ) -> Result<Bytes, ServeError> {
+    ) -> Result<Vec<LegDecision>, ServeError> {
+        let mut requested: Vec<Transfer> = transfers.iter().map(|open| open.transfer).collect();
         let aborted: Vec<Transfer> =
             failing.iter().filter_map(|index| requested.get(*index)).copied().collect();
         let mut decisions = BytesMut::from(&decisions[..]);
         for transfer in &aborted {
             tracing::error!(transfer = transfer.id.get(), "payment fails on the payee's shard; aborting it");
-            let abandon =
-                encode_step_command(target, kind::ABANDON_LEG_ON_TARGET, std::slice::from_ref(transfer));
+            let abandon = encode_step_command(target, kind::ABANDON_LEG_ON_TARGET, std::iter::once(transfer));
             let response = self.submit_with_retry(target, &abandon).await?;
             let fails = || ServeError::internal("aborting the payment also failed");
             decisions.extend_from_slice(&response.ok_or_else(fails)?);
         }
         requested.retain(|transfer| aborted.iter().all(|other| other.id != transfer.id));
         requested.extend(aborted);
-        Ok(decisions.freeze())
+        decode_decisions(&decisions, requested.iter()).ok_or_else(malformed_decisions_error)
     }
 
     /// Posts or voids pending legs, and returns the ids of the transfers whose legs have ended.
@@ -405,7 +363,7 @@ impl CrossShardStepSender {
             | CrossShardStage::Voiding => LegEnd::void(transfer.transfer.id),
         };
         let ends: Vec<LegEnd> = transfers.iter().map(leg_end).collect();
-        let (response, failing) = self.run_step(target, kind::END_LEG_ON_TARGET, &ends).await?;
+        let (response, failing) = self.run_step(target, kind::END_LEG_ON_TARGET, ends.iter()).await?;
         let results = records::unpack_results(&response).unwrap_or_default();
         let mut resolved = Vec::new();
         let succeeded = ends.iter().enumerate().filter(|(index, _)| !failing.contains(index));
@@ -425,22 +383,31 @@ impl CrossShardStepSender {
     }
 }
 
+fn requested_transfer(open: &CrossShardTransfer) -> &Transfer {
+    &open.transfer
+}
+
+fn malformed_decisions_error() -> ServeError {
+    ServeError::malformed("cannot decode the target shard's decisions")
+}
+
 /// Chooses the commands of [`CrossShardStepSender::run_step`]. `submit` returns `None` for one that fails deterministically.
 async fn submit_isolating_failures<
-    T: IntoBytes + Immutable,
+    'a,
+    T: IntoBytes + Immutable + 'a,
     F: Future<Output = Result<Option<Bytes>, ServeError>>,
 >(
     directory: &Directory,
     (group, destination): (GroupId, StepDestination<'_>),
     command_kind: u16,
-    steps: &[T],
+    steps: impl ExactSizeIterator<Item = &'a T> + Clone,
     submit: impl Fn(PackedCommand) -> F,
 ) -> Result<(Bytes, Vec<usize>), ServeError> {
-    let single = |step: &T| encode_step_command(destination, command_kind, std::slice::from_ref(step));
+    let single = |step: &T| encode_step_command(destination, command_kind, std::iter::once(step));
     let is_known_to_fail = directory.has_skipped_commands(group)
-        && steps.iter().any(|step| directory.is_known_to_fail(group, &single(step)));
+        && steps.clone().any(|step| directory.is_known_to_fail(group, &single(step)));
     if !is_known_to_fail {
-        let mut batch = encode_step_command(destination, command_kind, steps);
+        let mut batch = encode_step_command(destination, command_kind, steps.clone());
         if let StepDestination::TargetShard(.., Some(hint)) = destination {
             batch.body = hint.attach(batch.body);
         }
@@ -452,7 +419,7 @@ async fn submit_isolating_failures<
         }
     }
     let (mut responses, mut failing) = (BytesMut::new(), Vec::new());
-    for (index, step) in steps.iter().enumerate() {
+    for (index, step) in steps.enumerate() {
         match submit(single(step)).await? {
             Some(response) => responses.extend_from_slice(&response),
             None => failing.push(index),
@@ -462,14 +429,20 @@ async fn submit_isolating_failures<
 }
 
 /// Encodes a step command. A command for the target shard also names the pair of shards whose clearing account it uses.
-fn encode_step_command<T: IntoBytes + Immutable>(
+fn encode_step_command<'a, T: IntoBytes + Immutable + 'a>(
     destination: StepDestination<'_>,
     kind: u16,
-    steps: &[T],
+    steps: impl ExactSizeIterator<Item = &'a T>,
 ) -> PackedCommand {
     let body = match destination {
-        StepDestination::SourceShard => Bytes::copy_from_slice(steps.as_bytes()),
-        StepDestination::TargetShard(key, ..) => steps::encode_step(key.source_and_target_shards, steps),
+        StepDestination::SourceShard => {
+            let mut body = BytesMut::with_capacity(steps.len() * size_of::<T>());
+            steps.for_each(|step| body.extend_from_slice(step.as_bytes()));
+            body.freeze()
+        }
+        StepDestination::TargetShard(key, ..) => {
+            steps::encode_step_from_iter(key.source_and_target_shards, steps)
+        }
     };
     PackedCommand { kind, body }
 }
@@ -495,7 +468,7 @@ mod tests {
             std::future::ready(Ok(None))
         };
         let (responses, failing) =
-            submit_isolating_failures(&directory, target, kind::APPLY_LEG_ON_TARGET, payments, submit)
+            submit_isolating_failures(&directory, target, kind::APPLY_LEG_ON_TARGET, payments.iter(), submit)
                 .await
                 .unwrap();
         assert!(responses.is_empty());

@@ -40,14 +40,18 @@ pub(crate) fn is_credited_in_full(requested: &Transfer, status: Status) -> bool 
     status == Status::Created && !requested.flags.intersects(balancing)
 }
 
+/// Returns whether a response is the short one for the step whose first and last transfers have these ids.
+pub(crate) fn accepts_all(response: &[u8], ends: Option<(TransferId, TransferId)>) -> bool {
+    ends.is_some_and(|(first_id, last_id)| response == AllAccepted { first_id, last_id }.as_bytes())
+}
+
 /// Decodes a target's response. Returns `None` unless it decides each of these transfers, in order.
 pub(crate) fn decode_decisions<'a>(
     response: &[u8],
     requested: impl DoubleEndedIterator<Item = &'a Transfer> + Clone,
 ) -> Option<Vec<LegDecision>> {
     let ids = requested.clone().map(|transfer| transfer.id);
-    let ends = ids.clone().next().zip(ids.clone().next_back());
-    if ends.is_some_and(|(first_id, last_id)| response == AllAccepted { first_id, last_id }.as_bytes()) {
+    if accepts_all(response, ids.clone().next().zip(ids.clone().next_back())) {
         let in_full = |transfer: &Transfer| LegDecision::new(transfer.id, Status::Created, transfer.amount);
         return Some(requested.map(in_full).collect());
     }

@@ -34,10 +34,25 @@ impl AcceptedRange {
 
 /// Returns the fewest ranges that contain exactly these timestamps.
 pub(crate) fn merge_into_ranges(mut timestamps: Vec<Timestamp>) -> Vec<AcceptedRange> {
+    // The payments of a round are usually all accepted, and then need no sorting.
+    if let Some(range) = as_one_range(&timestamps) {
+        return vec![range];
+    }
     timestamps.sort_unstable();
     timestamps.dedup();
     let runs = timestamps.chunk_by(|one, next| one.get() + 1 == next.get());
     runs.map(|run| AcceptedRange { first_timestamp: run[0], payment_count: run.len() as u64 }).collect()
+}
+
+/// Returns the range from the lowest of these timestamps, if each of its timestamps occurs exactly once.
+fn as_one_range(timestamps: &[Timestamp]) -> Option<AcceptedRange> {
+    let first_timestamp = *timestamps.iter().min()?;
+    let mut is_present = vec![false; timestamps.len()];
+    for timestamp in timestamps {
+        *is_present.get_mut(usize::try_from(timestamp.get() - first_timestamp.get()).ok()?)? = true;
+    }
+    let range = AcceptedRange { first_timestamp, payment_count: timestamps.len() as u64 };
+    (!is_present.contains(&false)).then_some(range)
 }
 
 #[cfg(test)]
@@ -48,7 +63,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn ranges_contain_exactly_the_timestamps(times in prop::collection::vec(1_u64..60, 0..80)) {
+        fn ranges_contain_exactly_the_timestamps(times in prop_oneof![prop::collection::vec(1_u64..60, 0..80), prop::collection::vec(1_u64..5, 0..5)]) {
             let ranges = merge_into_ranges(times.iter().copied().map(Timestamp::new).collect());
             let contained: Vec<u64> = ranges.iter().flat_map(|range| range.first_timestamp.get()..range.end().get()).collect();
             prop_assert_eq!(contained, Vec::from_iter(BTreeSet::from_iter(times)));
