@@ -233,6 +233,13 @@ pub(crate) struct StoredCommand {
     uncompressed_size_bytes: usize,
 }
 
+impl StoredCommand {
+    /// Returns the size of the body without compression.
+    pub(crate) fn original_bytes(&self) -> usize {
+        self.uncompressed_size_bytes.max(self.body.len())
+    }
+}
+
 /// Like [`unpack_entry_batch`], without decompressing anything.
 pub(crate) fn parse_stored_commands(mut entry_batch: Bytes) -> Result<Vec<StoredCommand>, EntryBatchError> {
     if entry_batch.len() < HEADER_BYTES {

@@ -56,6 +56,7 @@ mod receive;
 mod replay;
 #[cfg(not(test))]
 mod replica;
+mod spare_follower;
 mod state_machine;
 mod status;
 mod tail;
@@ -81,6 +82,7 @@ pub use log_usage::LogUsage;
 pub use log_writer::LogWriter;
 #[cfg(not(test))]
 pub use receive::{ForwardHandler, ForwardHandlerError, GroupRegistry, forward_to_leader};
+pub use spare_follower::{BurstRole, BurstRoleFn};
 pub use state_machine::{
     CheckpointProgress, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
     StateSnapshotContent,

@@ -8,6 +8,7 @@ use crate::executor::Executor;
 use crate::idle::HeartbeatActivity;
 use crate::inbox;
 use crate::learner_pacing::{LastHeartbeat, LearnerPacing};
+use crate::spare_follower::{HeldEntries, SpareFollower};
 use crate::state_machine::StateSnapshotContent;
 use crate::tail::SharedLogTail;
 use crate::task;
@@ -79,12 +80,13 @@ pub(crate) struct PeerClientFactory {
     pub(crate) log_tail: Arc<SharedLogTail>,
     pub(crate) heartbeat_activity: HeartbeatActivity,
     pub(crate) can_defer_commit_notice: DeferCommitNotificationFn,
-    pub(crate) is_learner: LearnerCheck,
+    pub(crate) voters: VoterLookup,
+    pub(crate) spare_follower: SpareFollower,
     pub(crate) learner_pacing: Option<LearnerPacing>,
 }
 
-/// Returns whether a node is not a voter of the group. It is set once Raft has started.
-pub(crate) type LearnerCheck = Arc<std::sync::OnceLock<Box<dyn Fn(u64) -> bool + Send + Sync>>>;
+/// Returns the group's voters. It is set once Raft has started.
+pub(crate) type VoterLookup = Arc<std::sync::OnceLock<Box<dyn Fn() -> Vec<u64> + Send + Sync>>>;
 
 impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
     type Network = PeerClient;
@@ -122,7 +124,8 @@ impl PeerClientFactory {
                 node: target,
                 leader_term: self.log_tail.lock_state().vote_term(),
                 log_tail: self.log_tail.clone(),
-                is_learner: self.is_learner.clone(),
+                voters: self.voters.clone(),
+                spare_follower: self.spare_follower.clone(),
                 learner_pacing: self.learner_pacing.clone(),
             },
         }
@@ -135,7 +138,8 @@ struct FollowerContext {
     node: u64,
     leader_term: u64,
     log_tail: Arc<SharedLogTail>,
-    is_learner: LearnerCheck,
+    voters: VoterLookup,
+    spare_follower: SpareFollower,
     learner_pacing: Option<LearnerPacing>,
 }
 
@@ -143,7 +147,19 @@ impl FollowerContext {
     /// Returns the group's pacing, if it has any and the remote node is a learner.
     fn pacing_if_learner(&self) -> Option<&LearnerPacing> {
         let pacing = self.learner_pacing.as_ref()?;
-        self.is_learner.get().is_some_and(|is_learner| is_learner(self.node)).then_some(pacing)
+        self.voters.get().is_some_and(|voters| !voters().contains(&self.node)).then_some(pacing)
+    }
+
+    /// Returns whether the remote node is a voter, and the leader has a quorum without it for all entries before this request.
+    fn is_spare_voter(&self, request: &AppendEntriesRequest<RaftTypes>) -> bool {
+        let (Some(voters), Some(previous)) = (self.voters.get(), request.prev_log_id) else { return false };
+        let (voters, state) = (voters(), self.log_tail.lock_state());
+        let is_other_current_follower = |voter: &&u64| {
+            **voter != self.node
+                && state.peer_log_progress.has_acknowledged(**voter, self.leader_term, previous.index)
+        };
+        voters.contains(&self.node)
+            && 1 + voters.iter().filter(is_other_current_follower).count() > voters.len() / 2
     }
 }
 
@@ -325,14 +341,16 @@ impl SendTask {
             let mut last_entry_bytes = 0;
             // A notice that waits for an entry to carry its commit index, and its deadline.
             let mut delayed: Option<(AppendEntriesRequest<RaftTypes>, Instant)> = None;
+            // While entries are held, no notice is delayed.
+            let mut held = HeldEntries::new(follower.spare_follower.clone());
             loop {
-                let next = match &delayed {
-                    Some((_, deadline)) => timeout_at(*deadline, input.next()).await.ok().flatten(),
+                let next = match delayed.as_ref().map(|(_, deadline)| *deadline).or(held.deadline()) {
+                    Some(deadline) => timeout_at(deadline, input.next()).await.ok().flatten(),
                     None => input.next().await,
                 };
                 let Some(mut request) = next else {
-                    let Some((notice, _)) = delayed.take() else { return };
-                    if send(notice).await {
+                    let Some(due) = held.expire().or_else(|| Some(delayed.take()?.0)) else { return };
+                    if send(due).await {
                         continue;
                     }
                     return;
@@ -349,7 +367,8 @@ impl SendTask {
                 }
                 let has_entries = !request.entries.is_empty();
                 let committed = request.leader_commit.map(|committed| committed.index);
-                if notices.announce_commit_if_due(committed) {
+                let announces_commit = notices.announce_commit_if_due(committed);
+                if announces_commit {
                     announced = request.leader_commit;
                 } else {
                     activity.defer_commit_to_heartbeat();
@@ -360,16 +379,24 @@ impl SendTask {
                     request.leader_commit = announced;
                 }
                 let deadline = delayed.take().map(|(_, deadline)| deadline);
-                if !has_entries && notices.has_sent_entries() {
+                if !has_entries && notices.has_sent_entries() && held.deadline().is_none() {
                     delayed = Some((
                         request,
                         deadline.unwrap_or_else(|| {
                             Instant::now() + commit_notification_delay(group, last_entry_bytes)
                         }),
                     ));
-                } else if !send(request).await {
-                    return;
-                } else if notices.allows_pause(committed)
+                    continue;
+                }
+                let is_urgent = announces_commit || deadline.is_some();
+                for due in held.push(request, is_urgent, |request| follower.is_spare_voter(request)) {
+                    if let Some(due) = due
+                        && !send(due).await
+                    {
+                        return;
+                    }
+                }
+                if notices.allows_pause(committed)
                     && let Some(pacing) = follower.pacing_if_learner()
                 {
                     pacing.pause_stream(notices.last_sent_entry_index()).await;

@@ -90,6 +90,7 @@ impl Replica {
             let replay = Arc::new(ReplayBacklog::with_limit(context.replay_bytes_max));
             let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", group_id.0));
             let can_defer_commit_notice = machine.commit_deferral_predicate();
+            let spare_follower = crate::spare_follower::SpareFollower::new(machine.burst_classifier());
             let (adapter, state_machine_handle) =
                 StateMachineAdapter::start(executor, &name, machine, replay.clone())
                     .map_err(group_stopped_error)?;
@@ -98,7 +99,7 @@ impl Replica {
                 (group_id == GroupId::DIRECTORY).then(|| LearnerPacing::new(can_defer_commit_notice));
             let (peer_connections, executor, heartbeat_activity) =
                 (context.peer_connections.clone(), executor.clone(), HeartbeatActivity::default());
-            let is_learner = crate::network::LearnerCheck::default();
+            let voters = crate::network::VoterLookup::default();
             let network = PeerClientFactory {
                 group: group_id,
                 peer_connections: peer_connections.clone(),
@@ -106,7 +107,8 @@ impl Replica {
                 log_tail: log.tail(),
                 heartbeat_activity: heartbeat_activity.clone(),
                 can_defer_commit_notice,
-                is_learner: is_learner.clone(),
+                voters: voters.clone(),
+                spare_follower,
                 learner_pacing: log.learner_pacing.clone(),
             };
             let config = Arc::new(build_raft_config(context)?);
@@ -118,10 +120,8 @@ impl Replica {
                 }
             };
             let metrics = raft.server_metrics();
-            is_learner.get_or_init(|| {
-                Box::new(move |node| {
-                    metrics.borrow_watched().membership_config.voter_ids().all(|voter| voter != node)
-                })
+            voters.get_or_init(|| {
+                Box::new(move || metrics.borrow_watched().membership_config.voter_ids().collect())
             });
             let lease = Duration::from_millis(context.timing.election_timeout_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);

@@ -41,8 +41,8 @@ use checkpoint_writer::{CheckpointWriteProgress, CheckpointWriter};
 use fen_api::wire::ClearingSnapshot;
 use fen_ledger::shard::{CheckpointHeader, Repairer, Shard};
 use fen_raft::{
-    CheckpointProgress, DeferCommitNotificationFn, EntryBatch, Executor, LogPosition, MachineResponse,
-    ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
+    BurstRoleFn, CheckpointProgress, DeferCommitNotificationFn, EntryBatch, Executor, LogPosition,
+    MachineResponse, ResponseRecipient, SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::checkpoint::Generation;
 use fen_store::disk_space::DiskSpace;
@@ -533,6 +533,13 @@ impl StateMachine for ShardMachine {
         |entry| {
             let commands = entry_batch::parse_stored_commands(entry.body.clone()).unwrap_or_default();
             steps::can_defer_commit_notice(commands.iter().map(|command| (command.kind, &command.body[..])))
+        }
+    }
+
+    fn burst_classifier(&self) -> BurstRoleFn {
+        |entry| {
+            let commands = entry_batch::parse_stored_commands(entry.body.clone()).unwrap_or_default();
+            steps::burst_role(commands.iter().map(|command| (command.kind, command.original_bytes())))
         }
     }
 

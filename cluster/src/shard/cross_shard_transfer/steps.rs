@@ -26,6 +26,7 @@ use fen_book::clearing::{SHARD_NUMBER_MAX, is_clearing, source_of_clearing_accou
 use fen_book::receivables::SALE_CODE;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
+use fen_raft::BurstRole;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
 /// The command kind numbers.
@@ -210,6 +211,26 @@ pub(crate) fn can_defer_commit_notice<'a>(commands: impl Iterator<Item = (u16, &
             kind::ACCEPT_RANGES_ON_SOURCE => accepts_batch(body),
             _other => false,
         })
+}
+
+/// Returns an entry's role in the round of a batch job, given the kinds and sizes of its commands. In such a round a shard logs
+/// `out`, `in` and `accept` in quick succession. The steps of small requests end a burst, so that the faster follower commits them.
+pub(crate) fn burst_role(commands: impl Iterator<Item = (u16, usize)>) -> BurstRole {
+    let (mut has_batch, mut credit_count) = (false, 0);
+    for (number, body_bytes) in commands {
+        let record_count = body_bytes / size_of::<Transfer>();
+        match number {
+            kind::RESERVE_ON_SOURCE if record_count >= BATCH_JOB_OPERATIONS_MIN => has_batch = true,
+            kind::APPLY_LEG_ON_TARGET => credit_count += record_count,
+            kind::SET_CALLER => {}
+            _other => return BurstRole::Ends,
+        }
+    }
+    match (has_batch, credit_count >= BATCH_JOB_OPERATIONS_MIN) {
+        (true, _) => BurstRole::Opens,
+        (false, true) => BurstRole::Continues,
+        (false, false) => BurstRole::Ends,
+    }
 }
 
 /// The disposition that accompanies the status of each event in the response to an `out` command.
@@ -416,6 +437,24 @@ pub fn iter_unaligned_records<T: FromBytes>(body: &[u8]) -> Option<impl ExactSiz
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn only_the_undecided_steps_of_batches_belong_to_a_burst() {
+        let role = |commands: &[(u16, usize)]| {
+            burst_role(commands.iter().map(|(number, count)| (*number, count * 128)))
+        };
+        let (out, incoming) = (kind::RESERVE_ON_SOURCE, kind::APPLY_LEG_ON_TARGET);
+        assert_eq!(role(&[(kind::SET_CALLER, 0), (out, 256), (incoming, 1)]), BurstRole::Opens);
+        assert_eq!(role(&[(incoming, 200), (incoming, 56)]), BurstRole::Continues);
+        for commands in [
+            &[][..],
+            &[(incoming, 255)],
+            &[(out, 256), (out, 255)],
+            &[(out, 256), (kind::ACCEPT_RANGES_ON_SOURCE, 0)],
+        ] {
+            assert_eq!(role(commands), BurstRole::Ends, "{commands:?}");
+        }
+    }
 
     #[test]
     fn only_undecided_steps_and_decisions_on_batches_defer_their_commit_notice() {
