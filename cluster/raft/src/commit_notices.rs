@@ -48,8 +48,20 @@ pub(crate) struct CommitNotificationState {
 }
 
 impl CommitNotificationState {
-    /// Records an entry of the request that is about to be sent.
-    pub(crate) fn record_entry(&mut self, index: u64, is_deferrable: bool) {
+    /// Records the request that is about to be sent, given the index of each entry and whether it is deferrable. Returns whether it
+    /// must carry this commit index. The commits of deferrable entries wait for the notice of an urgent entry after them.
+    pub(crate) fn record_request(
+        &mut self,
+        entries: impl Iterator<Item = (u64, bool)>,
+        committed: Option<u64>,
+    ) -> bool {
+        let (was_deferring, last_earlier_index) = (self.is_deferring(), self.last_sent_entry_index);
+        entries.for_each(|(index, is_deferrable)| self.record_entry(index, is_deferrable));
+        let commits_only_deferrable_entries = was_deferring && committed <= last_earlier_index;
+        !commits_only_deferrable_entries && self.announce_commit_if_due(committed)
+    }
+
+    fn record_entry(&mut self, index: u64, is_deferrable: bool) {
         if !is_deferrable {
             self.last_urgent_entry_index = Some(index);
         } else if self.last_sent_entry_index.is_none() {
@@ -79,7 +91,7 @@ impl CommitNotificationState {
     }
 
     /// Returns whether the request must carry this commit index, and if so records it.
-    pub(crate) fn announce_commit_if_due(&mut self, committed: Option<u64>) -> bool {
+    fn announce_commit_if_due(&mut self, committed: Option<u64>) -> bool {
         let is_deferred = self.is_deferring();
         if !is_deferred {
             self.announced_commit = self.announced_commit.max(committed);
@@ -98,8 +110,7 @@ mod tests {
         is_deferrable: bool,
         committed: u64,
     ) -> bool {
-        notices.record_entry(index, is_deferrable);
-        notices.announce_commit_if_due(Some(committed))
+        notices.record_request([(index, is_deferrable)].into_iter(), Some(committed))
     }
 
     #[test]
@@ -119,7 +130,7 @@ mod tests {
         assert!(notices.announce_commit_if_due(Some(4)), "a probe");
         assert!(!append(&mut notices, 5, true, 4));
         assert!(!notices.announce_commit_if_due(Some(5)));
-        assert!(append(&mut notices, 6, false, 5));
+        assert!(!append(&mut notices, 6, false, 5), "the notice for entry 6 covers entry 5");
         assert!(notices.announce_commit_if_due(Some(6)));
         // A deferrable entry overtakes the commit of an urgent one.
         assert!(append(&mut notices, 7, false, 6));
@@ -127,6 +138,7 @@ mod tests {
         assert!(notices.announce_commit_if_due(Some(7)));
         assert!(!notices.announce_commit_if_due(Some(8)));
         assert!(!append(&mut notices, 9, true, 8));
+        assert!(append(&mut notices, 10, false, 10), "no notice follows an entry that is already committed");
     }
 
     #[test]

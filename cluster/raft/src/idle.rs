@@ -46,7 +46,8 @@ pub(crate) struct HeartbeatActivity(Arc<HeartbeatActivityState>);
 struct HeartbeatActivityState {
     heartbeat_source: watch::Sender<HeartbeatSource>,
     should_pause_heartbeats: AtomicBool,
-    has_deferred_commit: AtomicBool,
+    /// The followers whose append streams have left a commit index to the next heartbeat.
+    followers_awaiting_commit: std::sync::Mutex<std::collections::BTreeSet<u64>>,
 }
 
 impl HeartbeatActivity {
@@ -95,14 +96,22 @@ impl HeartbeatActivity {
         self.0.should_pause_heartbeats.store(should_pause_heartbeats, Ordering::Relaxed);
     }
 
-    /// Records that an append stream has left a commit index to the next heartbeat.
-    pub(crate) fn defer_commit_to_heartbeat(&self) {
-        self.0.has_deferred_commit.store(true, Ordering::Relaxed);
+    /// Records whether a follower's append stream has left its latest commit index to the next heartbeat.
+    pub(crate) fn set_commit_deferred(&self, follower: u64, is_deferred: bool) {
+        let mut followers =
+            self.0.followers_awaiting_commit.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        if is_deferred {
+            followers.insert(follower);
+        } else {
+            followers.remove(&follower);
+        }
     }
 
     /// Returns whether a commit index was left to the next heartbeat since the last call.
     pub(crate) fn take_deferred_commit(&self) -> bool {
-        self.0.has_deferred_commit.swap(false, Ordering::Relaxed)
+        let mut followers =
+            self.0.followers_awaiting_commit.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        !std::mem::take(&mut *followers).is_empty()
     }
 
     fn try_transition(&self, from: HeartbeatSource, to: HeartbeatSource) -> bool {

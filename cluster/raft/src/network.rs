@@ -355,23 +355,24 @@ impl SendTask {
                     }
                     return;
                 };
-                for entry in &request.entries {
+                let classify = |entry: &crate::types::RaftEntry| {
                     let batch =
                         if let EntryPayload::Normal(batch) = &entry.payload { Some(batch) } else { None };
                     let can_defer = match &follower.learner_pacing {
                         Some(pacing) => !pacing.is_urgent(entry),
                         None => batch.is_some_and(is_deferrable),
                     };
-                    notices.record_entry(entry.log_id.index, can_defer);
                     last_entry_bytes = batch.map_or(0, |batch| batch.body.len());
-                }
+                    (entry.log_id.index, can_defer)
+                };
                 let has_entries = !request.entries.is_empty();
                 let committed = request.leader_commit.map(|committed| committed.index);
-                let announces_commit = notices.announce_commit_if_due(committed);
+                let announces_commit =
+                    notices.record_request(request.entries.iter().map(classify), committed);
+                activity.set_commit_deferred(follower.node, !announces_commit);
                 if announces_commit {
                     announced = request.leader_commit;
                 } else {
-                    activity.defer_commit_to_heartbeat();
                     if !has_entries {
                         // The library matches responses to requests by log position, so it misses none.
                         continue;

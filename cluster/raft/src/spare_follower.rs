@@ -1,9 +1,9 @@
 //! Sends a burst of entries to one follower in a single request.
 //!
 //! ```text
-//! entry              opens a burst   continues it   any other
-//! follower 1         request         request        request
-//! follower 2, spare  (held)          (held)         one request with all three
+//! entry              opens a burst   continues it   continues it   its commit must be announced
+//! follower 1         request         request        request        commit notice
+//! follower 2, spare  (held)          (held)         (held)         one request with all of these
 //! ```
 //! A request costs a follower a wake-up, a log flush and a response, whatever its size, and a quorum does not need every follower. The
 //! state machine says which entries are soon followed by others ([`BurstRole`]). The first stream to see such an entry holds it, if the

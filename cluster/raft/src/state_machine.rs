@@ -131,7 +131,7 @@ pub trait StateMachine: Any + Send {
         |_| false
     }
     /// Returns the test for entries that one follower may receive together with the next ones, which saves it a log flush
-    /// for each. Only entries whose [commit notice is deferred](Self::commit_deferral_predicate) qualify.
+    /// for each. A burst opens only with an entry whose [commit notice is deferred](Self::commit_deferral_predicate).
     fn burst_classifier(&self) -> BurstRoleFn {
         |_| BurstRole::Ends
     }

@@ -6,8 +6,8 @@
 use bytes::Bytes;
 use fen_net::{ClusterId, LinkPool, ListenerHandle, NodeId, PeerListener, SecurityMode};
 use fen_raft::{
-    CheckpointProgress, EntryBatch, Executor, ForwardHandler, ForwardHandlerError, GroupContext, GroupError,
-    GroupId, GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming,
+    BurstRole, CheckpointProgress, EntryBatch, Executor, ForwardHandler, ForwardHandlerError, GroupContext,
+    GroupError, GroupId, GroupRegistry, LogPosition, LogWriter, MachineResponse, Members, Peer, RaftTiming,
     ReplicationGroup, ResponseRecipient, SnapshotInbox, SnapshotMetadata, StateMachine, StateSnapshot,
 };
 use fen_store::disk::MemoryDisk;
@@ -31,6 +31,9 @@ const TIMING: RaftTiming =
 
 /// The body of entries whose commit followers learn only from heartbeats.
 const DEFERRABLE_BODY: &[u8] = b"deferrable";
+
+/// The body of deferrable entries that one follower may receive together with the next ones.
+const BURST_BODY: &[u8] = b"burst";
 
 /// Waits before a condition is checked again, without taking the CPU from the nodes.
 async fn sleep_before_next_poll() {
@@ -83,7 +86,10 @@ impl StateMachine for HashingStateMachine {
         Ok(MachineResponse(Bytes::copy_from_slice(&self.applied_batch_count.to_le_bytes())))
     }
     fn commit_deferral_predicate(&self) -> fen_raft::DeferCommitNotificationFn {
-        |entry_batch| entry_batch.body == DEFERRABLE_BODY
+        |entry_batch| entry_batch.body == DEFERRABLE_BODY || entry_batch.body == BURST_BODY
+    }
+    fn burst_classifier(&self) -> fen_raft::BurstRoleFn {
+        |entry_batch| if entry_batch.body == BURST_BODY { BurstRole::Opens } else { BurstRole::Ends }
     }
     fn checkpoint(&mut self, snapshot_meta: SnapshotMetadata) -> io::Result<CheckpointProgress> {
         let bytes: Vec<u8> = [self.applied_batch_count.to_le_bytes(), self.hash.to_le_bytes()].concat();
@@ -371,6 +377,27 @@ async fn followers_apply_deferrable_entries_under_continuous_load() {
         }
     }
     assert_converged(&nodes, count).await;
+}
+
+/// Each node is stopped in turn, just after a burst has opened, when one follower usually lacks its entry.
+#[tokio::test(flavor = "multi_thread")]
+async fn bursts_reach_all_replicas_and_survive_the_loss_of_any() {
+    let mut nodes = bootstrap(3).await;
+    let mut count = propose(&nodes, b"first").await;
+    for offset in 0..3 {
+        for body in [BURST_BODY, BURST_BODY, DEFERRABLE_BODY, BURST_BODY] {
+            count += 1;
+            assert_eq!(propose(&nodes, body).await, count);
+        }
+        let victim = (leader(&nodes).await + offset) % 3;
+        nodes[victim].stop().await;
+        for _entry_batch in 0..3 {
+            count += 1;
+            assert_eq!(propose(&nodes, BURST_BODY).await, count);
+        }
+        nodes[victim].start().await;
+        assert_converged(&nodes, count).await;
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

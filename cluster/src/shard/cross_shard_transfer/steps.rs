@@ -17,7 +17,6 @@
 //! abandon  as `in`, without a hint; a transfer that has not arrived yet never will. Response: a [`LegDecision`] for each
 //! ```
 
-use super::ranges::AcceptedRange;
 use crate::peer_request::BATCH_JOB_OPERATIONS_MIN;
 use crate::shard::error::CommandRecordsError;
 use bytes::{BufMut, Bytes, BytesMut};
@@ -193,22 +192,17 @@ pub fn unmark_cross_shard(transfer: &Transfer) -> Option<(Transfer, u32)> {
 }
 
 /// Returns whether followers need not apply a log entry at once, given the kinds and bodies of its commands. That is so for
-/// `out` and `in`, whose clients are still waiting, and for the decision on a large batch, whose job usually sends more.
+/// `out` and `in`, whose clients are still waiting.
 /// Only a command's first record is checked, because the others may be compressed.
 pub(crate) fn can_defer_commit_notice<'a>(commands: impl Iterator<Item = (u16, &'a [u8])>) -> bool {
     let mut commands = commands.filter(|(number, _)| *number != kind::SET_CALLER).peekable();
     let starts_cross_shard = |body: &[u8]| {
         Transfer::read_from_prefix(body).is_ok_and(|(first, _)| first.flags.contains(CROSS_SHARD_FLAG))
     };
-    let accepts_batch = |body: &[u8]| {
-        AcceptedRange::read_from_prefix(body)
-            .is_ok_and(|(first, _)| first.payment_count >= BATCH_JOB_OPERATIONS_MIN as u64)
-    };
     commands.peek().is_some()
         && commands.all(|(number, body)| match number {
             kind::APPLY_LEG_ON_TARGET => true,
             kind::RESERVE_ON_SOURCE => starts_cross_shard(body),
-            kind::ACCEPT_RANGES_ON_SOURCE => accepts_batch(body),
             _other => false,
         })
 }
@@ -216,17 +210,18 @@ pub(crate) fn can_defer_commit_notice<'a>(commands: impl Iterator<Item = (u16, &
 /// Returns an entry's role in the round of a batch job, given the kinds and sizes of its commands. In such a round a shard logs
 /// `out`, `in` and `accept` in quick succession. The steps of small requests end a burst, so that the faster follower commits them.
 pub(crate) fn burst_role(commands: impl Iterator<Item = (u16, usize)>) -> BurstRole {
-    let (mut has_batch, mut credit_count) = (false, 0);
+    let (mut has_batch, mut has_decisions, mut credit_count) = (false, false, 0);
     for (number, body_bytes) in commands {
         let record_count = body_bytes / size_of::<Transfer>();
         match number {
             kind::RESERVE_ON_SOURCE if record_count >= BATCH_JOB_OPERATIONS_MIN => has_batch = true,
             kind::APPLY_LEG_ON_TARGET => credit_count += record_count,
+            kind::ACCEPT_RANGES_ON_SOURCE => has_decisions = true,
             kind::SET_CALLER => {}
             _other => return BurstRole::Ends,
         }
     }
-    match (has_batch, credit_count >= BATCH_JOB_OPERATIONS_MIN) {
+    match (has_batch, has_decisions || credit_count >= BATCH_JOB_OPERATIONS_MIN) {
         (true, _) => BurstRole::Opens,
         (false, true) => BurstRole::Continues,
         (false, false) => BurstRole::Ends,
@@ -439,25 +434,26 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_undecided_steps_of_batches_belong_to_a_burst() {
+    fn only_the_steps_of_batches_belong_to_a_burst() {
         let role = |commands: &[(u16, usize)]| {
             burst_role(commands.iter().map(|(number, count)| (*number, count * 128)))
         };
         let (out, incoming) = (kind::RESERVE_ON_SOURCE, kind::APPLY_LEG_ON_TARGET);
         assert_eq!(role(&[(kind::SET_CALLER, 0), (out, 256), (incoming, 1)]), BurstRole::Opens);
         assert_eq!(role(&[(incoming, 200), (incoming, 56)]), BurstRole::Continues);
+        assert_eq!(role(&[(kind::ACCEPT_RANGES_ON_SOURCE, 0)]), BurstRole::Continues);
         for commands in [
             &[][..],
             &[(incoming, 255)],
             &[(out, 256), (out, 255)],
-            &[(out, 256), (kind::ACCEPT_RANGES_ON_SOURCE, 0)],
+            &[(out, 256), (kind::DECIDE_ON_SOURCE, 0)],
         ] {
             assert_eq!(role(commands), BurstRole::Ends, "{commands:?}");
         }
     }
 
     #[test]
-    fn only_undecided_steps_and_decisions_on_batches_defer_their_commit_notice() {
+    fn only_undecided_steps_defer_their_commit_notice() {
         let (local, marked) = (Transfer::default(), mark_cross_shard(&Transfer::default(), 2));
         let no_body: &[u8] = &[];
         let (out, caller, incoming) = (
@@ -470,11 +466,6 @@ mod tests {
         assert!(!check(&[]));
         assert!(!check(&[(kind::RESERVE_ON_SOURCE, local.as_bytes())]));
         assert!(!check(&[incoming, (kind::DECIDE_ON_SOURCE, no_body)]));
-        let ranges =
-            [255, 256].map(|payment_count| AcceptedRange { first_timestamp: Timestamp::ZERO, payment_count });
-        assert_eq!(
-            ranges.map(|range| check(&[(kind::ACCEPT_RANGES_ON_SOURCE, range.as_bytes())])),
-            [false, true]
-        );
+        assert!(!check(&[(kind::ACCEPT_RANGES_ON_SOURCE, no_body)]));
     }
 }
