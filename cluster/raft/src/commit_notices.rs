@@ -2,7 +2,7 @@
 //!
 //! When an entry commits, the Raft library sends each follower a request without entries, which carries only the
 //! new commit index. These notices and their responses are half of a lightly loaded group's messages. They are
-//! omitted for *deferrable* entries, whose commit the follower learns with the next heartbeat or other entry instead.
+//! omitted for *deferrable* entries, whose commit the follower learns with that of the next other entry, or with a heartbeat.
 //! It then applies them together, which is cheaper than waking its state machine for each. Any other notice waits
 //! for [`COMMIT_NOTIFICATION_DELAY`], and is omitted if the next entry carries its commit index in the meantime.
 //! After a large entry it waits for [`LARGE_ENTRY_NOTIFICATION_DELAY`], because the batch job that sent it usually

@@ -14,7 +14,7 @@ use crate::codec;
 use crate::task;
 use crate::types::{GroupId, IdleGroup};
 use fen_net::{FrameKind, Link, NodeId};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -47,7 +47,7 @@ struct HeartbeatActivityState {
     heartbeat_source: watch::Sender<HeartbeatSource>,
     should_pause_heartbeats: AtomicBool,
     /// The followers whose append streams have left a commit index to the next heartbeat.
-    followers_awaiting_commit: std::sync::Mutex<std::collections::BTreeSet<u64>>,
+    followers_awaiting_commit: Mutex<BTreeSet<u64>>,
 }
 
 impl HeartbeatActivity {
@@ -98,8 +98,7 @@ impl HeartbeatActivity {
 
     /// Records whether a follower's append stream has left its latest commit index to the next heartbeat.
     pub(crate) fn set_commit_deferred(&self, follower: u64, is_deferred: bool) {
-        let mut followers =
-            self.0.followers_awaiting_commit.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut followers = self.0.followers_awaiting_commit.lock().unwrap_or_else(PoisonError::into_inner);
         if is_deferred {
             followers.insert(follower);
         } else {
@@ -109,8 +108,7 @@ impl HeartbeatActivity {
 
     /// Returns whether a commit index was left to the next heartbeat since the last call.
     pub(crate) fn take_deferred_commit(&self) -> bool {
-        let mut followers =
-            self.0.followers_awaiting_commit.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut followers = self.0.followers_awaiting_commit.lock().unwrap_or_else(PoisonError::into_inner);
         !std::mem::take(&mut *followers).is_empty()
     }
 

@@ -22,6 +22,7 @@ use crate::log_compaction::purge_pinning_entries;
 use crate::mutations::{self, InjectableBug};
 use crate::network::PeerClientFactory;
 use crate::replay::ReplayBacklog;
+use crate::spare_follower::SpareFollower;
 use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus, no_quorum_error};
 use crate::task;
@@ -90,7 +91,7 @@ impl Replica {
             let replay = Arc::new(ReplayBacklog::with_limit(context.replay_bytes_max));
             let (executor, name) = (context.log_writer.executor(), format!("fen-machine-{}", group_id.0));
             let can_defer_commit_notice = machine.commit_deferral_predicate();
-            let spare_follower = crate::spare_follower::SpareFollower::new(machine.burst_classifier());
+            let spare_follower = SpareFollower::new(machine.burst_classifier());
             let (adapter, state_machine_handle) =
                 StateMachineAdapter::start(executor, &name, machine, replay.clone())
                     .map_err(group_stopped_error)?;
