@@ -215,6 +215,9 @@ pub fn unpack_entry_batch(entry_batch: Bytes) -> Result<Vec<PackedCommand>, Entr
         if uncompressed_size_bytes == 0 {
             return Ok(PackedCommand { kind, body });
         }
+        if ![0, usize::from(RECORD_PREFIX_BYTES)].contains(&prefix_bytes) {
+            return Err(EntryBatchError::CorruptCompression);
+        }
         bytes_left = bytes_left.checked_sub(uncompressed_size_bytes).ok_or(EntryBatchError::TooLarge)?;
         let body = compression::decompress(&body, prefix_bytes, uncompressed_size_bytes);
         Ok(PackedCommand { kind, body: body.ok_or(EntryBatchError::CorruptCompression)?.into() })
