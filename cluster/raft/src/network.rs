@@ -151,7 +151,7 @@ impl FollowerContext {
         self.voters.get().is_some_and(|voters| !voters().contains(&self.node)).then_some(pacing)
     }
 
-    /// Returns whether the remote node is a voter, and the leader has a quorum without it for all entries before this request.
+    /// Returns whether the remote node is a voter, and a quorum without it has acknowledged the request's previous log entry.
     fn is_spare_voter(&self, request: &AppendEntriesRequest<RaftTypes>) -> bool {
         let (Some(voters), Some(previous)) = (self.voters.get(), request.prev_log_id) else { return false };
         let (voters, state) = (voters(), self.log_tail.lock_state());

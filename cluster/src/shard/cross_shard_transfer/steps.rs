@@ -208,7 +208,7 @@ pub(crate) fn can_defer_commit_notice<'a>(commands: impl Iterator<Item = (u16, &
 }
 
 /// Returns an entry's role in the round of a batch job, given the kinds and sizes of its commands. In such a round a shard logs
-/// `out`, `in` and `accept` in quick succession. The steps of small requests end a burst, so that the faster follower commits them.
+/// `out`, `in` and `accept` in quick succession. The `out` and `in` steps of small requests end a burst, so that the faster follower commits them.
 pub(crate) fn burst_role(commands: impl Iterator<Item = (u16, usize)>) -> BurstRole {
     let (mut has_batch, mut has_decisions, mut credit_count) = (false, false, 0);
     for (number, body_bytes) in commands {
