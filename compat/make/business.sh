@@ -5,6 +5,7 @@ story=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/story
 # The key of the encrypted payment files. It is test data, not a secret.
 key_command="echo 000102030405060708090a0b0c0d0e0f101112131415161718191a1b1c1d1e1f"
 
+# Runs the function that $halfway names, if any, before the second half of the year.
 business() {
     place=("$@")
     first_half_year
@@ -14,6 +15,9 @@ business() {
     trade_receivables
     decide_credit
     submit_files
+    secure_loans
+    record_customers
+    "${halfway:-true}"
     second_half_year
 }
 
@@ -114,6 +118,64 @@ submit_files() {
     run batch submit "$story/payments/sealed.csv" --message-id SEALED-1 --by clerk-1 --files "$sealed"
 }
 
+# Takings loans and instalment loans with guarantors, collateral and a group. In a cluster, the parties are on both shards.
+secure_loans() {
+    local account
+    for account in {6101..6106}; do
+        run account open "$account" --currency CNY --code 2001
+        run pay 1 "$account" 3000.00 --id "6$account"
+    done
+    run takings disburse 6101 10000.00 --product 120 --fee 1400.00 --share 13 --final 2027-12-01 --minimum-divisor 18 --period-days 60 --id 6400
+    run pay 6101 1 13000.00 --id 66201
+    run pay 6102 6101 100.00 --id 66202
+    run guarantee add 6400 6102 1000.00
+    run guarantee add 6400 6103 1500.00
+    run collateral value 6101 7 8000.00 --kind vehicle
+    run collateral pledge 6400 7 5000.00
+    run collateral policy 120 --guarantee 100 --collateral 50
+    run loan disburse 6104 5000.00 --product 101 --loan 6401 --daily-rate 0.04 --periods 5
+    run loan disburse 6105 6000.00 --product 102 --loan 6402 --annual-rate 12 --periods 12
+    run loan disburse 6106 4000.00 --product 101 --loan 6403 --daily-rate 0.04 --periods 5
+    run guarantee add 6401 6105 800.00
+    run exec <<'END'
+{"op": "set_group", "account_id": "6105", "members": ["6105", "6102", "6103"]}
+{"op": "secure_by_group", "account_id": "6105", "loan_id": "6402"}
+END
+    run pay 6104 1 8000.00 --id 66203
+    run pay 6106 1 7000.00 --id 66204
+}
+
+record_customers() {
+    run customer 6101 --name 'Lin Qiao' --phone '555 0101'
+    run customer 6104 --name 'Omar Dale' --phone '555 0104'
+    run pay 6103 6101 250.00 --id 66205
+    # Only REST stores the description of a single payment.
+    if [ "${place[0]}" = --endpoint ]; then
+        curl --silent --fail --noproxy '*' --json '{"debit_account_id": "6103", "text": "Ten crates of pears"}' \
+            "http://${place[1]}/v1/transfers/66205/description"
+    fi
+}
+
+# The loans of `secure_loans` are in arrears: a sale, calls, collections, a repricing, a settlement and a voucher.
+collect_arrears() {
+    run pay 6102 6101 40.00 --id 66206
+    run guarantee call 6400 6102 --id 66207
+    run guarantee call 6401 6105 --id 66208
+    run guarantee release 6400 6103
+    run collateral value 6101 7 4000.00 --kind vehicle
+    run loan reprice 102 --annual-rate 9.5 --from 2026-09-01
+    run collections assign 6401 --officer anna --branch north
+    run collections note 6401 'Stall was closed for a week' --author anna
+    run collections promise 6401 500.00 2026-09-10
+    run pay 1 6106 3000.00 --id 66209
+    run loan settle 6403 3000.00 --id 66210
+    run gl post --debit 52=200.00 --credit 30=200.00 --narrative 'Rent for August' --id 66211
+    run customer 6104 --phone '555 0144'
+    run reserve 6105 6102 10.00 --id 66212
+    run reserve 6105 6103 10.00 --id 66213
+    run post 66212
+}
+
 # Quarterly interest, a backdated value date, an early partial withdrawal, a month close, currency exchange and a year close.
 second_half_year() {
     local chart=(--chart "$story/chart.toml")
@@ -126,6 +188,7 @@ second_half_year() {
     close_days 2026-07-14
     run pay "$(of 71 4)" 7303 40000.00 --id 50303
     close_days 2026-08-09
+    collect_arrears
     run pay 1 9102 50000.00 --id 50304
     run pay "$(of 71 2)" 9 900.00 --id 50305
     close_days 2026-12-30

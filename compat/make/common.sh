@@ -26,16 +26,33 @@ wait_until() {
     done
 }
 
-# start_cluster PORT: starts three nodes with two shards in ./cluster, and waits until they are ready.
+# start_cluster PORT [OPTION...]: starts two shards in ./cluster, and waits until they are ready. The options of `fen dev` default to
+# three nodes without TLS.
 start_cluster() {
+    local options=("${@:2}")
+    [ $# -gt 1 ] || options=(--nodes 3 --plaintext)
     : >dev.log
-    "$fen" dev --data cluster --nodes 3 --shards 2 --port "$1" --plaintext >dev.log 2>&1 &
+    "$fen" dev --data cluster --shards 2 --port "$1" "${options[@]}" >dev.log 2>&1 &
     cluster=$!
     wait_until grep -q 'nodes are up' dev.log
 }
 
 stop_cluster() {
-    if [ -n "$cluster" ]; then kill -INT "$cluster" && wait "$cluster" || true; fi
+    if [ -n "$cluster" ]; then
+        # A script that fails may leave nodes frozen.
+        pkill -CONT -P "$cluster" || true
+        kill -INT "$cluster" && wait "$cluster" || true
+    fi
+    cluster=
+}
+
+# kill_cluster [PROCESS...]: kills `fen dev`, its nodes and these other processes, so that none of them can shut down.
+kill_cluster() {
+    local nodes
+    mapfile -t nodes < <(pgrep -P "$cluster")
+    kill -STOP "$cluster" "${nodes[@]}"
+    kill -KILL "$cluster" "${nodes[@]}" "$@" 2>/dev/null || true
+    wait "$cluster" "$@" 2>/dev/null || true
     cluster=
 }
 
