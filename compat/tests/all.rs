@@ -4,7 +4,5 @@
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
 mod formats;
-mod items;
-mod names;
-mod programs;
-mod words;
+mod manual;
+mod replay;

@@ -2,7 +2,7 @@
 //! dependents.
 //!
 //! Dependencies are read from the `fen-...` lines of each `Cargo.toml`. Files outside any package (`docs`,
-//! the README, examples) are read by the tests of `fen`; the tests of `fen-kept` read all sources.
+//! the README, examples) are read by the tests of `fen`.
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -87,8 +87,7 @@ fn affected_packages<'a>(packages: &'a [WorkspacePackage], files: &[&str]) -> BT
         rebuilt.extend(dependents);
     }
     let is_affected = |package: &&WorkspacePackage| {
-        let reads_sources = package.name == "fen-kept" && !files.is_empty();
-        reads_sources || rebuilt.contains(&*package.name) || uses(&package.dev_dependencies, &rebuilt)
+        rebuilt.contains(&*package.name) || uses(&package.dev_dependencies, &rebuilt)
     };
     packages.iter().filter(is_affected).map(|package| &*package.directory).collect()
 }
@@ -161,18 +160,18 @@ mod tests {
     fn changed_packages_and_dependents_are_tested() {
         assert_eq!(
             sample_packages_affected_by(&["ledger/core/book/src/lib.rs"]),
-            ["compat", "ledger", "ledger/core/book", "ops/fen"]
+            ["ledger", "ledger/core/book", "ops/fen"]
         );
         assert_eq!(
             sample_packages_affected_by(&["ledger/storage/proof/src/lib.rs"]),
-            ["compat", "ledger/storage/proof"]
+            ["ledger/storage/proof"]
         );
         assert_eq!(sample_packages_affected_by(&[]), Vec::<String>::new());
     }
 
     #[test]
     fn docs_and_compat_data_affect_the_cli_tests() {
-        assert_eq!(sample_packages_affected_by(&["docs/loans.md"]), ["compat", "ops/fen"]);
+        assert_eq!(sample_packages_affected_by(&["docs/loans.md"]), ["ops/fen"]);
         assert_eq!(
             sample_packages_affected_by(&["compat/0.2.0/ledger.txt"]),
             ["compat", "ledger/core/terms", "ops/fen"]

@@ -31,7 +31,7 @@ usage: cargo xtask test      runs all tests; --no-run only builds them
                              builds a tarball, a .deb and a container image in target/packages; --try installs and tests each
        cargo xtask pgo       builds target/pgo/fen with profile-guided optimisation (needs llvm-profdata and wrk)
        cargo xtask keep VERSION
-                             records the interfaces, data and responses of this release in compat/VERSION
+                             records the data, responses and documented programs of this release in compat/VERSION
        cargo xtask mutants [--seed N] [--all] [CRATE]
                              runs mutation tests: a 1 % sample chosen by the seed, or all (cargo install cargo-mutants)
        cargo xtask money-mutations [--seconds N] [--first] [NAME ...]

@@ -181,6 +181,15 @@ fn documented_commands_run() {
     );
 }
 
+/// The examples of a released manual keep working; see `compat/README.md`.
+#[test]
+fn commands_of_released_manuals_run() {
+    let mut released = pages(&["compat"]);
+    released.retain(|page| page.file.parent().is_some_and(|directory| directory.ends_with("manual")));
+    assert!(!released.is_empty());
+    assert_no_problems(&released.iter().flat_map(run_with_retries).collect::<Vec<_>>());
+}
+
 /// Returns the parser's error if `fen` would reject a command. A placeholder such as `N` counts as a valid
 /// value.
 fn parse_error(call: &str) -> Option<String> {

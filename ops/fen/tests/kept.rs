@@ -1,22 +1,32 @@
-//! Compatibility with released versions of `fen`: their commands and flags, their ledgers and backups, and
-//! the responses to queries. The fixtures are in `compat/`; compat/README.md describes how they were made.
+//! Compatibility with released versions of `fen`: their ledgers, clusters and backups, and the responses to
+//! queries. The fixtures are in `compat/`; compat/README.md describes how they were made.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
-#[path = "kept/commands.rs"]
-mod commands;
 #[path = "kept/cross_shard.rs"]
 mod cross_shard;
 #[path = "kept/customers.rs"]
 mod customers;
+#[path = "kept/encrypted.rs"]
+mod encrypted;
+#[path = "kept/in_flight.rs"]
+mod in_flight;
+#[path = "kept/interbank.rs"]
+mod interbank;
 #[path = "kept/loan_notes.rs"]
 mod loan_notes;
+#[path = "kept/open_tls.rs"]
+mod open_tls;
 #[path = "kept/recorded.rs"]
 mod recorded;
 #[path = "kept/responses.rs"]
 mod responses;
 #[path = "kept/standby.rs"]
 mod standby;
+#[path = "kept/totals.rs"]
+mod totals;
+#[path = "kept/unclean.rs"]
+mod unclean;
 use crate::nodes;
 
 use nodes::{Nodes, fen};
@@ -34,6 +44,14 @@ fn release_directories() -> Vec<PathBuf> {
     let mut releases: Vec<PathBuf> = directories.filter(|path| path.join("ledger.txt").is_file()).collect();
     releases.sort();
     assert!(!releases.is_empty());
+    releases
+}
+
+/// Returns the directory of each release that has this fixture.
+fn releases_with_fixture(name: &str) -> Vec<PathBuf> {
+    let mut releases = release_directories();
+    releases.retain(|release| release.join(format!("{name}.tar.xz")).exists());
+    assert!(!releases.is_empty(), "no release has the fixture {name}");
     releases
 }
 
@@ -104,25 +122,6 @@ fn replay_queries(release: &Path, name: &str, directory: &Path, location: &[&str
 }
 
 #[test]
-fn no_released_command_or_flag_is_removed() {
-    let current = commands::list_commands_and_flags();
-    // `cargo xtask keep` uses this to initialise a release's directory.
-    if let Some(directory) = std::env::var_os("FEN_KEEP") {
-        let lines: Vec<String> = current.iter().cloned().collect();
-        std::fs::write(Path::new(&directory).join("commands.txt"), lines.join("\n") + "\n").unwrap();
-    }
-    for release in release_directories() {
-        let recorded = std::fs::read_to_string(release.join("commands.txt")).unwrap();
-        let removed: Vec<&str> = recorded.lines().filter(|line| !current.contains(*line)).collect();
-        assert!(
-            removed.is_empty(),
-            "{} has these, but `fen` no longer does: {removed:#?}",
-            release.display()
-        );
-    }
-}
-
-#[test]
 fn released_ledger_opens_and_responds_unchanged() {
     for release in release_directories() {
         let directory = unpack_fixture_to_temp_dir(&release, "ledger");
@@ -136,9 +135,15 @@ struct DevClusterProcess(Child);
 impl DevClusterProcess {
     /// Starts the three nodes in `directory/cluster` and waits until they are ready.
     fn start(directory: &Path, port: &str) -> Self {
+        Self::start_with(directory, port, &["--nodes", "3", "--plaintext"])
+    }
+
+    /// Like [`Self::start`], with other options for `fen dev`.
+    fn start_with(directory: &Path, port: &str, options: &[&str]) -> Self {
         let dev = fen()
             .current_dir(directory)
-            .args(["dev", "--data", "cluster", "--nodes", "3", "--plaintext", "--port", port])
+            .args(["dev", "--data", "cluster", "--port", port])
+            .args(options)
             .stdout(Stdio::piped())
             .spawn();
         let mut dev = Self(dev.unwrap());

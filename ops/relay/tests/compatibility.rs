@@ -35,9 +35,7 @@ fn release_directories() -> Vec<PathBuf> {
     let entries = std::fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../compat")).unwrap();
     let releases: Vec<PathBuf> = entries
         .map(|entry| entry.unwrap().path())
-        .filter(|path| {
-            path.join("words.txt").is_file() && !path.ends_with("0.1.0") && !path.ends_with("0.2.0")
-        })
+        .filter(|path| path.join("relay.tar.xz").is_file())
         .collect();
     assert!(!releases.is_empty());
     releases

@@ -1,7 +1,7 @@
 //! Upgrades a released cluster that was killed during cross-shard payments, and that has open reservations and
 //! loans on both shards. The expected balances are sums over the requests in the fixture.
 
-use super::{DevClusterProcess, release_directories, unpack_fixture_to_temp_dir};
+use super::{DevClusterProcess, releases_with_fixture, unpack_fixture_to_temp_dir};
 use crate::fen::{code, run, stderr_text, stdout_text};
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -120,10 +120,7 @@ fn repay_loans(loans: &[Value], first_event_id: u64) -> Vec<Value> {
 
 #[test]
 fn released_cluster_upgrades_with_open_cross_shard_transfers_and_loans() {
-    let mut releases = release_directories();
-    releases.retain(|release| release.join("cross-shard.tar.xz").exists());
-    assert!(!releases.is_empty());
-    for release in releases {
+    for release in releases_with_fixture("cross-shard") {
         let directory = unpack_fixture_to_temp_dir(&release, "cross-shard");
         let loans = read_list(directory.path(), "loans.ndjson", "events");
         let reservations = read_list(directory.path(), "reservations.ndjson", "events");
