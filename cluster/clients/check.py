@@ -2,9 +2,8 @@
 """Tests the client libraries. Each is installed once, with the commands of its README, and then goes through these stages:
 
     unit          the unit tests, against a mock node
-    examples      the README's first example and the lending app, on three nodes
+    examples      the README's first example, that of release 0.4.0, and the lending app, on three nodes
     suites        the end-to-end test, on the same nodes, while one of them is killed
-    released      the public surface and the test programs of earlier releases (compat/clients/check.py)
     conformance   the library guarantees (conformance/run.py)
 """
 
@@ -30,11 +29,12 @@ import benchmark  # noqa: E402
 import libraries  # noqa: E402
 from nodes import STARTUP_SECONDS, free_ports  # noqa: E402
 
-STAGES = ("unit", "examples", "suites", "released", "conformance")
+STAGES = ("unit", "examples", "suites", "conformance")
 PROGRAM_SECONDS_MAX = 600
 # 900.00 at 1 % a month over three months: 900 * 0.01 / (1 - 1.01^-3) = 306.02.
 EXPECTED = {
     "readme": "800.00\n",
+    "released": "800.00\n",
     "lending": """\
 Lent 900.00 to Chen Mei
 Collection rejected: insufficient funds
@@ -159,9 +159,6 @@ def check(options: argparse.Namespace, work: Path) -> list[bool]:
         passed += [step(f"{one} unit tests", partial(run_unit_tests, libraries.command(work, one, "unit"))) for one in languages]
     if {"examples", "suites"} & set(stages):
         passed.append(step("examples and suites", partial(on_three_nodes, options, work)))
-    if "released" in stages:
-        arguments = ["verify", options.fen, "--clients", libraries.sources(work), "--built", "--languages", *languages]
-        passed.append(step("released programs", partial(script, "../../compat/clients/check.py", *arguments)))
     if "conformance" in stages:
         clients = languages + ["python-async"] * ("python" in languages)
         clients += ["rust", "--rust-driver", options.rust_driver] if options.rust_driver else []

@@ -8,7 +8,7 @@ use crate::sources::{collect_crates, read_sources, tokens};
 use std::collections::BTreeSet;
 use std::path::Path;
 
-/// The functions that keep a string error for released programs, by crate and module. See `compat/README.md`.
+/// The functions that keep a string error for released programs, by crate and module.
 const RELEASED: &[(&str, &[&str])] = &[
     ("cluster/api::export", &["decode_export_line"]),
     ("cluster/api::feed", &["decode_feed_change", "decode_feed_request"]),

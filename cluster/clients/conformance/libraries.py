@@ -3,8 +3,9 @@
     WORK/fen/cluster/clients   a copy of this directory: the READMEs' `$FEN`
     WORK/LANGUAGE              a user's project, in which the commands run
 
-The programs are `readme` (the README's first example), `lending` (the example app), `suite` and `driver`. Each takes the
-addresses of the nodes as its first argument. The program `unit` runs the unit tests, which need no node.
+The programs are `readme` (the README's first example), `released` (the same in a released manual), `lending` (the example app),
+`suite` and `driver`. Each takes the addresses of the nodes as its first argument.
+The program `unit` runs the unit tests, which need no node.
 """
 
 from __future__ import annotations
@@ -20,6 +21,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 CLIENTS = Path(__file__).resolve().parent.parent
+RELEASED_EXAMPLES = CLIENTS.parents[1] / "compat/0.4.0/manual/clients"
 LANGUAGES = ("python", "node", "java", "go")
 SHORT_JVM = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 """The optimising compiler costs more than it saves in a short run."""
@@ -49,12 +51,12 @@ def command(work: Path, language: str, program: str) -> list[str]:
     """Runs a built program."""
     project, library = work / language, sources(work) / language
     if language == "python":
-        script = {"readme": project, "lending": library / "examples"}.get(program, library / "tests") / f"{program}.py"
+        script = {"readme": project, "released": project, "lending": library / "examples"}.get(program, library / "tests") / f"{program}.py"
         return ["env", f"PYTHONPATH={project / 'site'}", sys.executable, str(script)]
     if language == "node":
-        return ["node", str((project if program in ("readme", "lending", "unit") else library / "test") / f"{program}.mjs")]
+        return ["node", str((project if program in ("readme", "released", "lending", "unit") else library / "test") / f"{program}.mjs")]
     if language == "java":
-        name = {"readme": "Lend", "lending": "Lending"}.get(program, f"fen.client.{program.capitalize()}")
+        name = {"readme": "Lend", "released": "Released", "lending": "Lending"}.get(program, f"fen.client.{program.capitalize()}")
         return ["java", *SHORT_JVM, "-cp", f"{project / 'fen-client.jar'}{os.pathsep}{project / 'programs'}", name]
     return [str(project / program)]
 
@@ -64,8 +66,8 @@ def _manifest(path: Path) -> dict[str, object]:
     return {name: value for name, value in json.loads(path.read_text()).items() if name not in ("//", "files", "scripts")}
 
 
-def _blocks(language: str, fence: str) -> list[str]:
-    return re.findall(rf"```{fence}\n(.*?)```", (CLIENTS / language / "README.md").read_text(encoding="utf-8"), re.DOTALL)
+def _blocks(page: Path, fence: str) -> list[str]:
+    return re.findall(rf"```{fence}\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL)
 
 
 def _install(work: Path, language: str, from_git: bool) -> None:
@@ -81,11 +83,13 @@ def _install(work: Path, language: str, from_git: bool) -> None:
             {"main.go": "", "go.mod": "module readme\ngo 1.19\n", "a.go": 'package main\nimport "os"\nvar address = os.Args[1]'},
         ),
     }[language]
-    example = _blocks(language, fence)[0]
+    readme = CLIENTS / language / "README.md"
+    example = _blocks(readme, fence)[0]
     assert '"127.0.0.1:7001"' in example, "the example must use the address of `fen dev`"
     for name, text in files.items():
         (project / name).write_text(text or example.replace('"127.0.0.1:7001"', first_argument), encoding="utf-8")
-    (commands,) = (block for block in _blocks(language, "sh") if ("$FEN_URL" if from_git else "$FEN/") in block)
+    _write_released_example(project, language, fence, first_argument)
+    (commands,) = (block for block in _blocks(readme, "sh") if ("$FEN_URL" if from_git else "$FEN/") in block)
     settings = {
         "FEN": str(work / "fen"),
         "FEN_URL": (work / "fen").as_uri(),
@@ -101,17 +105,27 @@ def _install(work: Path, language: str, from_git: bool) -> None:
         _run(project, *step, settings=settings)
 
 
+def _write_released_example(project: Path, language: str, fence: str, first_argument: str) -> None:
+    (example,) = _blocks(RELEASED_EXAMPLES / f"{language}.md", fence)
+    name = {"python": "released.py", "node": "released.mjs", "java": "Released.java", "go": "src/released/main.go"}[language]
+    if language == "go":
+        (project / name).parent.mkdir(parents=True)
+        shutil.copy(project / "a.go", (project / name).parent)
+    program = example.replace('"127.0.0.1:7001"', first_argument).replace("class Lend ", "class Released ")
+    (project / name).write_text(program, encoding="utf-8")
+
+
 def _build_steps(language: str, project: Path, library: Path, only_readme: bool) -> list[list[str]]:
     if language == "java":
-        # `unit` uses internal classes, so it is not in `src/test`, which each release freezes as a compatibility test.
+        # `unit` uses internal classes, so it is not in `src/test`.
         patterns = [] if only_readme else ["examples/*.java", "src/test/**/*.java", "unit/*.java"]
         others = [source for pattern in patterns for source in library.glob(pattern)]
         (library / "classes").symlink_to(project / "fen-classes")
-        return [["javac", "-encoding", "UTF-8", "-cp", "fen-client.jar", "-d", "programs", "Lend.java", *map(str, others)]]
+        return [["javac", "-encoding", "UTF-8", "-cp", "fen-client.jar", "-d", "programs", "Lend.java", "Released.java", *map(str, others)]]
     if language == "go":
         others = [] if only_readme else [Path("suite"), Path("driver"), Path("examples/lending")]
         module = "git.example/fen/cluster/clients/go"
-        build = ["go", "build", "-o", "./", ".", *[f"{module}/{other}" for other in others]]
+        build = ["go", "build", "-o", "./", ".", "./src/released", *[f"{module}/{other}" for other in others]]
         return [build] if only_readme else [build, ["go", "test", "-c", "-o", "unit", module]]
     if language == "node" and not only_readme:
         shutil.copy(library / "examples/lending.mts", project)
