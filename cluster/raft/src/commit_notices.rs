@@ -8,10 +8,11 @@
 //! After a large entry it waits for [`LARGE_ENTRY_NOTIFICATION_DELAY`], because the batch job that sent it usually
 //! sends more. Heartbeats carry the commit index too, so the follower rarely waits that long.
 //!
+//! No notice is taken from the library while the request before it is unanswered ([`crate::in_flight`]).
 //! The cluster directory's learners receive deferrable entries and their commits later still ([`crate::learner_pacing`]).
 //!
 //! **Invariants.** Omitting a notice delays only when a follower applies an entry, by at most one heartbeat
-//! interval. The commit of every other entry is announced within those delays. A stream that has carried no entry loses no
+//! interval. The commit of every other entry is announced within those delays of the follower's response. A stream that has carried no entry loses no
 //! request, because the library probes a follower's log with such streams and needs their responses.
 
 use crate::types::{EntryBatch, GroupId};

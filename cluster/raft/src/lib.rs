@@ -36,6 +36,7 @@ mod executor;
 #[cfg(not(test))]
 mod group;
 mod idle;
+mod in_flight;
 mod inbox;
 mod learner_pacing;
 mod lease;

@@ -39,11 +39,13 @@ pub enum InjectableBug {
     GrantsOfGateway = 14,
     /// A share of a claim is transferred to its buyer regardless of the payment's outcome.
     ClaimWithoutMoney = 15,
+    /// A commit notice is credited with the response to an earlier request, which then confirms reads.
+    EarlierResponseCredited = 16,
 }
 
 impl InjectableBug {
     /// All injectable bugs.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 16] = [
         Self::AckedBeforeDurable,
         Self::LostVote,
         Self::ForgottenTruncation,
@@ -59,6 +61,7 @@ impl InjectableBug {
         Self::LogTimeOfClock,
         Self::GrantsOfGateway,
         Self::ClaimWithoutMoney,
+        Self::EarlierResponseCredited,
     ];
 }
 

@@ -1,7 +1,7 @@
 //! The sending side of replication: votes, entries, snapshots and leadership transfers, each on its own
 //! stream.
 
-mod send_task;
+mod append_stream;
 
 use crate::adapter::RaftSnapshot;
 use crate::codec::{self, BytesReader, BytesWriter};
@@ -16,7 +16,8 @@ use crate::tail::SharedLogTail;
 use crate::types::{GroupId, LogPosition, Peer, RaftTypes, Vote};
 use bytes::{Bytes, BytesMut};
 use fen_net::{FrameBody, FrameKind, Link, LinkCall, LinkPool, LogRateLimiter, NetError, NodeId, StreamKind};
-use futures_util::{Stream, StreamExt, stream};
+use futures_util::{Stream, StreamExt};
+use openraft::async_runtime::WatchReceiver;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{
@@ -27,13 +28,12 @@ use openraft::raft::{
     AppendEntriesRequest, SnapshotResponse, StreamAppendResult, TransferLeaderError, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
-use openraft::{AnyError, OptionalSend};
-use send_task::SendTask;
+use openraft::type_config::alias::WatchReceiverOf;
+use openraft::{AnyError, OptionalSend, RaftMetrics};
 use std::future::Future;
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
-use tokio::sync::mpsc;
 
 /// Frame kinds of the replication protocol.
 pub(crate) mod kind {
@@ -60,8 +60,6 @@ pub(crate) mod kind {
 /// First protocol version in which a heartbeat is a single request and response. Earlier versions open an
 /// empty append stream, which costs both sides tasks and queues many times a second per group.
 const UNARY_HEARTBEAT_PROTOCOL_MIN: u16 = 4;
-/// Maximum number of in-flight requests per follower.
-const IN_FLIGHT_APPENDS_MAX: usize = 16;
 /// A peer that does not respond within this time is considered unreachable.
 const RPC_TIMEOUT: Duration = Duration::from_secs(2);
 /// The receiver of a snapshot must report progress at least this often, or the snapshot is sent again.
@@ -81,13 +79,13 @@ pub(crate) struct PeerClientFactory {
     pub(crate) log_tail: Arc<SharedLogTail>,
     pub(crate) heartbeat_activity: HeartbeatActivity,
     pub(crate) can_defer_commit_notice: DeferCommitNotificationFn,
-    pub(crate) voters: VoterLookup,
+    pub(crate) metrics: MetricsSlot,
     pub(crate) spare_follower: SpareFollower,
     pub(crate) learner_pacing: Option<LearnerPacing>,
 }
 
-/// Returns the group's voters. It is set once Raft has started.
-pub(crate) type VoterLookup = Arc<std::sync::OnceLock<Box<dyn Fn() -> Vec<u64> + Send + Sync>>>;
+/// The Raft library's view of the group. It is set once Raft has started.
+pub(crate) type MetricsSlot = Arc<OnceLock<WatchReceiverOf<RaftTypes, RaftMetrics<RaftTypes>>>>;
 
 impl RaftNetworkFactory<RaftTypes> for PeerClientFactory {
     type Network = PeerClient;
@@ -125,7 +123,7 @@ impl PeerClientFactory {
                 node: target,
                 leader_term: self.log_tail.lock_state().vote_term(),
                 log_tail: self.log_tail.clone(),
-                voters: self.voters.clone(),
+                metrics: self.metrics.clone(),
                 spare_follower: self.spare_follower.clone(),
                 learner_pacing: self.learner_pacing.clone(),
             },
@@ -134,27 +132,40 @@ impl PeerClientFactory {
 }
 
 /// The remote node, and this node's term when the client was created.
-#[derive(Clone)]
 struct FollowerContext {
     node: u64,
     leader_term: u64,
     log_tail: Arc<SharedLogTail>,
-    voters: VoterLookup,
+    metrics: MetricsSlot,
     spare_follower: SpareFollower,
     learner_pacing: Option<LearnerPacing>,
 }
 
 impl FollowerContext {
+    fn voters(&self) -> Option<Vec<u64>> {
+        Some(self.metrics.get()?.borrow_watched().membership_config.voter_ids().collect())
+    }
+
+    /// Waits until the library can send an entry. The log has it earlier than the library's streams, and the metrics do not.
+    async fn wait_for_entry(&self, index: u64) {
+        let Some(mut metrics) = self.metrics.get().cloned() else { return std::future::pending().await };
+        while metrics.borrow_and_update().last_log_index < Some(index) {
+            if metrics.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
     /// Returns the group's pacing, if it has any and the remote node is a learner.
     fn pacing_if_learner(&self) -> Option<&LearnerPacing> {
         let pacing = self.learner_pacing.as_ref()?;
-        self.voters.get().is_some_and(|voters| !voters().contains(&self.node)).then_some(pacing)
+        self.voters().is_some_and(|voters| !voters.contains(&self.node)).then_some(pacing)
     }
 
     /// Returns whether the remote node is a voter, and a quorum without it has acknowledged the request's previous log entry.
     fn is_spare_voter(&self, request: &AppendEntriesRequest<RaftTypes>) -> bool {
-        let (Some(voters), Some(previous)) = (self.voters.get(), request.prev_log_id) else { return false };
-        let (voters, state) = (voters(), self.log_tail.lock_state());
+        let (Some(voters), Some(previous)) = (self.voters(), request.prev_log_id) else { return false };
+        let state = self.log_tail.lock_state();
         let is_other_current_follower = |voter: &&u64| {
             **voter != self.node
                 && state.peer_log_progress.has_acknowledged(**voter, self.leader_term, previous.index)
@@ -227,7 +238,6 @@ impl PeerClient {
 }
 
 impl NetStreamAppend<RaftTypes> for PeerClient {
-    /// Keeps up to [`IN_FLIGHT_APPENDS_MAX`] requests in flight. The peer responds in request order.
     fn stream_append<'s, S>(
         &'s mut self,
         input: S,
@@ -246,35 +256,7 @@ impl NetStreamAppend<RaftTypes> for PeerClient {
             let responses: BoxStream<'s, _> = Box::pin(input.then(|request| self.send_heartbeat(request)));
             return Box::pin(async move { Ok(responses) });
         }
-        let mut peer_call = self.data_link.start_call();
-        peer_call.send_end_on_drop();
-        let (window, in_flight_has_entries) = mpsc::channel(IN_FLIGHT_APPENDS_MAX);
-        let log = (self.group, self.follower.clone(), self.heartbeat_activity.clone());
-        let send_task =
-            SendTask::start(input, peer_call.send_handle(), log, window, self.can_defer_commit_notice);
-        let state = Some(ResponseStream {
-            peer_call,
-            in_flight_has_entries,
-            follower: self.follower.clone(),
-            _send_task: send_task,
-        });
-        let responses: BoxStream<'s, _> = Box::pin(stream::unfold(state, |state| async move {
-            let mut state = state?;
-            let has_entries = state.in_flight_has_entries.recv().await?;
-            let response = state.next().await;
-            // A match reported for a request without entries may refer to the follower's snapshot rather than
-            // its log.
-            if let (Ok(Ok(Some(matching))), true) = (&response, has_entries) {
-                let FollowerContext { node, leader_term, log_tail, .. } = &state.follower;
-                log_tail.lock_state().peer_log_progress.record_acknowledgement(
-                    *node,
-                    *leader_term,
-                    LogPosition::from_log_id(*matching),
-                );
-            }
-            let should_continue = matches!(response, Ok(Ok(_)));
-            Some((response, should_continue.then_some(state)))
-        }));
+        let responses = append_stream::open(self, input);
         Box::pin(async move { Ok(responses) })
     }
 }
@@ -289,26 +271,6 @@ fn with_durable_commit(
     request.leader_commit =
         committed.and_then(|position| tail.last_durable_through(position)).map(LogPosition::log_id);
     request
-}
-
-struct ResponseStream {
-    peer_call: LinkCall,
-    /// For each in-flight request, whether it carries entries.
-    in_flight_has_entries: mpsc::Receiver<bool>,
-    follower: FollowerContext,
-    _send_task: SendTask,
-}
-
-impl ResponseStream {
-    async fn next(&mut self) -> Result<StreamAppendResult<RaftTypes>, RemoteError> {
-        let timeout_error = NetError::Timeout { milliseconds: 2_000 };
-        let frame = match tokio::time::timeout(RPC_TIMEOUT, self.peer_call.next()).await {
-            Ok(Ok(frame)) => frame,
-            Ok(Err(reason)) => return Err(net_to_rpc_error(&reason)),
-            Err(_elapsed) => return Err(net_to_rpc_error(&timeout_error)),
-        };
-        codec::decode_append_result(frame.body.into_bytes()).map_err(|error| io_to_rpc_error(&error))
-    }
 }
 
 impl NetVote<RaftTypes> for PeerClient {

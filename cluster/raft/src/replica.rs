@@ -20,7 +20,7 @@ use crate::log::{GroupLog, leader_missing_entries_message};
 use crate::log_compaction::purge_pinning_entries;
 #[cfg(feature = "mutations")]
 use crate::mutations::{self, InjectableBug};
-use crate::network::PeerClientFactory;
+use crate::network::{MetricsSlot, PeerClientFactory};
 use crate::replay::ReplayBacklog;
 use crate::spare_follower::SpareFollower;
 use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
@@ -100,7 +100,7 @@ impl Replica {
                 (group_id == GroupId::DIRECTORY).then(|| LearnerPacing::new(can_defer_commit_notice));
             let (peer_connections, executor, heartbeat_activity) =
                 (context.peer_connections.clone(), executor.clone(), HeartbeatActivity::default());
-            let voters = crate::network::VoterLookup::default();
+            let metrics = MetricsSlot::default();
             let network = PeerClientFactory {
                 group: group_id,
                 peer_connections: peer_connections.clone(),
@@ -108,7 +108,7 @@ impl Replica {
                 log_tail: log.tail(),
                 heartbeat_activity: heartbeat_activity.clone(),
                 can_defer_commit_notice,
-                voters: voters.clone(),
+                metrics: metrics.clone(),
                 spare_follower,
                 learner_pacing: log.learner_pacing.clone(),
             };
@@ -120,10 +120,7 @@ impl Replica {
                     return Err(start_error(&state_machine_handle, group_stopped_error(error)).await);
                 }
             };
-            let metrics = raft.server_metrics();
-            voters.get_or_init(|| {
-                Box::new(move || metrics.borrow_watched().membership_config.voter_ids().collect())
-            });
+            metrics.get_or_init(|| raft.metrics());
             let lease = Duration::from_millis(context.timing.election_timeout_ms_max);
             let leader_contact = LeaderContact::new(context.log_writer.opened_at(), lease);
             let last_slow_disk_transfer = context.log_writer.last_slow_disk_transfer().clone();

@@ -3,7 +3,10 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod delaying;
+
 use bytes::Bytes;
+use delaying::{DelayingTransport, Flow};
 use fen_net::{ClusterId, LinkPool, ListenerHandle, NodeId, PeerListener, SecurityMode};
 use fen_raft::{
     BurstRole, CheckpointProgress, EntryBatch, Executor, ForwardHandler, ForwardHandlerError, GroupContext,
@@ -123,6 +126,7 @@ struct Node {
     id: NodeId,
     group_id: GroupId,
     address: String,
+    transport: Arc<DelayingTransport>,
     disk: MemoryDisk,
     stored_snapshot: Arc<Mutex<Option<StateSnapshot>>>,
     /// Whether the log is retained for archiving.
@@ -143,6 +147,7 @@ impl Node {
             id: NodeId(id),
             group_id: GROUP,
             address,
+            transport: Arc::default(),
             disk,
             stored_snapshot,
             retains_log_for_archive: false,
@@ -157,7 +162,8 @@ impl Node {
             LogWriter::open(&Executor::Threads, disk.clone(), Path::new("wal"), &options, 1 << 20).unwrap();
         let log_writer =
             if self.retains_log_for_archive { log_writer.with_retention(64 << 20) } else { log_writer };
-        let peer_connections = LinkPool::new(CLUSTER, self.id, SecurityMode::Plaintext);
+        let peer_connections =
+            LinkPool::with_transport(self.transport.clone(), CLUSTER, self.id, SecurityMode::Plaintext);
         let timing = TIMING;
         let (replay_bytes_max, retained_log_entries) = (u64::MAX, 100);
         let snapshot_inbox = SnapshotInbox::new(disk, Path::new("inbox"), Executor::Threads).unwrap();
@@ -260,9 +266,13 @@ async fn assert_converged(nodes: &[Node], count: u64) {
 }
 
 async fn bootstrap(count: u64) -> Vec<Node> {
+    bootstrap_group(GROUP, count).await
+}
+
+async fn bootstrap_group(group_id: GroupId, count: u64) -> Vec<Node> {
     let mut nodes = Vec::new();
     for id in 1..=count {
-        let mut node = Node::new(id).await;
+        let mut node = Node { group_id, ..Node::new(id).await };
         node.start().await;
         nodes.push(node);
     }
@@ -424,6 +434,45 @@ async fn directory_learner_receives_all_entries_but_reads_wait_only_for_urgent_o
     nodes[1].group().wait_for_status(TIMEOUT, has_applied).await.unwrap();
     assert!(nodes[1].state().await.0 >= urgent_count);
     assert_converged(&nodes, count).await;
+}
+
+/// The followers could have elected another leader since they sent these responses. The first one commits the entry, and the commit
+/// notice for the other follower is then younger than the read.
+#[tokio::test(flavor = "multi_thread")]
+async fn responses_sent_before_a_read_do_not_confirm_it() {
+    for (group_id, body) in
+        [(GROUP, &b"urgent"[..]), (GROUP, DEFERRABLE_BODY), (GroupId::DIRECTORY, b"urgent")]
+    {
+        let mut nodes = bootstrap_group(group_id, 3).await;
+        assert_converged(&nodes, propose(&nodes, b"first").await).await;
+        let position = leader(&nodes).await;
+        let leader = nodes.swap_remove(position);
+        let responses: Vec<Flow> =
+            nodes.iter().map(|node| Flow::ResponsesFrom(node.address.clone())).collect();
+        let index = leader.group().read_index().await.unwrap() + 1;
+        for flow in &responses {
+            leader.transport.hold(flow.clone());
+        }
+        let write = leader.group().start_proposal(EntryBatch { timestamp: 1, body: body.into() }, None);
+        let write = tokio::spawn(write);
+        for node in &nodes {
+            node.group()
+                .wait_for_status(TIMEOUT, |status| status.last_log_index >= Some(index))
+                .await
+                .unwrap();
+            leader.transport.hold(Flow::RequestsTo(node.address.clone()));
+        }
+        let deliver_responses = async {
+            leader.transport.release(&responses[0]);
+            tokio::time::timeout(TIMEOUT, write).await.unwrap().unwrap().unwrap();
+            leader.transport.release(&responses[1]);
+        };
+        let (read, ()) = tokio::join!(biased; leader.group().read_index(), deliver_responses);
+        assert!(
+            read.is_err(),
+            "{group_id}: confirmed although no follower has heard from the leader since the read began"
+        );
+    }
 }
 
 /// A split copies its parent at the read index, so a lower one would lose acknowledged commands.

@@ -7,7 +7,7 @@ pub use fen_raft::mutations::inject;
 use std::process::ExitCode;
 
 /// All injectable bugs.
-pub const INJECTABLE_BUGS: [InjectableBug; 15] = InjectableBug::ALL;
+pub const INJECTABLE_BUGS: [InjectableBug; 16] = InjectableBug::ALL;
 /// The number of seeds within which each bug must be detected.
 const SEEDS_MAX: u64 = 200;
 
