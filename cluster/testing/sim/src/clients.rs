@@ -358,7 +358,7 @@ impl SimClient {
 
     /// Reads from all nodes at once, without retries. This exposes a deposed leader that still serves reads
     /// while the other nodes make progress.
-    async fn read_from_all_nodes(&mut self, ids: Vec<AccountId>) {
+    pub async fn read_from_all_nodes(&mut self, ids: Vec<AccountId>) {
         let endpoints: Vec<ClientEndpoint> =
             lock_ignoring_poison(&self.context.endpoints).iter().flatten().cloned().collect();
         let tasks: Vec<_> = endpoints

@@ -104,6 +104,7 @@ pub const EXPECTED_COVERAGE_POINTS: &[&str] = &[
     "ledger write misdirected",
     "consistent cut taken across all logs",
     "response to a client lost",
+    "responses delayed across an election",
     "idle group became active",
     "snapshot from a peer installed",
     "snapshot requested",

@@ -5,7 +5,7 @@
 //! everything was applied ([`trail`]). The reference model replays everything in that order and must produce
 //! the same responses and balances. Every read must return a state that the ledger held at some point between
 //! request and response ([`responses`]). This is an exact linearizability check, since the order is known and
-//! need not be searched for. Small histories are also searched by a third-party checker ([`registers`]).
+//! need not be searched for. [`registers`] checks the reads again without that order.
 //!
 //! If a shard was created during the run, an account's timestamps come from two shards and the model check is
 //! skipped. The shadow books and the client lookups are still checked.

@@ -32,6 +32,8 @@ pub enum PlannedFault {
     /// A node receives nothing from the cluster directory's leader, so it authorises callers with stale
     /// grants.
     DirectoryCutOff { random: usize, duration_ms: u64 },
+    /// The responses to a shard's leader arrive only after another leader has acknowledged a payment, and during a read.
+    LateResponses { random: usize },
     /// Network conditions degrade.
     DegradedNetwork { conditions: NetworkConditions, duration_ms: u64 },
     /// The disk and the state machine are slow.
@@ -165,6 +167,7 @@ impl RunPlan {
         let payrolls = [0, 0, 1, 2][business_rng.random_index(4)];
         let role_change_count = if lenders + payrolls == 0 { grant_change_count(seed) } else { 0 };
         faults.extend(stale_grant_faults(seed, role_change_count));
+        faults.extend(late_responses(seed).filter(|_| role_change_count == 0));
         let mut trade_rng = Rng::new(seed, "trade");
         let traders = if role_change_count == 0 { [0, 0, 1, 1, 2][trade_rng.random_index(5)] } else { 0 };
         faults.sort_by_key(|(at, _)| *at);
@@ -314,6 +317,13 @@ fn stale_grant_faults(seed: u64, grants: u64) -> Vec<(u64, PlannedFault)> {
         (rng.between(500, FAULT_PHASE_MS / 2), fault)
     };
     (0..grants / 2).map(|_| generate()).collect()
+}
+
+/// In half of the runs, delays responses across an election. The clients of this fault have no roles.
+fn late_responses(seed: u64) -> Option<(u64, PlannedFault)> {
+    let mut rng = Rng::new(seed, "late responses");
+    let fault = PlannedFault::LateResponses { random: rng.random_index(1_000) };
+    rng.chance(500_000).then(|| (rng.between(500, FAULT_PHASE_MS), fault))
 }
 
 /// In some runs, restores a machine from a disk image of any age.

@@ -3,6 +3,7 @@
 
 mod disk_images;
 mod faults;
+mod late_responses;
 mod membership;
 
 use crate::clients::lender::Lender;

@@ -10,7 +10,7 @@ use crate::trace::RunTrace;
 use crate::traffic::{FrameCounter, PeerTraffic};
 use bytes::{Buf, Bytes};
 use fen_net::{Acceptor, BoxedStream, Transport, TransportFuture};
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::Future;
 use std::io;
 use std::net::SocketAddr;
@@ -45,6 +45,15 @@ impl NetworkConditions {
     pub const HEALTHY: Self = Self { delay_ms_min: 0, delay_ms_max: 2, resets_ppm: 0, corruptions_ppm: 0 };
 }
 
+/// One direction of a connection.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
+pub enum Flow {
+    /// From the node that opened it.
+    Requests,
+    /// To that node.
+    Responses,
+}
+
 /// The simulated network. Clones share the same state.
 #[derive(Clone)]
 pub struct SimNetwork {
@@ -58,6 +67,8 @@ struct NetworkState {
     listeners: BTreeMap<SocketAddr, (u64, mpsc::UnboundedSender<BoxedStream>)>,
     /// The number of active blocks on each directed route.
     block_count_by_route: BTreeMap<(u64, u64), u64>,
+    /// The held flows, by the node that opened the connection and the one that accepted it.
+    held_flows: BTreeSet<([u64; 2], Flow)>,
     connections: Vec<Weak<Mutex<SimConnection>>>,
     /// The traffic that each node has sent.
     sent_traffic_by_node: BTreeMap<u64, PeerTraffic>,
@@ -109,6 +120,7 @@ impl SimNetwork {
             conditions: NetworkConditions::HEALTHY,
             listeners: BTreeMap::new(),
             block_count_by_route: BTreeMap::new(),
+            held_flows: BTreeSet::new(),
             connections: Vec::new(),
             sent_traffic_by_node: BTreeMap::new(),
         };
@@ -153,6 +165,27 @@ impl SimNetwork {
     pub fn unblock_all(&self) {
         lock_ignoring_poison(&self.shared_network_state).block_count_by_route.clear();
         self.wake_connections();
+    }
+
+    /// Holds one flow of all connections that `from` opens to `to`. Those that `to` opens are not affected.
+    pub fn hold(&self, from: u64, to: u64, flow: Flow) {
+        lock_ignoring_poison(&self.shared_network_state).held_flows.insert(([from, to], flow));
+    }
+
+    /// Delivers a [held](Self::hold) flow.
+    pub fn release(&self, from: u64, to: u64, flow: Flow) {
+        lock_ignoring_poison(&self.shared_network_state).held_flows.remove(&([from, to], flow));
+        self.wake_connections();
+    }
+
+    /// Delivers all held flows.
+    pub fn release_all(&self) {
+        lock_ignoring_poison(&self.shared_network_state).held_flows.clear();
+        self.wake_connections();
+    }
+
+    fn is_held(&self, nodes: [u64; 2], flow: Flow) -> bool {
+        lock_ignoring_poison(&self.shared_network_state).held_flows.contains(&(nodes, flow))
     }
 
     fn wake_connections(&self) {
@@ -338,8 +371,10 @@ impl AsyncRead for PipeEnd {
                 connection.endpoint_node_ids[1 - this.endpoint_index],
                 connection.endpoint_node_ids[this.endpoint_index],
             );
+            let flow = if this.endpoint_index == 0 { Flow::Responses } else { Flow::Requests };
             let is_stalled = connection.has_endpoint_vanished[1 - this.endpoint_index]
-                || !this.network.is_reachable(from, to);
+                || !this.network.is_reachable(from, to)
+                || this.network.is_held(connection.endpoint_node_ids, flow);
             let direction = &mut connection.pipes_by_direction[1 - this.endpoint_index];
             direction.reader_waker = Some(context.waker().clone());
             if is_stalled {

@@ -24,6 +24,12 @@ impl SimClient {
         }
     }
 
+    /// Sends one payment from the bank's account, which needs only the payee's shard.
+    pub async fn pay_from_bank(mut self, payee: AccountId) {
+        let payment = self.payment(BANK_ACCOUNT, payee, FUNDING_AMOUNT);
+        self.submit_transfers(vec![payment], std::iter::once(0..1).collect()).await;
+    }
+
     /// Returns a payment to another shard. A few payees do not exist.
     fn random_payment_from(&mut self, shard: usize) -> Transfer {
         let shard_count = self.context.accounts_by_shard.len();

@@ -2,8 +2,9 @@
 //!
 //! Each account is modelled as a register of two sums. For small histories, a published checker
 //! (`todc-utils`: the Wing and Gong search with Lowe's memoization) searches for an order of the account's
-//! payments and reads that is consistent with their request and response times. Large histories are left to
-//! the exact oracle, because the search can take exponential time.
+//! payments and reads that is consistent with their request and response times. The search can take exponential time.
+//! Both sums only grow, so in a history of any size, each read must also lie between the operations that ended before it and
+//! the payments that began before it ended. Unlike the exact oracle, these checks also apply after a split.
 
 use crate::clients::{ClientHistory, decode_transfer_status};
 use crate::trace::RunTrace;
@@ -88,9 +89,41 @@ fn operations_by_account(history: &ClientHistory) -> BTreeMap<AccountId, Vec<Tim
     registers
 }
 
-/// Searches every small history for a valid linearization.
+/// Returns the first read that lacks an earlier payment, shows less than an earlier read, or shows more than was requested.
+fn first_read_out_of_bounds(operations: &[TimedOperation]) -> Option<&TimedOperation> {
+    let add =
+        |sums: PostedDebitsAndCredits, delta: &PostedDebitsAndCredits| (sums.0 + delta.0, sums.1 + delta.1);
+    let is_within =
+        |low: PostedDebitsAndCredits, high: PostedDebitsAndCredits| low.0 <= high.0 && low.1 <= high.1;
+    operations.iter().find(|(read, requested_ms, responded_ms)| {
+        let RegisterOperation::ReadBalance(seen) = *read else { return false };
+        let (mut acknowledged, mut requested) = ((0, 0), (0, 0));
+        for (operation, began_ms, ended_ms) in operations {
+            match operation {
+                RegisterOperation::ReadBalance(earlier)
+                    if ended_ms < requested_ms && !is_within(*earlier, seen) =>
+                {
+                    return true;
+                }
+                RegisterOperation::AddToBalance(delta) if began_ms <= responded_ms => {
+                    requested = add(requested, delta);
+                    if ended_ms < requested_ms {
+                        acknowledged = add(acknowledged, delta);
+                    }
+                }
+                RegisterOperation::ReadBalance(_) | RegisterOperation::AddToBalance(_) => {}
+            }
+        }
+        !is_within(acknowledged, seen) || !is_within(seen, requested)
+    })
+}
+
+/// Checks the bounds of every read, and searches every small history for a valid linearization.
 pub fn check_account_linearizability(trace: &RunTrace, history: &ClientHistory) {
     for (account, operations) in operations_by_account(history) {
+        if let Some(read) = first_read_out_of_bounds(&operations) {
+            trace.record_failure(&format!("a read of account {account:?} is not linearizable: {read:?}"));
+        }
         if operations.len() > OPERATIONS_MAX {
             continue;
         }

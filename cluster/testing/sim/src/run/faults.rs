@@ -61,6 +61,7 @@ impl SimRun {
                 let links = self.link_from_directory_leader(random).into_iter().collect();
                 self.block_links(links, duration_ms);
             }
+            PlannedFault::LateResponses { random } => self.delay_responses_across_election(random).await,
             PlannedFault::DegradedNetwork { conditions, duration_ms } => {
                 self.sim_cluster.network.set_conditions(conditions);
                 self.schedule_fault_end(duration_ms, FaultToHeal::DegradedNetwork);
@@ -134,6 +135,7 @@ impl SimRun {
             }
             PlannedFault::OneWay { from, to, .. } => from != to,
             PlannedFault::DirectoryCutOff { random, .. } => self.link_from_directory_leader(random).is_some(),
+            PlannedFault::LateResponses { random } => self.account_and_leader(random).is_some(),
             PlannedFault::ClusterPowerLoss { .. }
             | PlannedFault::DegradedNetwork { .. }
             | PlannedFault::TransferLeadership { .. }
