@@ -196,6 +196,7 @@ impl Gateway {
                     return Err(ExecuteError::Invalid(FieldPath::Root.field("op").field_error(reason)));
                 }
                 ExecCommand::LookupProducts(requested) => {
+                    self.node_context.shard_router.read_latest_directory(call.deadline).await?;
                     format_response(op, &self.lookup_products(&requested))
                 }
                 query @ (ExecCommand::LookupAccounts(_)

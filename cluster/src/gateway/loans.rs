@@ -100,7 +100,7 @@ impl Gateway {
     }
 
     /// Returns the current version of each product, or `None` for an unknown one. It reads this node's copy of the
-    /// directory, so it needs no quorum but may miss a recent change.
+    /// directory, which the caller brings up to date.
     pub(super) fn lookup_products(&self, ids: &[ProductId]) -> Vec<Option<ProductResponse>> {
         let directory = self.node_context.shard_router.directory();
         let look_up = |id: &ProductId| {

@@ -6,6 +6,7 @@ use crate::payments::{PaymentCluster, pay, run_scenario};
 use crate::sim_cluster::DISABLED_BALANCER_CONFIG;
 use fen_api::wire;
 use fen_api::wire::cluster_server::Cluster;
+use fen_api::wire::ledger_server::Ledger;
 use fen_book::AccountId;
 use fen_cluster::config::BalancerConfig;
 use fen_cluster::gateway::Gateway;
@@ -124,7 +125,27 @@ async fn cut_link_to_directory_leader(seed: u64) -> Result<(), String> {
     if reports_problem(&gateway, GroupId::DIRECTORY).await? {
         return Err("the node cannot send requests to the cluster directory".to_owned());
     }
-    Ok(())
+    check_product_lookup(&node_of(&cluster, leader)?.1, &gateway).await
+}
+
+/// Registers a product through one node. A node that has missed it must not report it as unknown.
+async fn check_product_lookup(current: &Gateway, cut_off: &Gateway) -> Result<(), String> {
+    let execute = async |gateway, json: &str| {
+        let reply = Ledger::execute(gateway, Request::new(wire::Command { json: json.to_owned() })).await;
+        reply.map(|reply| reply.into_inner().json).map_err(|status| status.to_string())
+    };
+    let product = r#"{"op":"put_product","id":"7","ledger":156,"annual_rate":"5","periods":5,"period":{"unit":"month","every":1},
+        "amortisation":"equal_principal","day_count":"act/365","rounding":{"mode":"half_even","to":"1"}}"#;
+    let lookup = r#"{"op":"lookup_products","ids":["7"]}"#;
+    execute(current, product).await?;
+    let expected = execute(current, lookup).await?;
+    if !expected.contains("equal_principal") {
+        return Err(format!("the product was not registered: {expected}"));
+    }
+    match execute(cut_off, lookup).await {
+        Ok(found) if found != expected => Err(format!("a product lookup was stale: {found}")),
+        Ok(_) | Err(_) => Ok(()),
+    }
 }
 
 /// Runs the scenarios and reports whether they passed.
