@@ -10,6 +10,7 @@ import json
 import os
 import re
 import signal
+import ssl
 import subprocess
 import sys
 import threading
@@ -30,6 +31,7 @@ TIMEOUT_SECONDS = 300
 BANK_CODE = "37040044"
 LEDGERS = {"EUR": 978, "USD": 840}
 TOKEN = "token-of-the-test-clerk"
+CUSTOMER_NAME = "Zoë Müller"
 
 Json = dict[str, Any]
 
@@ -57,7 +59,7 @@ class Cluster:
     def __init__(self, fen: Path, work: Path, port: int, shards: int, cleanup: contextlib.ExitStack) -> None:
         self.log = work / "cluster.log"
         command = [str(fen), "dev", "--data", str(work / "cluster"), "--port", str(port), "--shards", str(shards), "--plaintext"]
-        self.directory, self.command = work / "cluster", command
+        self.fen, self.directory, self.command = fen, work / "cluster", command
         self.start()
         cleanup.callback(self.stop)
         self.wait_until_up()
@@ -65,6 +67,7 @@ class Cluster:
         self.client = cleanup.enter_context(Client(self.addresses, timeout=TIMEOUT_SECONDS))
         self.transfer_ids = itertools.count(1)
         self.killed: set[int] = set()
+        self.customers: set[int] = set()
         self.client.create_accounts([Account(id=ledger, ledger=ledger, code=1) for ledger in LEDGERS.values()]).check()
 
     def start(self) -> None:
@@ -88,9 +91,17 @@ class Cluster:
         self.wait_until_up()
 
     def open_accounts(self, currency: str, funds: dict[int, int]) -> None:
-        """Opens accounts that cannot be overdrawn, with the given cents."""
+        """Opens customers' accounts with the given cents."""
         flags = AccountFlags.DEBITS_MUST_NOT_EXCEED_CREDITS
         self.client.create_accounts([Account(id=id, ledger=LEDGERS[currency], code=1, flags=flags) for id in funds]).check()
+        names = self.directory.with_name("customers.csv")
+        names.write_text("customer,name\n" + "".join(f"{id},{CUSTOMER_NAME}\n" for id in funds), encoding="utf-8")
+        command = [str(self.fen), "customer", "import", str(names), "--endpoint", ",".join(self.addresses)]
+        # Exit code 3 means that a shard was unavailable.
+        wait_until(
+            "the names are stored", lambda: subprocess.run(command, stdout=subprocess.DEVNULL, check=False).returncode != 3
+        )
+        self.customers.update(funds)
         self.deposit(currency, funds)
 
     def deposit(self, currency: str, funds: dict[int, int]) -> None:
@@ -123,10 +134,11 @@ class Cluster:
 
 
 def create_certificates(directory: Path) -> None:
-    """Creates a CA, and certificates for the bank and the clearing house that are valid for both ends of a connection."""
+    """Creates a CA, and certificates for the bank, the clearing house and another bank, for both ends of a connection."""
     request = ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-days", "2"]
-    leaf = ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE", "-addext", "subjectAltName=IP:127.0.0.1"]
-    for name, options in (("ca", ["-addext", "keyUsage=keyCertSign"]), ("bank", leaf), ("house", leaf)):
+    leaf = ["-CA", "ca.pem", "-CAkey", "ca.key", "-addext", "basicConstraints=CA:FALSE", "-addext"]
+    local, other = [*leaf, "subjectAltName=IP:127.0.0.1"], [*leaf, "subjectAltName=DNS:other-bank.example"]
+    for name, options in (("ca", ["-addext", "keyUsage=keyCertSign"]), ("bank", local), ("house", local), ("other", other)):
         files = ["-subj", f"/CN={name}", "-keyout", f"{name}.key", "-out", f"{name}.pem"]
         subprocess.run([*request, *files, *options], cwd=directory, check=True, capture_output=True)
 
@@ -160,8 +172,9 @@ class Interbank:
         files = [self.directory / name for name in ("ca.pem", "house.pem", "house.key")]
         self.transport = Https(house, f"https://127.0.0.1:{bank}/messages", *files)
 
-    def start(self, cluster: Cluster, profile: str, instances: int, cleanup: contextlib.ExitStack, extra: str = "") -> None:
-        """`profile` overrides keys of the scheme's profile, and `extra` is appended to the configuration."""
+    def start(self, cluster: Cluster, profile: str, instances: int, cleanup: contextlib.ExitStack, screens: bool = False) -> None:
+        """`profile` overrides keys of the scheme's profile."""
+        screening = "{}" if screens else '"off"'
         (self.directory / "profile.toml").write_text(f'extends = "{self.scheme.name}"\n{profile}')
         (self.directory / "bank-key").write_text(os.urandom(32).hex())
         cleanup.callback(self.stop)
@@ -176,6 +189,9 @@ bank = "{self.scheme.bank}"
 clearing_house = "{self.scheme.house}"
 iban_bank_code = "{BANK_CODE}"
 recalls = "{"manual" if self.scheme.is_fednow else "accept"}"
+position_limit = "off"
+approve_above = "off"
+screening = {screening}
 [accounts]
 settlement = {self.settlement}
 in_doubt = {self.in_doubt}
@@ -186,14 +202,32 @@ suspense = {self.suspense}
 name = "clerk"
 token_sha256 = "{hashlib.sha256(TOKEN.encode()).hexdigest()}"
 roles = ["payments", "compliance"]
-{extra}
 """)
             self.processes.append(self.spawn(instance))
             self.get("/v1/status")
 
     def spawn(self, instance: int) -> subprocess.Popen[bytes]:
         with (self.directory / "log").open("a") as log:
-            return subprocess.Popen([self.program, "--config", self.directory / f"{instance}.toml"], stdout=log, stderr=log)
+            command = [str(self.program), "--config", str(self.directory / f"{instance}.toml")]
+            return subprocess.Popen(command, stdout=log, stderr=log, umask=0)
+
+    def check_files_are_private(self) -> None:
+        """The program runs with a umask of 0, and finds the transport's directories with the default mode."""
+        state, transport = self.directory / "state", [self.directory / "in", self.directory / "out"]
+        for path in [state, *state.rglob("*"), *(transport if isinstance(self.transport, Directories) else [])]:
+            with contextlib.suppress(FileNotFoundError):
+                if path.stat().st_mode & 0o077:
+                    raise Failure(f"other users have access to {path}")
+
+    def check_other_bank_is_rejected(self) -> None:
+        """Another certificate from the scheme's CA must not pass for the clearing house's."""
+        context = ssl.create_default_context(cafile=self.directory / "ca.pem")
+        context.load_cert_chain(self.directory / "other.pem", self.directory / "other.key")
+        connection = http.client.HTTPSConnection("127.0.0.1", self.port + 3, timeout=TIMEOUT_SECONDS, context=context)
+        with contextlib.closing(connection), contextlib.suppress(OSError):
+            connection.request("POST", "/messages", b"<Document/>")
+            raise Failure(f"another bank's message got the status {connection.getresponse().status}")
+        wait_until("the rejection is logged", lambda: "not valid for name" in (self.directory / "log").read_text())
 
     def kill(self) -> None:
         """Kills the instance that responded last, and starts it again."""
@@ -223,7 +257,7 @@ roles = ["payments", "compliance"]
             "id": order_id,
             "end_to_end_id": order_id,
             "amount": f"{cents // 100}.{cents % 100:02}",
-            "debtor": {"name": "Zoë Müller", "account": self.number(account)},
+            "debtor": {"account": self.number(account)},
             "creditor": {"name": "Åsa Öberg & Söhne", "account": creditor_account, "bank": self.scheme.other_bank},
             "remittance": f"invoice <{order_id}>",
         }

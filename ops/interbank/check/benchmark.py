@@ -94,8 +94,9 @@ class Benchmark:
             numbers = range(first, min(first + ORDERS_PER_REQUEST, count))
             orders = [self.bank.order(f"out-{n}", self.accounts[n % ACCOUNTS], CENTS, "4711") for n in numbers]
             status, payments = self.bank.call("POST", "/v1/payments", orders)
-            if status != 200 or any(payment.get("status") in (None, "rejected", "held") for payment in payments):
-                raise Failure(f"orders were not accepted: {status} {str(payments)[:500]}")
+            failed = payments if status != 200 else [one for one in payments if one.get("status") in (None, "rejected", "held")]
+            if failed:
+                raise Failure(f"orders were not accepted: {status} {str(failed)[:500]}")
 
         start, settled = time.monotonic(), 0
         with ThreadPoolExecutor(IN_FLIGHT_MAX // ORDERS_PER_REQUEST) as pool:
@@ -144,11 +145,11 @@ def percentile(latencies: list[float], share: float) -> float:
     return latencies[min(int(share * len(latencies)), len(latencies) - 1)]
 
 
-Start = Callable[[str, str], Benchmark]
+Start = Callable[[str, bool], Benchmark]
 
 
 def measure_latency(arguments: argparse.Namespace, start: Start) -> None:
-    plain, screened = start("plain", ""), start("screened", "[screening]")
+    plain, screened = start("plain", False), start("screened", True)
     screened.register_list(arguments.list_names)
     # Alternating rounds, so that a change in the machine's load affects both alike.
     latencies: dict[Benchmark, list[float]] = {plain: [], screened: []}
@@ -171,7 +172,7 @@ def cpu_seconds(pid: int) -> float:
 
 
 def measure_throughput(arguments: argparse.Namespace, start: Start) -> None:
-    benchmark, count = start("throughput", ""), arguments.payments
+    benchmark, count = start("throughput", False), arguments.payments
     nodes = [int(pid) for pid in re.findall(r"process (\d+)", benchmark.cluster.log.read_text())]
     processes = {"fen-interbank": [benchmark.bank.processes[0].pid], "nodes": nodes, "this script": [os.getpid()]}
     for direction in ("outgoing", "incoming"):
@@ -182,7 +183,7 @@ def measure_throughput(arguments: argparse.Namespace, start: Start) -> None:
 
 
 def measure_rescreening(arguments: argparse.Namespace, start: Start) -> None:
-    benchmark = start("rescreening", "[screening]")
+    benchmark = start("rescreening", True)
     bank, rng, file = benchmark.bank, benchmark.rng, benchmark.bank.directory / "customers.csv"
     given, family = ([generated_word(rng) for _ in range(count)] for count in (GIVEN_NAMES, FAMILY_NAMES))
     names = (" ".join([*rng.choices(given, k=rng.randint(1, 2)), rng.choice(family)]) for _ in range(arguments.customers))
@@ -194,7 +195,8 @@ def measure_rescreening(arguments: argparse.Namespace, start: Start) -> None:
     print(f"imported in {time.monotonic() - started:.0f} s", flush=True)
     started = time.monotonic()
     benchmark.register_list(arguments.list_names)
-    while (result := bank.get("/v1/screening/lists")["rescreening"])["customers"] != arguments.customers:
+    customers = arguments.customers + len(benchmark.cluster.customers)
+    while (result := bank.get("/v1/screening/lists")["rescreening"])["customers"] != customers:
         check_deadline(started)
         time.sleep(0.25)
     print(
@@ -225,10 +227,10 @@ def main() -> None:
         spool = Path(cleanup.enter_context(tempfile.TemporaryDirectory(prefix="fen-interbank-", dir=arguments.spool)))
         ports = iter(range(arguments.port + 10, arguments.port + 100, 4))
 
-        def start(name: str, settings: str) -> Benchmark:
+        def start(name: str, screens: bool) -> Benchmark:
             bank = Interbank(arguments.program or arguments.fen.with_name("fen-interbank"), work / name, SCHEME, next(ports))
             bank.use_directories(spool / name)
-            bank.start(cluster, PROFILE, 1, running, settings)
+            bank.start(cluster, PROFILE, 1, running, screens)
             return Benchmark(cluster, bank)
 
         try:

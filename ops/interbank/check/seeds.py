@@ -64,6 +64,8 @@ class Run:
             if scheme.is_fednow:
                 bank.use_https()
             bank.start(self.cluster, scenario.profile(scheme.name), 1 if scheme.cycle_seconds else 2, cleanup)
+            if scheme.is_fednow:
+                bank.check_other_bank_is_rejected()
             self.runners.append(SchemeRunner(self.cluster, bank, self.timers, pool))
 
     def pump(self, description: str, condition: Callable[[], object]) -> None:
@@ -135,6 +137,7 @@ class Run:
 
         problems = []
         for runner in self.runners:
+            runner.bank.check_files_are_private()
             problems += runner.verify() + runner.reconcile(self.pump)
             if self.arguments.iso20022:
                 problems += schemas.validate(self.arguments.iso20022 / "xsd", runner.from_bank, self.validated)

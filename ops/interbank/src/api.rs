@@ -103,9 +103,7 @@ impl InterbankApi {
         let (parts, body) = request.into_parts();
         let result = match parts.uri.path() {
             "/ready" => self.active_services().map(|_| build_response(200, "text/plain", "ready\n")),
-            "/metrics" => self
-                .status_json()
-                .map(|status| build_response(200, "text/plain; version=0.0.4", metrics::render(&status))),
+            "/metrics" => self.metrics_response(&parts),
             path if path.starts_with("/v1/") => Box::pin(self.handle_api_call(&parts, body)).await,
             _ => Ok(Box::pin(pages::handle_page_request(self, &parts, body)).await),
         };
@@ -127,6 +125,16 @@ impl InterbankApi {
         self.active_services
             .get()
             .map_or_else(|| Ok(json!({"active": false})), |services| services.engine.status_json())
+    }
+
+    /// Returns the metrics. Only a caller who may read the status gets the bank's position.
+    fn metrics_response(&self, parts: &Parts) -> Result<Response, InterbankError> {
+        let mut status = self.status_json()?;
+        let caller = ApiCaller::authenticate_bearer(&self.users, authorization_header(parts));
+        if !caller.is_ok_and(|caller| caller.has_role(ApiRole::Viewer)) {
+            (status["position"], status["available"]) = (Value::Null, Value::Null);
+        }
+        Ok(build_response(200, "text/plain; version=0.0.4", metrics::render(&status)))
     }
 
     async fn handle_api_call(&self, parts: &Parts, body: Body) -> Result<Response, InterbankError> {

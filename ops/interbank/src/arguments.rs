@@ -162,12 +162,12 @@ It takes effect when a second user gives the same outcome.")]
 /// Pay to an account at another bank, or pay out a loan.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 250.00 --id invoice-4711 --from-name \"Ann Weber\" --to-name \"Luc Martin\" --to-bank PSSTFRPP
-  fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 --loan 5 --from-name \"Ann Weber\" --to-name \"Auto SA\" --to-bank PSSTFRPP
+  fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 250.00 --id invoice-4711 --to-name \"Luc Martin\" --to-bank PSSTFRPP
+  fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 --loan 5 --to-name \"Auto SA\" --to-bank PSSTFRPP
 
 Safe to repeat with the same --id or --loan. Exit codes: 0 accepted, which is not yet settled; 1 rejected.")]
 pub(crate) struct PaymentOrderArguments {
-    /// The payer's account number.
+    /// The payer's account number. It must be a customer's, whose record has the name to send.
     pub(crate) from: String,
     /// The payee's account number.
     pub(crate) to: String,
@@ -177,9 +177,9 @@ pub(crate) struct PaymentOrderArguments {
     /// The order's id, an idempotency key.
     #[arg(long, required_unless_present = "loan")]
     pub(crate) id: Option<String>,
-    /// The payer's name.
-    #[arg(long, value_name = "NAME")]
-    pub(crate) from_name: String,
+    /// Has no effect: the payer's name comes from the customer record.
+    #[arg(long = "from-name", value_name = "NAME", hide = true)]
+    _from_name: Option<String>,
     /// The payee's name.
     #[arg(long, value_name = "NAME")]
     pub(crate) to_name: String,

@@ -6,7 +6,7 @@ use crate::arguments::{InterbankArguments, InterbankSubcommand, PaymentOrderArgu
 use crate::config::InterbankConfig;
 use crate::error::InterbankError;
 use crate::http::HttpClient;
-use crate::{cards, ids, screening, service};
+use crate::{cards, ids, private_files, screening, service};
 use bytes::Bytes;
 use clap::Parser;
 use http_body_util::Full;
@@ -16,7 +16,6 @@ use serde_json::{Value, json};
 use std::fmt::Write as _;
 use std::fs::{self, OpenOptions};
 use std::io::Write as _;
-use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 use std::time::Duration;
@@ -47,6 +46,7 @@ type HttpRequestParts = (&'static str, String, Vec<u8>);
 
 /// Runs the program with the process's arguments.
 pub fn main() -> ExitCode {
+    private_files::set_private_umask();
     let program = FenInterbank::parse();
     let log =
         tracing_subscriber::fmt::layer().with_writer(std::io::stderr).with_ansi(false).with_target(false);
@@ -106,7 +106,7 @@ fn create_user(name: &str, roles: &[String], file: &Path, as_json: bool) -> Resu
         .fill(&mut secret)
         .map_err(|error| InterbankError::unavailable("random numbers", error))?;
     let token = ids::encode_hex(&secret);
-    let written = OpenOptions::new().write(true).create_new(true).mode(0o600).open(file);
+    let written = OpenOptions::new().write(true).create_new(true).open(file);
     written
         .and_then(|mut out| writeln!(out, "{token}"))
         .map_err(|error| InterbankError::invalid(file.display(), error))?;
@@ -129,7 +129,7 @@ fn percent_encode(text: &str) -> String {
 fn payment_order_json(order: &PaymentOrderArguments) -> Value {
     json!({
         "id": order.id, "amount": order.amount, "loan": order.loan,
-        "debtor": {"name": order.from_name, "account": order.from},
+        "debtor": {"account": order.from},
         "creditor": {"name": order.to_name, "account": order.to, "bank": order.to_bank},
         "remittance": order.remittance, "reference": order.reference,
     })

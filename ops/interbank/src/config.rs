@@ -1,13 +1,18 @@
 //! The configuration file, as described in `docs/interbank.md`. Unknown keys are rejected, and paths are
 //! relative to the file's directory.
 
+mod safeguards;
+#[cfg(test)]
+mod tests;
+
+use crate::cards;
 use crate::error::InterbankError;
 use crate::scheme::SchemeProfile;
-use crate::{cards, screening};
 use fen_book::AccountId;
 use fen_encryption::Keys;
 use fen_payments::values;
 use fen_terms::Currency;
+use safeguards::{SafeguardSettings, Safeguards};
 use serde::Deserialize;
 use std::net::SocketAddr;
 use std::num::NonZeroU16;
@@ -37,8 +42,7 @@ pub(crate) struct InterbankConfig {
     clearing_house: String,
     iban_bank_code: Option<String>,
     position_limit: Option<String>,
-    #[serde(rename = "approve_above")]
-    approval_threshold: Option<String>,
+    approve_above: Option<String>,
     #[serde(default)]
     #[serde(rename = "recalls")]
     recall_policy: RecallPolicy,
@@ -47,7 +51,7 @@ pub(crate) struct InterbankConfig {
     #[serde(default)]
     #[serde(rename = "user")]
     pub(crate) users: Vec<ApiUser>,
-    pub(crate) screening: Option<screening::ScreeningConfig>,
+    screening: Option<toml::Value>,
     pub(crate) cards: Option<cards::CardsConfig>,
 }
 
@@ -92,7 +96,7 @@ struct AccountsConfig {
     suspense: ConfiguredAccountId,
 }
 
-/// The transport settings: either `inbox` and `outbox` for directories, or the other five keys for HTTPS.
+/// The transport settings: either `inbox` and `outbox` for directories, or the other keys for HTTPS.
 #[derive(Deserialize, Debug)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct TransportConfig {
@@ -103,6 +107,8 @@ pub(crate) struct TransportConfig {
     pub(crate) ca: Option<PathBuf>,
     pub(crate) certificate: Option<PathBuf>,
     pub(crate) key: Option<PathBuf>,
+    /// The name in the clearing house's client certificate, if it is not the host of `url`.
+    pub(crate) client_name: Option<String>,
 }
 
 /// A person or program that may use the API and the pages.
@@ -140,8 +146,7 @@ pub(crate) struct PaymentRules {
     pub(crate) own_bank_id: String,
     pub(crate) clearing_house_id: String,
     iban_bank_code: Option<String>,
-    pub(crate) position_limit: Option<u128>,
-    pub(crate) approval_threshold: Option<u128>,
+    pub(crate) safeguards: Safeguards,
     pub(crate) recall_policy: RecallPolicy,
     pub(crate) accounts: SchemeAccounts,
 }
@@ -226,12 +231,10 @@ impl InterbankConfig {
                 return Err(InterbankError::invalid(key, "not a BIC or routing number of this scheme"));
             }
         }
-        let amount = |key: &str, text: &Option<String>| {
-            let minor = text
-                .as_deref()
-                .map(|text| values::parse_scaled_decimal(text, currency.decimals()))
-                .transpose();
-            minor.map_err(|cause| InterbankError::invalid(key, cause))
+        let safeguards = SafeguardSettings {
+            position_limit: self.position_limit.as_deref(),
+            approve_above: self.approve_above.as_deref(),
+            screening: self.screening.as_ref(),
         };
         let account = |key: &str, setting: &ConfiguredAccountId| {
             let id = match setting {
@@ -253,8 +256,7 @@ impl InterbankConfig {
             return Err(InterbankError::invalid("accounts", "the three accounts must differ"));
         }
         Ok(PaymentRules {
-            position_limit: amount("position_limit", &self.position_limit)?,
-            approval_threshold: amount("approve_above", &self.approval_threshold)?,
+            safeguards: safeguards.parse(currency)?,
             scheme_profile,
             currency,
             own_bank_id: self.own_bank_id.clone(),

@@ -422,7 +422,8 @@ impl PaymentEngine {
 
     /// Decides whether an outgoing payment may leave.
     fn check_approval_and_screening(&self, payment: &PaymentRecord) -> Result<PostingResult, InterbankError> {
-        let is_large = self.rules.approval_threshold.is_some_and(|limit| payment.terms.amount > limit);
+        let is_large =
+            self.rules.safeguards.approval_threshold.is_some_and(|limit| payment.terms.amount > limit);
         if is_large && payment.order_id.is_some() && payment.follow_up.approved_by.is_none() {
             let reason = PaymentReason::new(reason::AMOUNT_NOT_ALLOWED, "a second user must approve it");
             return Ok((PaymentEvent::HoldRequired, Some(reason)));

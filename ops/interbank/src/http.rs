@@ -11,19 +11,22 @@ use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use rustls::client::verify_server_name;
 use rustls::crypto::CryptoProvider;
 use rustls::pki_types::pem::PemObject as _;
-use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::server::WebPkiClientVerifier;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use std::error::Error;
+use std::io;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpStream};
 use tokio_rustls::TlsAcceptor;
+use tokio_rustls::server::TlsStream;
 
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
@@ -59,33 +62,61 @@ fn load_root_certificates(ca: Option<&Path>) -> Result<RootCertStore, InterbankE
     Ok(roots)
 }
 
-/// Returns the TLS side of a listener. With `client_ca`, each client needs a certificate from that CA.
-pub(crate) fn build_tls_acceptor(
-    identity: TlsIdentity<'_>,
-    client_ca: Option<&Path>,
-) -> Result<TlsAcceptor, InterbankError> {
-    let verifier = match client_ca {
-        Some(_) => WebPkiClientVerifier::builder_with_provider(
-            load_root_certificates(client_ca)?.into(),
-            crypto_provider(),
-        )
-        .build()
-        .map_err(tls_error)?,
-        None => WebPkiClientVerifier::no_client_auth(),
-    };
-    let builder = ServerConfig::builder_with_provider(crypto_provider())
-        .with_safe_default_protocol_versions()
-        .map_err(tls_error)?;
-    let config = builder
-        .with_client_cert_verifier(verifier)
-        .with_single_cert(load_certificates(identity.certificate)?, load_private_key(identity.key)?);
-    Ok(Arc::new(config.map_err(tls_error)?).into())
+/// The only client that a listener admits: one whose certificate is from `ca` and valid for `name`.
+pub(crate) struct ExpectedClient<'a> {
+    pub(crate) ca: &'a Path,
+    pub(crate) name: ServerName<'static>,
+}
+
+/// The TLS side of a listener.
+#[derive(Clone)]
+pub(crate) struct TlsListener {
+    acceptor: TlsAcceptor,
+    client_name: Option<ServerName<'static>>,
+}
+
+impl TlsListener {
+    pub(crate) fn new(
+        identity: TlsIdentity<'_>,
+        client: Option<ExpectedClient<'_>>,
+    ) -> Result<Self, InterbankError> {
+        let verifier = match &client {
+            Some(client) => WebPkiClientVerifier::builder_with_provider(
+                load_root_certificates(Some(client.ca))?.into(),
+                crypto_provider(),
+            )
+            .build()
+            .map_err(tls_error)?,
+            None => WebPkiClientVerifier::no_client_auth(),
+        };
+        let builder = ServerConfig::builder_with_provider(crypto_provider())
+            .with_safe_default_protocol_versions()
+            .map_err(tls_error)?;
+        let config = builder
+            .with_client_cert_verifier(verifier)
+            .with_single_cert(load_certificates(identity.certificate)?, load_private_key(identity.key)?);
+        let acceptor = Arc::new(config.map_err(tls_error)?).into();
+        Ok(Self { acceptor, client_name: client.map(|client| client.name) })
+    }
+
+    async fn accept(&self, stream: TcpStream) -> io::Result<TlsStream<TcpStream>> {
+        let stream = self.acceptor.accept(stream).await?;
+        // A scheme's CA also issues the certificates of the other banks.
+        if let Some(name) = &self.client_name {
+            let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
+            certificate
+                .ok_or(rustls::Error::NoCertificatesPresented)
+                .and_then(|certificate| verify_server_name(&ParsedCertificate::try_from(certificate)?, name))
+                .map_err(io::Error::other)?;
+        }
+        Ok(stream)
+    }
 }
 
 /// Binds the address and serves it for the lifetime of the runtime.
 pub(crate) async fn serve(
     address: SocketAddr,
-    tls: Option<TlsAcceptor>,
+    tls: Option<TlsListener>,
     router: Router,
 ) -> Result<(), InterbankError> {
     let listener =

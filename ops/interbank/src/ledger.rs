@@ -4,12 +4,15 @@
 //! unavailable shard delays only the payments that need it.
 
 use crate::config::SchemeAccounts;
+use crate::customer_account::{is_customer_account, is_customer_account_id};
 use crate::error::InterbankError;
 use crate::ids::ConsumedTransferIdCounts;
 use crate::iso::reason;
 use crate::ledger_client::LedgerClient;
 use crate::machine::{CreditTarget, PaymentEvent, PaymentPhase, PaymentPosting};
+use crate::merged_lookup::MergedLookup;
 use crate::payment::{PaymentKind, PaymentReason, PaymentRecord, saturating_to_i128};
+use crate::record_log::account_customer_number;
 use fen_book::{
     Account, AccountFilter, AccountFlags, AccountId, Amount, Code, CreateTransferStatus, LedgerCode,
     QueryFilter, Timestamp, Transfer, TransferFlags,
@@ -64,12 +67,24 @@ pub(crate) type PostingResult = (PaymentEvent, Option<PaymentReason>);
 
 /// The ledger of one scheme's currency.
 pub(crate) struct SchemeLedger {
-    pub(crate) client: Box<dyn LedgerClient>,
-    pub(crate) currency: LedgerCode,
-    pub(crate) accounts: SchemeAccounts,
+    client: Box<dyn LedgerClient>,
+    currency: LedgerCode,
+    accounts: SchemeAccounts,
+    account_lookups: MergedLookup<AccountId, Account>,
+    name_lookups: MergedLookup<u64, String>,
 }
 
 impl SchemeLedger {
+    pub(crate) fn new(client: Box<dyn LedgerClient>, currency: LedgerCode, accounts: SchemeAccounts) -> Self {
+        Self {
+            client,
+            currency,
+            accounts,
+            account_lookups: MergedLookup::default(),
+            name_lookups: MergedLookup::default(),
+        }
+    }
+
     /// Opens the scheme's accounts where they are missing, and checks that they can take every posting.
     pub(crate) async fn ensure_scheme_accounts(&self) -> Result<(), InterbankError> {
         let ids = [self.accounts.settlement, self.accounts.in_doubt, self.accounts.suspense];
@@ -108,6 +123,23 @@ impl SchemeLedger {
                 - saturating_to_i128(account.credits_posted.get()),
             reserved_for_outgoing: saturating_to_i128(account.credits_pending.get()),
         })
+    }
+
+    /// Returns whether an account exists and is a customer's. This needs only its shard.
+    pub(crate) async fn has_customer_account(&self, id: AccountId) -> Result<bool, InterbankError> {
+        if !is_customer_account_id(id) {
+            return Ok(false);
+        }
+        let account = self
+            .account_lookups
+            .get(id, |ids| Box::pin(async move { self.client.lookup_accounts(&ids).await }));
+        Ok(account.await?.as_ref().is_some_and(is_customer_account))
+    }
+
+    /// Returns the name in the record of an account's holder.
+    pub(crate) async fn fetch_holder_name(&self, id: AccountId) -> Result<Option<String>, InterbankError> {
+        let customer = account_customer_number(id.get());
+        self.name_lookups.get(customer, |customers| self.client.lookup_customer_names(customers)).await
     }
 
     pub(crate) async fn fetch_loan_payment_details(

@@ -6,6 +6,9 @@ use fen_book::{
     Account, AccountFilter, AccountId, CreateAccountStatus, CreateTransferStatus, QueryFilter,
     TimestampedStatus, Transfer, TransferId,
 };
+use fen_customers::{CustomerReply, CustomerRequest};
+use serde::Deserialize as _;
+use serde_json::{Value, json};
 use std::pin::Pin;
 
 /// A call in flight.
@@ -27,6 +30,8 @@ pub(crate) trait LedgerClient: Send + Sync {
     fn query_transfers<'a>(&'a self, filter: &'a QueryFilter) -> LedgerCallFuture<'a, Vec<Transfer>>;
     fn lookup_loans<'a>(&'a self, ids: &'a [LoanId]) -> LedgerCallFuture<'a, Vec<Option<String>>>;
     fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String>;
+    /// Returns the names in the customers' records, in order.
+    fn lookup_customer_names(&self, customers: Vec<u64>) -> LedgerCallFuture<'_, Vec<Option<String>>>;
 }
 
 impl LedgerClient for Client {
@@ -66,5 +71,17 @@ impl LedgerClient for Client {
 
     fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String> {
         Box::pin(Self::execute(self, command))
+    }
+
+    fn lookup_customer_names(&self, customers: Vec<u64>) -> LedgerCallFuture<'_, Vec<Option<String>>> {
+        Box::pin(async move {
+            let command = json!({"customers": CustomerRequest::Names(customers)}).to_string();
+            let response = self.send_access_command(&command).await?;
+            let response: Value = serde_json::from_str(&response).unwrap_or_default();
+            let Ok(CustomerReply::Names(names)) = CustomerReply::deserialize(&response["customers"]) else {
+                return Err(ClientError::Garbled("the response has no names"));
+            };
+            Ok(names)
+        })
     }
 }

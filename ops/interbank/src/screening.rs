@@ -42,6 +42,8 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 const DAY_SECONDS: i64 = 24 * 3_600;
+/// Published lists change every few days, and an old one clears everyone who has been listed since.
+const LIST_AGE_DAYS_MAX_DEFAULT: u16 = 30;
 /// The time before a failed load or rescreening is tried again.
 const RETRY_DELAY_SECONDS: i64 = 30;
 
@@ -224,13 +226,12 @@ impl ScreeningService {
         if let Some(name) = self.config.required_lists.iter().find(|name| !registered.contains_key(*name)) {
             return Err(SanctionsListsError::Missing { name: name.clone() });
         }
-        if let Some(days) = self.config.list_age_days_max {
-            let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
-            if let Some((name, _)) =
-                registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
-            {
-                return Err(SanctionsListsError::Expired { name: name.clone(), days });
-            }
+        let days = self.config.list_age_days_max.unwrap_or(LIST_AGE_DAYS_MAX_DEFAULT);
+        let is_recent = |at: Timestamp| now.as_second() - at.as_second() <= i64::from(days) * DAY_SECONDS;
+        if let Some((name, _)) =
+            registered.iter().find(|(_, list)| !list.registered_at.parse().is_ok_and(is_recent))
+        {
+            return Err(SanctionsListsError::Expired { name: name.clone(), days });
         }
         Ok(lists)
     }

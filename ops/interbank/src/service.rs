@@ -7,7 +7,7 @@ use crate::cipher::StateCipher;
 use crate::config::{InterbankConfig, PaymentRules, normalize_bank_id};
 use crate::engine::PaymentEngine;
 use crate::error::InterbankError;
-use crate::http::{self, TlsIdentity};
+use crate::http::{self, TlsIdentity, TlsListener};
 use crate::ledger::SchemeLedger;
 use crate::screening::{ScreenedBank, ScreeningService};
 use crate::store::{PaymentStore, SCHEME_SETTINGS_KEY, StoreTable};
@@ -56,18 +56,16 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
     let network = Arc::new(ClusterConnection::from_client(Handle::current(), client.clone()));
     let cards = config.cards.as_ref().map(|cards| CardService::new(cards, network.clone()));
     let api = Arc::new(InterbankApi { users: config.users.clone(), active_services: OnceLock::new() });
-    let tls = config.tls.as_ref().map(|tls| {
-        http::build_tls_acceptor(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None)
-    });
+    let tls = config
+        .tls
+        .as_ref()
+        .map(|tls| TlsListener::new(TlsIdentity { certificate: &tls.certificate, key: &tls.key }, None));
     http::serve(config.listen, tls.transpose()?, api.clone().into_router()).await?;
 
     let store = wait_for_store_lock(&config).await?;
     check_settings_unchanged(&store, &rules).await?;
-    let ledger = SchemeLedger {
-        client: Box::new(client),
-        currency: LedgerCode::new(rules.currency.number()),
-        accounts: rules.accounts,
-    };
+    let ledger =
+        SchemeLedger::new(Box::new(client), LedgerCode::new(rules.currency.number()), rules.accounts);
     while let Err(error) = ledger.ensure_scheme_accounts().await {
         if !matches!(error, InterbankError::Unavailable(_)) {
             return Err(error);
@@ -96,9 +94,7 @@ async fn serve(config: InterbankConfig) -> Result<(), InterbankError> {
 async fn wait_for_store_lock(config: &InterbankConfig) -> Result<PaymentStore, InterbankError> {
     let keys = config.load_keys()?;
     if keys.is_none() {
-        tracing::warn!(
-            "anyone who can read the state directory can decrypt it: the configuration has no `key`"
-        );
+        tracing::warn!("a copy of the state directory can be decrypted: the configuration has no `key`");
     }
     let open = || {
         PaymentStore::open(&config.state_directory, keys.as_ref())
@@ -145,10 +141,7 @@ async fn start_screening(
     network: Arc<ClusterConnection>,
     cipher: Arc<StateCipher>,
 ) -> Result<Option<Arc<ScreeningService>>, InterbankError> {
-    let Some(settings) = config.screening.clone() else {
-        tracing::warn!("payments are not screened: the configuration has no table [screening]");
-        return Ok(None);
-    };
+    let Some(settings) = rules.safeguards.screening.clone() else { return Ok(None) };
     let (directory, rules) = (config.state_directory.join("screening"), rules.clone());
     let bank = ScreenedBank {
         ledger: network.clone(),

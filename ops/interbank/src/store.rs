@@ -14,13 +14,13 @@ mod segments;
 use crate::cipher::StateCipher;
 use crate::error::InterbankError;
 use crate::payment::now_ms;
+use crate::private_files;
 use fen_encryption::Keys;
 use journal::{KeyChange, ValueLocation};
 use segments::JournalSegments;
 use std::collections::BTreeMap;
 use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io;
-use std::os::unix::fs::DirBuilderExt as _;
 use std::path::Path;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
@@ -151,13 +151,16 @@ fn open_index(path: &Path) -> io::Result<sled::Db> {
 impl PaymentStore {
     /// Opens the directory, or returns `None` while another instance holds it.
     pub(crate) fn open(directory: &Path, keys: Option<&Keys>) -> io::Result<Option<Self>> {
-        fs::DirBuilder::new().recursive(true).mode(0o700).create(directory)?;
+        fs::create_dir_all(directory)?;
         let lock = open_file(&directory.join("lock"))?;
         match lock.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Ok(None),
             Err(TryLockError::Error(error)) => return Err(error),
         }
+        private_files::restrict_directory(directory, |entry| {
+            ["lock", "key", "journal", "index", "screening"].iter().any(|name| entry.ends_with(name))
+        })?;
         let journal = directory.join("journal");
         let cipher = Arc::new(StateCipher::open(directory, keys, !journal.try_exists()?)?);
         fs::create_dir_all(&journal)?;

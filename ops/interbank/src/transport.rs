@@ -25,13 +25,14 @@ pub(crate) enum SchemeTransport {
 impl SchemeTransport {
     /// Checks the configuration and loads its certificates.
     pub(crate) fn new(config: &TransportConfig) -> Result<Self, InterbankError> {
-        let TransportConfig { inbox, outbox, url, listen, ca, certificate, key } = config;
+        let TransportConfig { inbox, outbox, url, listen, ca, certificate, key, client_name } = config;
         match (inbox, outbox, url, listen, ca, certificate, key) {
             (Some(inbox), Some(outbox), None, None, None, None, None) => {
                 DirectoryTransport::new(inbox, outbox).map(Self::Directories)
             }
             (None, None, Some(url), Some(listen), Some(ca), Some(certificate), Some(key)) => {
-                let transport = HttpsTransport::new(url, *listen, ca, TlsIdentity { certificate, key })?;
+                let identity = TlsIdentity { certificate, key };
+                let transport = HttpsTransport::new(url, *listen, ca, identity, client_name.as_deref())?;
                 Ok(Self::Https(Box::new(transport)))
             }
             _ => Err(InterbankError::invalid(

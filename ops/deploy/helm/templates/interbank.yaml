@@ -6,7 +6,7 @@
 {{- $selector := dict "app.kubernetes.io/name" "fen-interbank" "app.kubernetes.io/instance" .Release.Name }}
 {{- $labels := merge (deepCopy $selector) (include "fen.labels" . | fromYaml) }}
 {{- $host := printf "%s.%s.svc" $name .Release.Namespace }}
-{{- if not $interbank.config }}{{ fail "interbank.enabled needs interbank.config, with the scheme, the accounts and the transport" }}{{ end }}
+{{- if not $interbank.config }}{{ fail "interbank.enabled needs interbank.config, with the scheme, position_limit, approve_above, screening, the accounts and the transport" }}{{ end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -7,11 +7,12 @@
 use super::api::ApiError;
 use super::config::ProgrammeId;
 use super::token::CardToken;
+use crate::customer_account::is_customer_account;
 use crate::record_log::{
     AppendOutcome, RecordLog, RecordLogLedger, account_customer_number, hash_fields, split_high_low,
 };
 use crate::store::lock_ignoring_poison;
-use fen_book::{Account, AccountFlags, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
+use fen_book::{Account, AccountId, Code, CreateAccountStatus, LedgerCode, Transfer};
 use fen_connection::Connection;
 use fen_terms::Currency;
 use std::collections::HashMap;
@@ -174,10 +175,9 @@ impl CardRegistry {
         let found = ledger
             .account(account)?
             .ok_or_else(|| ApiError::Invalid("the account does not exist".to_owned()))?;
-        let is_customers = split_high_low(account.get()).0 != u64::MAX
-            && found.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
-        let currency =
-            Currency::from_number(found.ledger.get()).filter(|_| is_customers).ok_or_else(|| {
+        let currency = Currency::from_number(found.ledger.get())
+            .filter(|_| is_customer_account(&found))
+            .ok_or_else(|| {
                 ApiError::Invalid(
                     "the account must be a customer's, in an ISO 4217 currency, with a balance limit"
                         .to_owned(),

@@ -334,6 +334,10 @@ impl PaymentEngine {
                     (facts.account, Some(loan), CreditTarget::Loan);
             }
         }
+        if payment.loan.is_none() && account != suspense && !self.ledger.has_customer_account(account).await?
+        {
+            return Ok(Some(PaymentReason::new(reason::INCORRECT_ACCOUNT, "no customer has this account")));
+        }
         payment.account = account.get();
         let (verdict, reason) = self.screen_parties(payment)?;
         // A scheme that screens only customers expects the payee to have the money at once.

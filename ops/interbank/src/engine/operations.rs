@@ -171,7 +171,12 @@ impl PaymentEngine {
     ) -> Result<(), InterbankError> {
         let (account, loan) = match (&request.account, &request.loan) {
             (Some(number), None) => {
-                (self.rules.resolve_account_number(&normalize_account_number(number)), None)
+                match self.rules.resolve_account_number(&normalize_account_number(number)) {
+                    Some(account) if self.ledger.has_customer_account(account).await? => {
+                        (Some(account), None)
+                    }
+                    Some(_) | None => (None, None),
+                }
             }
             (None, Some(loan)) => {
                 let loan = values::parse_id(loan).unwrap_or_default();
@@ -182,7 +187,7 @@ impl PaymentEngine {
         };
         let account = account.filter(|account| *account != self.rules.accounts.suspense);
         let account = account
-            .ok_or_else(|| InterbankError::Invalid("there is no such account or loan".to_owned()))?
+            .ok_or_else(|| InterbankError::Invalid("no customer has this account or loan".to_owned()))?
             .get();
         self.adopt_unrecorded_movements(edit).await?;
         let payment = &mut edit.payment;

@@ -1,4 +1,6 @@
 //! Orders for outgoing payments.
+//!
+//! **Invariant.** Every order passes through here. Its payer is a customer, and has the name in that customer's record.
 
 use super::{EngineFuture, PaymentEdit, PaymentEngine};
 use crate::error::InterbankError;
@@ -7,6 +9,7 @@ use crate::iso::reason;
 use crate::machine::{PaymentEvent, PaymentPosting, PaymentState};
 use crate::payment::{PaymentKind, PaymentParty, PaymentReason, PaymentRecord, PaymentTerms};
 use crate::store::StoreTable;
+use fen_book::AccountId;
 use fen_payments::values;
 use serde::Deserialize;
 
@@ -21,6 +24,7 @@ pub(crate) struct OrderRequest {
     /// The amount to pay. With `loan`, the default is the amount disbursed.
     pub(crate) amount: Option<String>,
     pub(crate) currency: Option<String>,
+    /// The payer. Its name is replaced by the one in the customer's record.
     pub(crate) debtor: PaymentParty,
     pub(crate) creditor: PaymentParty,
     pub(crate) remittance: Option<String>,
@@ -36,6 +40,13 @@ pub(super) fn normalize_account_number(text: &str) -> String {
     if values::account_id_from_iban(&compact).is_ok() { compact } else { text.trim().to_owned() }
 }
 
+fn payer_is_no_customer_error() -> InterbankError {
+    InterbankError::invalid(
+        "debtor.account",
+        "no customer has this account; the bank's own accounts, which have no balance limit, cannot pay",
+    )
+}
+
 impl PaymentEngine {
     /// Accepts an order, or returns the payment that an earlier order with its id created.
     pub(crate) fn submit_order<'a>(
@@ -44,13 +55,19 @@ impl PaymentEngine {
         user: &'a str,
     ) -> EngineFuture<'a, PaymentRecord> {
         Box::pin(async move {
-            let payment = self.validate(order, user).await?;
+            let mut payment = self.build_outgoing_payment(order, user).await?;
             let lock = self.lock_payment(payment.id).await;
             if let Some(earlier) = self.load(payment.id)? {
+                // A retry gets the first outcome, even if the customer has been renamed or erased since.
+                payment.terms.debtor.name.clone_from(&earlier.terms.debtor.name);
                 let is_same = earlier.terms == payment.terms && earlier.loan == payment.loan;
                 let conflict = format!("the order id belongs to payment {}, which differs", earlier.id);
                 return if is_same { Ok(earlier) } else { Err(InterbankError::Conflict(conflict)) };
             }
+            payment.terms.debtor.name = self.fetch_payer_name(AccountId::new(payment.account)).await?;
+            let checked = self.rules.scheme_profile.check_transfer(&self.build_credit_transfer(&payment));
+            checked
+                .map_err(|reason| InterbankError::invalid(reason.code, reason.text.unwrap_or_default()))?;
             let mut edit = lock.into_edit(payment);
             self.admit_within_position_limit(&mut edit).await?;
             self.save(&mut edit).await?;
@@ -60,6 +77,20 @@ impl PaymentEngine {
             } else {
                 self.require_payment(edit.payment.id)
             }
+        })
+    }
+
+    /// Returns the name of the customer who holds an account.
+    async fn fetch_payer_name(&self, account: AccountId) -> Result<String, InterbankError> {
+        if !self.ledger.has_customer_account(account).await? {
+            return Err(payer_is_no_customer_error());
+        }
+        let name = self.ledger.fetch_holder_name(account).await?;
+        name.filter(|name| !name.is_empty()).ok_or_else(|| {
+            let cause = format!(
+                "its holder has no name on record; enter it with `fen customer {account} --name NAME`"
+            );
+            InterbankError::invalid("debtor.account", cause)
         })
     }
 
@@ -85,7 +116,7 @@ impl PaymentEngine {
         &self,
         edit: &mut PaymentEdit<'_>,
     ) -> Result<(), InterbankError> {
-        let Some(limit) = self.rules.position_limit else { return Ok(()) };
+        let Some(limit) = self.rules.safeguards.position_limit else { return Ok(()) };
         if !self
             .position_limit
             .try_admit_payment(&self.ledger, edit.payment.id, edit.payment.terms.amount, limit)
@@ -100,17 +131,18 @@ impl PaymentEngine {
         Ok(())
     }
 
-    async fn validate(&self, mut order: OrderRequest, user: &str) -> Result<PaymentRecord, InterbankError> {
+    async fn build_outgoing_payment(
+        &self,
+        mut order: OrderRequest,
+        user: &str,
+    ) -> Result<PaymentRecord, InterbankError> {
         let (rules, invalid) =
             (&self.rules, |field: &str, cause: &str| InterbankError::invalid(field, cause));
         for party in [&mut order.debtor, &mut order.creditor] {
             party.account = normalize_account_number(&party.account);
         }
-        let account = rules
-            .resolve_account_number(&order.debtor.account)
-            .filter(|account| *account != rules.accounts.suspense);
         let account =
-            account.ok_or_else(|| invalid("debtor.account", "not the number of a customer's account"))?;
+            rules.resolve_account_number(&order.debtor.account).ok_or_else(payer_is_no_customer_error)?;
         if !order.debtor.bank.is_empty() && !rules.is_own_bank(&order.debtor.bank) {
             return Err(invalid("debtor.bank", "the debtor must be a customer of this bank"));
         }
@@ -153,9 +185,6 @@ impl PaymentEngine {
         (payment.account, payment.loan) = (account.get(), loan);
         (payment.order_id, payment.ordered_by) = (Some(order_id), Some(user.to_owned()));
         payment.add_history_line(format!("Ordered by {user}"));
-        match rules.scheme_profile.check_transfer(&self.build_credit_transfer(&payment)) {
-            Ok(()) => Ok(payment),
-            Err(reason) => Err(invalid(&reason.code, &reason.text.unwrap_or_default())),
-        }
+        Ok(payment)
     }
 }

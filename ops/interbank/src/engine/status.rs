@@ -85,7 +85,7 @@ impl PaymentEngine {
         let mut status = json!({
             "active": true, "scheme": rules.scheme_profile.name, "currency": rules.scheme_profile.currency, "bank": rules.own_bank_id,
             "position": rules.format_amount(position.posted_balance), "reserved": rules.format_amount(position.reserved_for_outgoing),
-            "available": rules.position_limit.map(|limit| rules.format_amount(available(limit))),
+            "available": rules.safeguards.position_limit.map(|limit| rules.format_amount(available(limit))),
             "inbox": count(&counters.inbox_length), "outbox": count(&counters.outbox_length),
             "messages_received": count(&counters.received_messages), "messages_sent": count(&counters.sent_messages),
             "messages_rejected": count(&counters.rejected_messages),

@@ -1,6 +1,7 @@
 //! Tests of the engine. The expected balances are calculated by hand, and read from the ledger.
 
 mod bank;
+mod customers;
 mod listener;
 mod recovery;
 
@@ -10,8 +11,8 @@ use crate::iso::{self, IsoMessageBody, Kind, StatusCode};
 use crate::payment::{PaymentRecord, RecallStatus, now_ms};
 use crate::store::StoreTable;
 use bank::{
-    ANN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT, TestSchemeBank,
-    money_from_euro_cents,
+    ANN_ACCOUNT, BEN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT,
+    TestSchemeBank, money_from_euro_cents,
 };
 use serde_json::json;
 use std::collections::BTreeSet;
@@ -224,7 +225,7 @@ async fn loan_is_disbursed_once_and_repaid_by_payment_reference() {
         ("T1", ANN_ACCOUNT, "Loan 5", "credited"),
         ("T2", SUSPENSE_ACCOUNT, "LOAN-5 May", "credited"),
         ("T3", SUSPENSE_ACCOUNT, "LOAN 6", "suspense"),
-        ("T4", CASH_ACCOUNT, "LOAN 5", "credited"),
+        ("T4", BEN_ACCOUNT, "LOAN 5", "credited"),
     ] {
         bank.receive_incoming_payment(id, account, 1_000, text).await;
         assert_eq!(bank.receive_status_report(id, None).await.status_name(), status, "{id}");

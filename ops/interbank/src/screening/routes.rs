@@ -3,6 +3,7 @@
 use super::arguments::ScreeningAction;
 use super::cases::CaseDecision;
 use super::{ApiError, ApiRequest, ScreeningService, lock_ignoring_poison};
+use crate::customer_account::is_customer_account;
 use crate::record_log::account_customer_number;
 use fen_book::AccountFlags;
 use fen_customers::DetailField;
@@ -154,7 +155,9 @@ impl ScreeningService {
         let account = (self.bank.account_resolver)(&request.account)
             .map(|id| self.bank.ledger.account(id))
             .transpose()?;
-        let account = account.flatten().filter(|account| !account.flags.contains(AccountFlags::CLOSED));
+        let account = account
+            .flatten()
+            .filter(|account| is_customer_account(account) && !account.flags.contains(AccountFlags::CLOSED));
         let details = account
             .map(|account| self.bank.customers.lookup_details(account_customer_number(account.id.get())));
         let details = details.transpose()?.flatten().unwrap_or_default();

@@ -2,7 +2,7 @@
 
 use super::{ApiRequest, DAY_SECONDS, PaymentParties, ScreenedBank, ScreeningService, ScreeningVerdict};
 use crate::cipher::StateCipher;
-use fen_book::{Account, AccountId, Code, LedgerCode, Timestamp};
+use fen_book::{Account, AccountFlags, AccountId, Code, LedgerCode, Timestamp};
 use fen_customers::{CustomerDetails, CustomerFile, CustomerStore, DetailField};
 use fen_ledger::Ledger;
 use serde_json::{Value, json};
@@ -27,6 +27,7 @@ impl ScreeningFixture {
             id: AccountId::new(id),
             ledger: LedgerCode::new(978),
             code: Code::new(1),
+            flags: if id > 2 { AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS } else { AccountFlags::NONE },
             ..Account::default()
         };
         ledger.create_accounts(&[1, 2, ANNA_CUSTOMER.into(), BORIS_CUSTOMER.into()].map(account)).unwrap();
@@ -141,6 +142,9 @@ fn no_payment_passes_screening_without_valid_sanctions_lists() {
         screening.screen_payment_at(&payment, days_from_now(4)).unwrap(),
         ScreeningVerdict::SanctionsListUnavailable
     );
+    let by_default =
+        |days| fixture.start("").screen_payment_at(&payment, days_from_now(days)).unwrap().name();
+    assert_eq!([29, 31].map(by_default), ["clear", "no_list"]);
     assert_eq!(verdict_name(&fixture.start("required_lists = [\"watch\", \"un\"]"), &payment), "no_list");
 
     let file =
@@ -278,6 +282,9 @@ fn torn_event_is_dropped_and_corrupt_event_is_an_error() {
 fn only_a_close_match_discloses_the_payee() {
     let fixture = ScreeningFixture::new();
     let screening = fixture.start("");
+    // Account 1 is the bank's own, even if a customer has its number.
+    let namesake = CustomerDetails::default().with(DetailField::Name, "Anna Lindqvist");
+    fixture.customers.upsert_customers(vec![(1, namesake)]).unwrap();
     for (account, name, expected) in [
         ("1001", "LINDQVIST, Anna", json!({"result": "match"})),
         ("1001", "A. Lindqvist", json!({"result": "close_match", "name": "Anna Lindqvist"})),

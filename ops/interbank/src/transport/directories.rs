@@ -6,6 +6,7 @@
 
 use crate::engine::{OutboundMessage, PaymentEngine};
 use crate::error::InterbankError;
+use crate::private_files;
 use std::fs::{self, File};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -33,7 +34,9 @@ pub(crate) struct DirectoryTransport {
 impl DirectoryTransport {
     pub(super) fn new(inbox: &Path, outbox: &Path) -> Result<Self, InterbankError> {
         let create = |directory: &Path| {
-            let created = fs::create_dir_all(directory).and_then(|()| directory.canonicalize());
+            let created = fs::create_dir_all(directory)
+                .and_then(|()| private_files::restrict_directory(directory, is_message_file))
+                .and_then(|()| directory.canonicalize());
             created.map_err(|error| InterbankError::unavailable(directory.display(), error))
         };
         let (inbox, outbox) = (create(inbox)?, create(outbox)?);
@@ -72,6 +75,12 @@ impl DirectoryTransport {
         })?;
         Ok(())
     }
+}
+
+/// Returns whether a file holds a message: a complete one, a partial one, or one that was set aside.
+fn is_message_file(path: &Path) -> bool {
+    path.extension()
+        .is_some_and(|extension| ["xml", "part", "unreadable"].iter().any(|known| extension == *known))
 }
 
 fn write(outbox: &Path, message: &OutboundMessage) -> io::Result<()> {

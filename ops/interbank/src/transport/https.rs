@@ -3,20 +3,20 @@
 
 use crate::engine::{OutboundMessage, PaymentEngine};
 use crate::error::InterbankError;
-use crate::http::{self, HttpClient, HttpError, TlsIdentity};
+use crate::http::{self, ExpectedClient, HttpClient, HttpError, TlsIdentity, TlsListener};
 use axum::Router;
 use axum::body::Body;
 use axum::routing::post;
 use http_body_util::{BodyExt as _, Full};
 use hyper::header::CONTENT_TYPE;
 use hyper::{Request, StatusCode, Uri};
+use rustls::pki_types::ServerName;
 use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 use tokio::sync::mpsc::UnboundedReceiver;
-use tokio_rustls::TlsAcceptor;
 
 /// The maximum number of requests in flight to the clearing house.
 const REQUESTS_IN_FLIGHT_MAX: usize = 64;
@@ -42,7 +42,7 @@ pub(crate) struct HttpsTransport {
     url: Uri,
     client: HttpClient,
     listen: SocketAddr,
-    acceptor: TlsAcceptor,
+    tls: TlsListener,
 }
 
 impl HttpsTransport {
@@ -51,11 +51,15 @@ impl HttpsTransport {
         listen: SocketAddr,
         ca: &Path,
         identity: TlsIdentity<'_>,
+        client_name: Option<&str>,
     ) -> Result<Self, InterbankError> {
         let url = url.parse().ok().filter(|url: &Uri| url.scheme_str() == Some("https"));
         let url = url.ok_or_else(|| InterbankError::invalid("transport.url", "expected an https URL"))?;
+        let name = client_name.or(url.host()).unwrap_or_default().trim_matches(['[', ']']).to_owned();
+        let name = ServerName::try_from(name)
+            .map_err(|error| InterbankError::invalid("transport.client_name", error))?;
         let client = HttpClient::new(Some(ca), Some(identity))?;
-        Ok(Self { url, client, listen, acceptor: http::build_tls_acceptor(identity, Some(ca))? })
+        Ok(Self { url, client, listen, tls: TlsListener::new(identity, Some(ExpectedClient { ca, name }))? })
     }
 
     pub(super) async fn start(
@@ -65,7 +69,7 @@ impl HttpsTransport {
     ) -> Result<(), InterbankError> {
         let receiver = engine.clone();
         let router = Router::new().route("/messages", post(move |body: Body| receive(receiver, body)));
-        http::serve(self.listen, Some(self.acceptor.clone()), router).await?;
+        http::serve(self.listen, Some(self.tls.clone()), router).await?;
         let (transport, permits) = (Arc::new(self), Arc::new(Semaphore::new(REQUESTS_IN_FLIGHT_MAX)));
         tokio::spawn(async move {
             while let Some(message) = messages.recv().await {

@@ -9,9 +9,8 @@ use crate::payment::{PaymentKind, PaymentParty, PaymentRecord};
 use maud::{Markup, html};
 
 /// The fields of the order form: name, label, and whether the field is required.
-const ORDER_FIELDS: [(&str, &str, bool); 8] = [
+const ORDER_FIELDS: [(&str, &str, bool); 7] = [
     ("debtor_account", "Payer's account", true),
-    ("debtor_name", "Payer's name", true),
     ("creditor_account", "Payee's account", true),
     ("creditor_name", "Payee's name", true),
     ("creditor_bank", "Payee's bank (BIC or routing number)", true),

@@ -29,6 +29,7 @@ const LEDGER_START_NS: u64 = 1_700_000_000_000_000_000;
 
 pub(super) const CASH_ACCOUNT: u128 = 1;
 pub(super) const ANN_ACCOUNT: u128 = 532_013_000;
+pub(super) const BEN_ACCOUNT: u128 = 532_014_000;
 pub(super) const SETTLEMENT_ACCOUNT: u128 = 9_001;
 pub(super) const IN_DOUBT_ACCOUNT: u128 = 9_002;
 pub(super) const SUSPENSE_ACCOUNT: u128 = 9_003;
@@ -86,6 +87,7 @@ struct FailingLedger {
     write_count: Arc<AtomicUsize>,
     failure: Option<WriteFailure>,
     shards: Arc<ShardModel>,
+    customer_names: Arc<Mutex<BTreeMap<u64, String>>>,
 }
 
 impl FailingLedger {
@@ -145,6 +147,11 @@ impl LedgerClient for FailingLedger {
     fn execute<'a>(&'a self, command: &'a str) -> LedgerCallFuture<'a, String> {
         self.write(|| self.ledger.execute_line(command).unwrap())
     }
+
+    fn lookup_customer_names(&self, customers: Vec<u64>) -> LedgerCallFuture<'_, Vec<Option<String>>> {
+        let names = self.customer_names.lock().unwrap();
+        self.shards.read(false, customers.iter().map(|customer| names.get(customer).cloned()).collect())
+    }
 }
 
 /// See the module documentation. After a failure, each method restarts the engine and tries again.
@@ -158,13 +165,17 @@ pub(super) struct TestSchemeBank {
 }
 
 impl TestSchemeBank {
-    /// Starts a bank in SEPA Instant where Ann has 1,000.00.
+    /// Starts a bank in SEPA Instant where Ann has 1,000.00 and Ben has nothing. Safeguards are off unless
+    /// `settings` sets them.
     pub(super) async fn new(settings: &str, failure: Option<WriteFailure>) -> Self {
         let ledger = Arc::new(Ledger::in_memory(Timestamp::new(LEDGER_START_NS)));
         let directory = tempfile::tempdir().unwrap();
+        let off = ["position_limit", "approve_above", "screening"]
+            .map(|key| if settings.contains(key) { String::new() } else { format!("{key} = 'off'\n") })
+            .concat();
         let config = format!(
             "cluster = []\nstate = 'state'\nscheme = 'sepa-instant'\nbank = 'COBADEFFXXX'\nclearing_house = 'CLRHDEFF'
-            iban_bank_code = '37040044'\ntransport = {{}}\n{settings}
+            iban_bank_code = '37040044'\ntransport = {{}}\n{off}{settings}
             accounts = {{ settlement = {SETTLEMENT_ACCOUNT}, in_doubt = {IN_DOUBT_ACCOUNT}, suspense = {SUSPENSE_ACCOUNT} }}"
         );
         let config = InterbankConfig::parse(&config, directory.path()).unwrap();
@@ -174,6 +185,7 @@ impl TestSchemeBank {
             write_count: Arc::default(),
             failure,
             shards: Arc::default(),
+            customer_names: Arc::default(),
         };
         let mut bank = Self {
             ledger,
@@ -186,10 +198,17 @@ impl TestSchemeBank {
         bank.execute_ledger_command(&json!({"op": "create_accounts", "events": [
             {"id": CASH_ACCOUNT.to_string(), "ledger": 978, "code": 1},
             {"id": ANN_ACCOUNT.to_string(), "ledger": 978, "code": 1, "flags": ["debits_must_not_exceed_credits"]},
+            {"id": BEN_ACCOUNT.to_string(), "ledger": 978, "code": 1, "flags": ["debits_must_not_exceed_credits"]},
         ]}));
+        bank.set_customer_name(ANN_ACCOUNT, "Ann Weber");
         bank.post_transfer(1, CASH_ACCOUNT, ANN_ACCOUNT, 100_000);
         bank.restart_engine().await;
         bank
+    }
+
+    pub(super) fn set_customer_name(&self, account: u128, name: &str) {
+        let customer = crate::record_log::account_customer_number(account);
+        self.ledger.customer_names.lock().unwrap().insert(customer, name.to_owned());
     }
 
     pub(super) fn execute_ledger_command(&self, command: &Value) {
@@ -261,7 +280,7 @@ impl TestSchemeBank {
             PaymentStore::open(&self.config.state_directory, None).unwrap().unwrap(),
         );
         let client = Box::new(self.ledger.clone());
-        let ledger = SchemeLedger { client, currency: LedgerCode::new(978), accounts: rules.accounts };
+        let ledger = SchemeLedger::new(client, LedgerCode::new(978), rules.accounts);
         ledger.ensure_scheme_accounts().await.unwrap();
         self.running_engine = Some(PaymentEngine::start(Arc::new(rules), store, ledger, None).await.unwrap());
     }

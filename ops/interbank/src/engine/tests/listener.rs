@@ -1,6 +1,6 @@
 //! Tests of the API and the pages, without a socket.
 
-use super::bank::{ANN_ACCOUNT, LUC_IBAN, TestSchemeBank, test_bank_iban};
+use super::bank::{ANN_ACCOUNT, CASH_ACCOUNT, LUC_IBAN, TestSchemeBank, test_bank_iban};
 use crate::api::{ActiveServices, InterbankApi};
 use crate::config::{ApiRole, ApiUser};
 use crate::ids;
@@ -48,7 +48,7 @@ async fn only_a_user_with_the_role_moves_money() {
         "creditor": {"name": "<b>Luc", "account": LUC_IBAN, "bank": "PSSTFRPP"}})
     .to_string();
     let form = format!(
-        "id=f&amount=2.00&debtor_name=Ann&debtor_account={}&creditor_name=Luc+M&creditor_account={LUC_IBAN}&creditor_bank=PSSTFRPP",
+        "id=f&amount=2.00&debtor_account={}&creditor_name=Luc+M&creditor_account={LUC_IBAN}&creditor_bank=PSSTFRPP",
         test_bank_iban(ANN_ACCOUNT)
     );
     for (path, authorization, body, status) in [
@@ -84,7 +84,25 @@ async fn only_a_user_with_the_role_moves_money() {
     for text in ["Ordered by ann", "Reserve the amount: done", "Sent to the clearing house", "&lt;b&gt;Luc"] {
         assert!(page.contains(text), "{text} is not in {page}");
     }
-    assert!(send_request(&api, "/metrics", "", "").await.1.contains("\nfen_interbank_open 2\n"));
+    for (authorization, has_position) in
+        [("", false), ("Bearer pos-token", false), ("Bearer vic-token", true)]
+    {
+        let (_, metrics) = send_request(&api, "/metrics", authorization, "").await;
+        assert!(metrics.contains("\nfen_interbank_open 2\n"));
+        assert_eq!(metrics.contains("fen_interbank_position"), has_position, "{authorization}");
+    }
+
+    let from_cash = |text: &str| text.replace(&test_bank_iban(ANN_ACCOUNT), &test_bank_iban(CASH_ACCOUNT));
+    let order = from_cash(&order).replace("a/b c", "cash");
+    for (path, authorization, body) in [
+        ("/v1/payments", "Bearer ann-token", order.clone()),
+        ("/v1/payments", "Bearer ann-token", format!("[{order}]")),
+        ("/new", &ann, from_cash(&format!("{form}&key={key}")).replace("id=f", "id=g")),
+    ] {
+        let (_, response) = send_request(&api, path, authorization, &body).await;
+        assert!(response.contains("no customer has this account"), "{response}");
+    }
+    assert_eq!(bank.posted_and_reserved(CASH_ACCOUNT), (-100_000, 0));
 }
 
 #[tokio::test]
@@ -112,6 +130,7 @@ async fn file_is_paid_once() {
             serde_json::from_str(&send_request(&api, "/v1/files", "Bearer ann-token", &file).await.1)
                 .unwrap();
         assert_eq!(result["payments"][0]["status"], "sent", "{result}");
+        assert_eq!(result["payments"][0]["debtor"]["name"], "Ann Weber");
         assert_eq!(result["payments"][1]["error"]["code"], "invalid_request", "the item names no bank");
     }
     for (from, to, status) in
@@ -123,5 +142,9 @@ async fn file_is_paid_once() {
             "{to}"
         );
     }
+    let from_cash =
+        file.replace(">M1<", ">M2<").replace(&test_bank_iban(ANN_ACCOUNT), &test_bank_iban(CASH_ACCOUNT));
+    let (_, response) = send_request(&api, "/v1/files", "Bearer ann-token", &from_cash).await;
+    assert_eq!(response.matches("no customer has this account").count(), 2, "{response}");
     assert_eq!(bank.posted_and_reserved(ANN_ACCOUNT), (100_000, 1_250));
 }

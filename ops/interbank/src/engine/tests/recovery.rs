@@ -1,8 +1,8 @@
 //! Tests of recovery from a failed write, a restart, a stalled posting and the loss or restore of the state directory.
 
 use super::bank::{
-    ANN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT, TestSchemeBank,
-    WriteFailure, money_from_euro_cents,
+    ANN_ACCOUNT, BEN_ACCOUNT, CASH_ACCOUNT, IN_DOUBT_ACCOUNT, SETTLEMENT_ACCOUNT, SUSPENSE_ACCOUNT,
+    TestSchemeBank, WriteFailure, money_from_euro_cents,
 };
 use super::{count_distinct_sent_messages, disburse_sample_loan, last_sent_status, status_and_reason_code};
 use crate::error::InterbankError;
@@ -467,7 +467,7 @@ async fn assignment_after_the_snapshot_is_found_after_a_restore() {
         assign_payment(&mut bank, ANN_ACCOUNT).await.unwrap();
 
         bank.restart_from_snapshot(&snapshot).await;
-        let result = assign_payment(&mut bank, CASH_ACCOUNT).await;
+        let result = assign_payment(&mut bank, BEN_ACCOUNT).await;
         assert!(matches!(result, Err(InterbankError::Conflict(_))), "{result:?}");
         let payment = assign_payment(&mut bank, ANN_ACCOUNT).await.unwrap();
         assert_eq!((payment.status_name(), payment.account), ("credited", ANN_ACCOUNT));
