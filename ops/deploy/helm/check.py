@@ -52,6 +52,9 @@ RELAY = '[[webhook]]\nname = "shop"\nurl = "https://shop.example/fen"\nsecret = 
 INTERBANK = """scheme = "sepa-instant"
 bank = "COBADEFFXXX"
 clearing_house = "CLRHDEFFXXX"
+position_limit = "0.00"
+approve_above = "10000.00"
+[screening]
 [accounts]
 settlement = 9001
 in_doubt = 9002

@@ -111,10 +111,12 @@ relay:
 # Exchanges payments with other banks.
 interbank:
   enabled: false
-  certificates: fen-interbank # a secret with authority.pem, client.pem and client.key for a principal with the role teller
+  certificates: fen-interbank # a secret with authority.pem, client.pem and client.key for a principal with the role payment-service
   # A secret whose files appear in /etc/fen/secrets: state.key; tls.crt, tls.key and ca.crt for the API; the transport's certificates.
   secret: fen-interbank-secrets
-  config: ""                  # interbank.toml without cluster, certificates, state, key, listen and [tls]
+  # interbank.toml without cluster, certificates, state, key, listen and [tls]. It must set position_limit, approve_above and
+  # screening, each to a value or to "off".
+  config: ""
   size: 100Gi                 # the volume for messages and payments
   storageClass: ""            # a class that outlives a machine, because this volume has no replicas; defaults to storage.class
   resources:

@@ -380,16 +380,18 @@ def start_interbank(bank: Bank, order_id: str) -> subprocess.Popen[bytes]:
         (bank.folder / "interbank.toml").write_text(
             f'cluster = {json.dumps(bank.addresses.split(","))}\ncertificates = "interbank"\nstate = "interbank-state"\n'
             'scheme = "sepa-instant"\nbank = "COBADEFF"\nclearing_house = "CLRHDEFF"\niban_bank_code = "37040044"\n'
+            'position_limit = "off"\napprove_above = "off"\nscreening = "off"\n'
             "accounts = { settlement = 97301, in_doubt = 97302, suspense = 97303 }\n"
             'transport = { inbox = "in", outbox = "out" }\n'
         )
         for user in ("ann", "bob"):
             must(f"fen interbank user {user} --role payments --out {user}.token >> interbank.toml", bank.folder)
         must(f"fen account open 532013000 --currency EUR --overdraft 100.00 {bank.reach}", bank.folder)
+        must(f"fen customer 532013000 --name Ann {bank.reach}", bank.folder)
     bank.prometheus.watch(["127.0.0.1:7490"], "fen-interbank")
     service = bank.beside("fen", "interbank", "--config", "interbank.toml")
     order = (
-        f"fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 5.00 --id {order_id} --from-name Ann"
+        f"fen interbank pay DE89370400440532013000 FR1420041010050500013M02606 5.00 --id {order_id}"
         " --to-name Luc --to-bank PSSTFRPP --config interbank.toml --token ann.token"
     )
     until("the order is accepted", lambda: run_shell(order, bank.folder)[0] == 0)
