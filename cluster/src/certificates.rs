@@ -22,6 +22,9 @@ use thiserror::Error;
 /// When a local cluster starts, it renews certificates that expire within this many days.
 const RENEW_BEFORE_EXPIRY_DAYS: i64 = 30;
 
+/// The name of a local cluster's own client certificate, which is its administrator.
+pub(crate) const LOCAL_ADMINISTRATOR: &str = "client";
+
 /// The maximum validity of a user or service certificate, in days.
 const PRINCIPAL_DAYS_MAX: u16 = 825;
 
@@ -152,7 +155,7 @@ impl CaDirectory {
         days: u16,
     ) -> Result<(), CertificateError> {
         let is_allowed = |character: char| character.is_ascii_alphanumeric() || character == '-';
-        if name.is_empty() || name.len() > 60 || !name.chars().all(is_allowed) {
+        if name.is_empty() || name.len() > 60 || name.starts_with('-') || !name.chars().all(is_allowed) {
             let reason = format!("'{name}': a client name must be 1 to 60 letters, digits or '-'");
             return Err(CertificateError::InvalidRequest(reason));
         }
@@ -296,7 +299,7 @@ pub(crate) fn renew_expiring_certificates(dir: &Path, nodes: &[Config]) -> Resul
         .into_iter()
         .try_for_each(|node| authority.issue_node_certificate(node, fen_net::CERTIFICATE_VALIDITY_DAYS))?;
     if expires_soon(&client) {
-        authority.issue_client_certificate("client", dir, fen_net::CERTIFICATE_VALIDITY_DAYS)
+        authority.issue_client_certificate(LOCAL_ADMINISTRATOR, dir, fen_net::CERTIFICATE_VALIDITY_DAYS)
     } else {
         Ok(())
     }

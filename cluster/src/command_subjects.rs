@@ -12,6 +12,7 @@
 //! |---|---|
 //! | this file, `agreements` | maps an event to its operation |
 //! | `facts` | declares the details that only the ledger knows |
+//! | `named_accounts` | lists the accounts that an event uses |
 //! | `moved`, `moved_sums` | calculates the amounts that count towards limits |
 //! | `authoriser`, `held_funds` | checks a command against a principal's rights |
 
@@ -21,12 +22,15 @@ mod facts;
 mod held_funds;
 mod moved;
 mod moved_sums;
+pub(crate) mod named_accounts;
 
 pub(crate) use agreements::{
     agreement_operation, existing_loan_of_agreement, is_consent_copy, owning_customer_id,
 };
 pub(crate) use authoriser::CommandAuthoriser;
-pub(crate) use facts::{AuthorisationFacts, LedgerAndProduct, LoanEventDetails, ReservationDetails};
+pub(crate) use facts::{
+    AuthorisationFacts, BankAccount, LedgerAndProduct, LoanEventDetails, ReservationDetails,
+};
 pub(crate) use moved::{
     MovedAmount, amount_of_loan_event, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
     amounts_moved_by_loan_events, amounts_moved_by_records, posted_reservation_ids,
@@ -38,7 +42,8 @@ use fen_book::command::kind;
 use fen_book::loan::order::LoanAction;
 use fen_book::loan::product::ProductId;
 use fen_book::payment_files::{BatchFile, BatchOperation};
-use fen_book::{Amount, LedgerCode};
+use fen_book::voucher::{is_general_ledger_account, is_general_ledger_entry};
+use fen_book::{Account, Amount, LedgerCode, Transfer};
 use zerocopy::{FromBytes, Immutable, KnownLayout};
 
 /// Iterates over packed records of any alignment. A truncated record is ignored here and rejected by other
@@ -55,13 +60,25 @@ pub(crate) fn classify_loan_event(event: &LoanAction) -> (Operation, ProductId, 
 }
 
 /// Returns the operation for a kind of packed records.
-pub(crate) fn operation_for_record_kind(record_kind: u16) -> Operation {
+fn operation_for_record_kind(record_kind: u16) -> Operation {
     match record_kind {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => Operation::CreateAccounts,
         kind::SET_LIMITS => Operation::SetLimits,
         kind::END_CHAINS => Operation::EndReservations,
         _transfers => Operation::CreateTransfers,
     }
+}
+
+/// Returns the operation for packed records. A command with any of the general ledger's own entries or accounts is a voucher.
+pub(crate) fn operation_for_records(record_kind: u16, bytes: &[u8]) -> Operation {
+    let is_voucher = match record_kind {
+        kind::CREATE_ACCOUNTS => {
+            iter_packed_records(bytes).any(|account: Account| is_general_ledger_account(account.id))
+        }
+        kind::OPEN_ACCOUNTS | kind::SET_LIMITS | kind::END_CHAINS => false,
+        _transfers => iter_packed_records(bytes).any(|transfer: Transfer| is_general_ledger_entry(&transfer)),
+    };
+    if is_voucher { Operation::PostVoucher } else { operation_for_record_kind(record_kind) }
 }
 
 /// The initiator and submitter of standing instruction files.

@@ -10,14 +10,14 @@ mod spread;
 
 pub use spread::{SHARED_CPU_TIMING, write_raft_timing_config};
 
-use crate::certificates::{self, CaDirectory, CertificateError, write_owner_only_file};
+use crate::certificates::{self, CaDirectory, CertificateError, LOCAL_ADMINISTRATOR, write_owner_only_file};
 use crate::config::{
     AdvertiseConfig, AuditConfig, BalancerConfig, ClientLimits, Config, CrossShardConfig, NodeResourceLimits,
     SecurityConfig, TimingConfig,
 };
 use crate::error::NodeError;
-use fen_api::{Client, ClientError, ClientOptions, wire};
-use fen_net::CERTIFICATE_VALIDITY_DAYS;
+use fen_api::{Client, ClientError, ClientOptions, ClientSecurity, wire};
+use fen_net::{CERTIFICATE_VALIDITY_DAYS, SHARED_NODE_DNS_NAME};
 use std::ffi::OsStr;
 use std::fs::File;
 use std::io;
@@ -170,7 +170,7 @@ impl LocalClusterLayout {
         let cluster = uuid::Uuid::now_v7().simple().to_string();
         let ca = if self.is_plaintext { None } else { Some(CaDirectory::open_or_create(directory)?) };
         if let Some(ca) = &ca {
-            ca.issue_client_certificate("client", directory, CERTIFICATE_VALIDITY_DAYS)?;
+            ca.issue_client_certificate(LOCAL_ADMINISTRATOR, directory, CERTIFICATE_VALIDITY_DAYS)?;
         }
         for (index, file) in (0..self.node_count).zip(&files) {
             let config =
@@ -510,13 +510,25 @@ impl LocalCluster {
         self.client_for_endpoints(&[self.nodes[index].config.client_address.to_string()])
     }
 
-    fn client_for_endpoints(&self, endpoints: &[String]) -> Result<Client, LocalError> {
-        let Some(first) = self.nodes.first() else {
-            return Err(LocalError::LayoutMismatch("a layout of no nodes".to_owned()));
-        };
-        let security = first.config.read_pem_credentials()?.map(|pem| pem.client_security());
+    /// Returns a client for these addresses, with the administrator's certificate if the cluster has certificates.
+    ///
+    /// # Errors
+    /// Returns the same errors as [`LocalCluster::client`].
+    pub fn client_for_endpoints(&self, endpoints: &[String]) -> Result<Client, LocalError> {
+        let first = self.first_node()?;
+        let directory = first.config_path.parent().filter(|_| !first.config.security.plaintext);
+        let security =
+            directory.map(|directory| ClientSecurity::from_directory(directory, SHARED_NODE_DNS_NAME));
+        let security = security.transpose().map_err(|error| LocalError::Io {
+            path: first.config_path.display().to_string(),
+            reason: error.to_string(),
+        })?;
         let options = ClientOptions { security, ..ClientOptions::default() };
         Ok(Client::new(endpoints, options)?)
+    }
+
+    fn first_node(&self) -> Result<&LocalNode, LocalError> {
+        self.nodes.first().ok_or_else(|| LocalError::LayoutMismatch("a layout of no nodes".to_owned()))
     }
 
     /// Bootstraps the cluster. Does nothing if it is already bootstrapped.
@@ -529,7 +541,19 @@ impl LocalCluster {
             peer_address: node.config.peer_address.to_string(),
             client_address: node.config.client_address.to_string(),
         };
-        self.client()?.init(self.nodes.iter().map(node).collect(), shards).await?;
+        self.bootstrap_nodes(self.nodes.iter().map(node).collect(), shards).await
+    }
+
+    /// Like [`Self::bootstrap`], for some of the nodes.
+    ///
+    /// # Errors
+    /// Returns an error if none of them responds.
+    pub async fn bootstrap_nodes(&self, nodes: Vec<wire::Node>, shards: u32) -> Result<(), LocalError> {
+        let security = self.first_node()?.config.read_pem_credentials()?.map(|pem| pem.client_security());
+        let administrator = security.iter().map(|_| format!("service/{LOCAL_ADMINISTRATOR}")).collect();
+        let endpoints: Vec<String> = nodes.iter().map(|node| node.client_address.clone()).collect();
+        let client = Client::new(&endpoints, ClientOptions { security, ..ClientOptions::default() })?;
+        client.init_with(wire::InitClusterRequest { nodes, shards, replicas: 0, administrator }).await?;
         Ok(())
     }
 }

@@ -5,7 +5,7 @@
 //! |---|---|
 //! | [`router`] | finds a shard's leader on any node and sends it requests |
 //! | `reconciler` | applies the directory's desired state: replicas, products, day-ends, shard splits; balances replicas and leaders |
-//! | `founding`, `zone` | writes a new cluster's first directory entry; records this node's zone in the directory |
+//! | `founding`, `zone` | writes a new cluster's first directory entry and appoints its administrator; records this node's zone in the directory |
 //! | `cross_shard_driver` | drives cross-shard transfers to their next step |
 //! | `security_courier` | delivers messages about guarantees, pledges and groups between shards |
 //! | `repair`, `indexes` | replaces corrupt history from another replica; feeds secondary indexes |
@@ -155,7 +155,7 @@ impl NodeContext {
             shards_last,
             behaviour: u32::from(directory.behaviour_version),
             clock_ahead_ms: self.shard_router.clocks().offset_from_median_ms(),
-            access: directory.access_control.enforcement_mode().name().to_owned(),
+            access: directory.access_control.mode_name().to_owned(),
             standby: self.standby_status(&directory),
             fence: self.fence_status(),
             takeover: directory

@@ -1,4 +1,4 @@
-//! Grants on a running cluster: audit-only mode, enforcement, and changes under maker-checker approval.
+//! Grants on a running cluster: the administrator, the hand-over to security officers, and changes under maker-checker approval.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
@@ -99,12 +99,12 @@ async fn approve(client: &Client, proposal: &Proposal) -> Result<String, String>
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ungranted_calls_are_audited_and_then_rejected() {
+async fn ungranted_calls_are_rejected_and_audited() {
     let ca = CertificateAuthority::create().unwrap();
     let test_cluster = TestCluster::bootstrap(1, Some(&ca)).await;
     let anna: AccountId = customer(1);
     test_cluster.open_accounts(&[BANK, anna]).await;
-    assert_eq!(test_cluster.client.status().await.unwrap().access, "open");
+    assert_eq!(test_cluster.client.status().await.unwrap().access, "administered");
     let [sun, wu, teller, supervisor, unknown_user] =
         ["sun", "wu", "clerk-1", "chief", "stranger"].map(|name| client(&test_cluster, &ca, name));
 
@@ -117,15 +117,17 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
         ("chief", Role::LoanOfficer, Scope::default()),
         ("auditor", Role::Auditor, Scope::default()),
     ] {
-        access_request(&sun, grant(name, role, scope)).await.unwrap();
+        access_request(&test_cluster.client, grant(name, role, scope)).await.unwrap();
     }
-    // In audit-only mode, every caller is still allowed.
-    assert_eq!(post(&unknown_user, pay(1, BANK, anna, 10)).await, CreateTransferStatus::Created);
+    assert!(
+        expect_rejection(unknown_user.create_transfers(&[pay(1, BANK, anna, 10)])).await.contains("no role")
+    );
+    assert_eq!(post(&test_cluster.client, pay(1, BANK, anna, 10)).await, CreateTransferStatus::Created);
     assert!(
         access_request(&teller, AccessControlRequest::EnforceGrants)
             .await
             .unwrap_err()
-            .contains("not a security officer")
+            .contains("lacks the role security_officer")
     );
     access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     let enforced = async {
@@ -139,19 +141,15 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
 
     // Granted operations still succeed; all others are rejected.
     assert_eq!(post(&teller, pay(2, BANK, anna, 5_000)).await, CreateTransferStatus::Created);
-    for other in [&unknown_user, &sun] {
-        let reason = expect_rejection(other.create_transfers(&[pay(3, BANK, anna, 1)])).await;
-        assert!(reason.contains("lacks the role teller or releaser"), "{reason}");
-        assert!(expect_rejection(other.lookup_accounts(&[anna])).await.contains("read_accounts"));
-        assert!(
-            expect_rejection(other.execute("{\"op\":\"lookup_accounts\",\"ids\":[1]}"))
-                .await
-                .contains("lacks the role")
-        );
+    let reason = expect_rejection(sun.create_transfers(&[pay(3, BANK, anna, 1)])).await;
+    assert!(reason.contains("lacks the role teller or releaser"), "{reason}");
+    assert!(expect_rejection(sun.lookup_accounts(&[anna])).await.contains("read_accounts"));
+    let lookup = "{\"op\":\"lookup_accounts\",\"ids\":[1]}";
+    assert!(expect_rejection(sun.execute(lookup)).await.contains("lacks the role"));
+    for without_role in [&unknown_user, &test_cluster.client] {
+        assert!(expect_rejection(without_role.execute(lookup)).await.contains("no role"));
+        assert!(expect_rejection(without_role.status()).await.contains("no role"));
     }
-    let node_rejection = expect_rejection(test_cluster.client.lookup_accounts(&[anna])).await;
-    assert!(node_rejection.contains("is a node, not a client"), "{node_rejection}");
-    assert!(unknown_user.status().await.is_ok(), "cluster status needs no grant");
     assert!(
         expect_rejection(teller.set_limits(&[LimitChange { account_id: anna, limit: 5.into() }]))
             .await
@@ -196,7 +194,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
             }
         }
     }
-    let expected = ["person/stranger", "person/clerk-1", "person/clerk-1, released by person/chief"];
+    let expected = ["service/operator", "person/clerk-1", "person/clerk-1, released by person/chief"];
     assert_eq!(callers, expected);
 
     // Each node reports the requests that it received.
@@ -209,7 +207,7 @@ async fn ungranted_calls_are_audited_and_then_rejected() {
         lines.extend(reply);
     }
     assert!(
-        lines.iter().any(|line| line.operation == "create_transfers" && line.outcome == "refused"),
+        lines.iter().any(|line| line.api_call.starts_with("Ledger/") && line.outcome == "refused"),
         "{lines:?}"
     );
     assert!(
@@ -226,15 +224,14 @@ async fn enforcing_cluster(ca: &CertificateAuthority, grants: &[(&str, Role)]) -
     test_cluster.open_accounts(&[BANK]).await;
     let sun = client(&test_cluster, ca, "sun");
     for (name, role) in [("sun", Role::SecurityOfficer), ("wu", Role::SecurityOfficer)].iter().chain(grants) {
-        access_request(&sun, grant(name, *role, Scope::default())).await.unwrap();
+        access_request(&test_cluster.client, grant(name, *role, Scope::default())).await.unwrap();
     }
     access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
     for node in test_cluster.nodes.iter().flatten() {
         let router = &node.context().shard_router;
-        let is_enforced = |directory: &fen_cluster::directory::Directory| {
-            directory.access_control.enforcement_mode() == fen_access::EnforcementMode::Enforced
-        };
+        let is_enforced =
+            |directory: &fen_cluster::directory::Directory| directory.access_control.mode_name() == "closed";
         assert!(router.wait_for_directory(is_enforced, deadline).await);
     }
     test_cluster

@@ -106,12 +106,7 @@ async fn console_enforces_user_permissions() {
             }
         })
         .await;
-    let entries = test_cluster.configs.iter().map(|config| wire::Node {
-        id: config.node_id,
-        peer_address: config.peer_address.to_string(),
-        client_address: config.client_address.to_string(),
-    });
-    test_cluster.client.init(entries.collect(), 1).await.unwrap();
+    test_cluster.initialise(1, Some(&ca)).await;
     test_cluster.open_accounts(&[BANK, customer(1)]).await;
     let [sun, teller, operator] = ["sun", "clerk-1", "op"].map(|name| client(&test_cluster, &ca, name));
     for (name, role) in [
@@ -120,7 +115,7 @@ async fn console_enforces_user_permissions() {
         ("clerk-1", Role::Teller),
         ("op", Role::Operator),
     ] {
-        access_request(&sun, grant(name, role, Scope::default())).await.unwrap();
+        access_request(&test_cluster.client, grant(name, role, Scope::default())).await.unwrap();
     }
     access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     let enforced = async {

@@ -73,7 +73,7 @@ async fn requests_fail_instead_of_omitting_a_shard_that_the_gateway_has_missed()
     Box::pin(split_between_check_and_command(&cluster, &split, staying, supplier)).await;
     Box::pin(cross_shard_batch_needs_the_current_slot_count(&cluster, supplier)).await;
 
-    Box::pin(bank_wide_requests_fail(&cluster, staying)).await;
+    Box::pin(bank_wide_requests_fail(&cluster, &ca, staying)).await;
     Box::pin(receivables_and_closures_fail(&cluster, staying, supplier)).await;
 
     // Requests that the parent can complete alone are unaffected.
@@ -135,10 +135,10 @@ async fn cross_shard_batch_needs_the_current_slot_count(cluster: &TestCluster, p
     }
 }
 
-async fn bank_wide_requests_fail(cluster: &TestCluster, staying: AccountId) {
+async fn bank_wide_requests_fail(cluster: &TestCluster, ca: &CertificateAuthority, staying: AccountId) {
     // These requests can never succeed, so the timeout only limits the retries.
     let mut options = CLIENT_OPTIONS.with_timeout(Duration::from_secs(1));
-    options.security = Some(cluster.configs[0].read_pem_credentials().unwrap().unwrap().client_security());
+    options.security = Some(crate::test_cluster::administrator_security(ca));
     let client = Client::new(&[cluster.configs[0].client_address.to_string()], options).unwrap();
     client.portfolio().await.unwrap_err();
     client.trial_balance().await.unwrap_err();
@@ -197,10 +197,10 @@ async fn only_payments_under_a_daily_limit_fail(
         ("daily", Role::Teller, daily),
         ("chief", Role::Teller, Scope::default()),
     ] {
-        access_request(&sun, grant(name, role, scope)).await.unwrap();
+        access_request(&cluster.client, grant(name, role, scope)).await.unwrap();
     }
     access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
-    await_directory(router(cluster, 0), |directory| directory.access_control.are_grants_enforced()).await;
+    await_directory(router(cluster, 0), |directory| directory.access_control.mode_name() == "closed").await;
 
     let gateway = cluster.nodes[0].as_ref().unwrap().gateway();
     for (id, name, expected) in [(20, "daily", Some(tonic::Code::ResourceExhausted)), (21, "chief", None)] {

@@ -3,9 +3,9 @@
 //!
 //! **Invariants.** The state changes only through [`AccessChange`]. Each change carries its own time, so
 //! every replica applies it identically. Grants are never deleted: a revoked grant is marked as such, so that
-//! permissions can be looked up for any point in the past. Once grants are enforced, there are always at
-//! least two security officers, and grants change only through [proposals](crate::proposal) approved by a
-//! second officer.
+//! permissions can be looked up for any point in the past. Once grants are enforced, there is always an
+//! administrator or at least two security officers. An administrator changes grants alone, and an officer only through a
+//! [proposal](crate::proposal) that a second one approves.
 //!
 //! Shards authorise with the same grants. [`AccessControl::next_grants_update`] returns the changes that a shard's log is
 //! missing, in order.
@@ -19,7 +19,7 @@ pub use crate::grant::{AccessCommand, Grant, Scope};
 use crate::operation::Operation;
 use crate::principal::{Principal, PrincipalKind};
 use crate::proposal::{Proposal, ProposalState, Proposals};
-use crate::role::{Permission, Permissions};
+use crate::role::{Permission, Permissions, Role};
 use crate::shard_grants::{GrantsUpdate, HeldRole, PrincipalRoles};
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,30 +35,8 @@ const GRANT_UPDATE_BYTES_TARGET: usize = 32 << 10;
 pub const REVOCATION_LISTS_BYTES_MAX: usize = 1 << 20;
 /// Maximum number of principals.
 const PRINCIPALS_MAX: usize = 65_000;
-/// Minimum number of security officers, both to start enforcing grants and from then on.
+/// Minimum number of security officers of a cluster that enforces grants and has no administrator.
 pub const SECURITY_OFFICERS_MIN: usize = 2;
-
-/// How strictly grants are enforced.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum EnforcementMode {
-    /// There are no grants: every authenticated caller may do everything.
-    Unrestricted,
-    /// Grants exist but are not enforced: calls that they would reject are logged and executed.
-    LogOnly,
-    /// Anything that is not granted is rejected.
-    Enforced,
-}
-
-impl EnforcementMode {
-    /// Returns the mode's name.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Unrestricted => "open",
-            Self::LogOnly => "watched",
-            Self::Enforced => "closed",
-        }
-    }
-}
 
 /// The record of when, and by whom, grant enforcement was enabled.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -136,11 +114,20 @@ pub enum AccessChange {
         by: Option<Principal>,
         /// The time of the change, in milliseconds since the Unix epoch.
         at: u64,
-        /// The approved proposal with the same content. Required once grants are enforced.
+        /// The approved proposal with the same content. Required once grants are enforced, except of an administrator.
         #[serde(default)]
         proposal: Option<u64>,
     },
-    /// Enforces grants from now on.
+    /// Appoints the first administrator of a cluster that does not enforce grants yet, and enforces them.
+    AppointAdministrator {
+        /// The administrator.
+        principal: Principal,
+        /// The node whose certificate made the request.
+        by: Principal,
+        /// The time of the change.
+        at: u64,
+    },
+    /// Enforces grants from now on, and revokes the role of every administrator.
     #[serde(rename = "close")]
     EnforceGrants {
         /// The requesting security officer.
@@ -213,7 +200,10 @@ impl AccessControl {
             AccessChange::GrantOrRevokeRole { command, by, at, proposal } => {
                 self.apply_access_command(command, by, at, proposal)?;
             }
-            AccessChange::EnforceGrants { by, at } => self.start_enforcement(by, at)?,
+            AccessChange::AppointAdministrator { principal, by, at } => {
+                self.appoint_administrator(principal, by, at)?
+            }
+            AccessChange::EnforceGrants { by, at } => self.close(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
                 if lists.len() > REVOCATION_LISTS_BYTES_MAX {
                     return Err(AccessChangeError::RevocationListsTooLarge {
@@ -272,7 +262,7 @@ impl AccessControl {
         Ok(())
     }
 
-    /// Grants or revokes a role. If grants are enforced, this requires maker-checker approval.
+    /// Grants or revokes a role. If grants are enforced, this requires an administrator or maker-checker approval.
     fn apply_access_command(
         &mut self,
         order: AccessCommand,
@@ -281,7 +271,9 @@ impl AccessControl {
         proposal: Option<u64>,
     ) -> Result<(), AccessChangeError> {
         let mut approved_by = None;
-        if self.are_grants_enforced() {
+        if self.are_grants_enforced()
+            && (proposal.is_some() || !self.permission_table.acts_alone(by.as_ref()))
+        {
             let content = serde_json::to_string(&order).ok();
             let is_matching = |proposal: &&Proposal| {
                 proposal.operation == Operation::Grant.name()
@@ -326,18 +318,13 @@ impl AccessControl {
                     revoked_by,
                 })?;
             }
-            AccessCommand::Revoke { principal, role } => {
-                let is_targeted = |grant: &&mut Grant| {
-                    grant.revoked_at.is_none()
-                        && grant.principal == principal
-                        && role.is_none_or(|role| role == grant.role)
-                };
-                for grant in self.persisted_state.grants.iter_mut().filter(is_targeted) {
-                    (grant.revoked_at, grant.revoked_by) = (Some(at), by.clone());
-                }
-            }
+            AccessCommand::Revoke { principal, role } => self.revoke(&principal, role, by.as_ref(), at),
         }
-        if self.are_grants_enforced() && self.security_officer_count() < SECURITY_OFFICERS_MIN {
+        let is_administered = self.holders(Role::Administrator).next().is_some();
+        if self.are_grants_enforced()
+            && !is_administered
+            && self.security_officer_count() < SECURITY_OFFICERS_MIN
+        {
             return Err(AccessChangeError::OfficersMustRemain { min: SECURITY_OFFICERS_MIN });
         }
         Ok(())
@@ -354,7 +341,15 @@ impl AccessControl {
         if new.principal.kind() == PrincipalKind::Node {
             return Err(AccessChangeError::GrantToNode(new.principal));
         }
-        if new.scope.ledgers.len() + new.scope.products.len() > GRANT_SCOPE_ENTRIES_MAX {
+        if new.role == Role::Administrator && !new.scope.is_default() {
+            return Err(AccessChangeError::ScopedAdministrator);
+        }
+        if new.role != Role::Teller && !new.scope.cash_codes.is_empty() {
+            return Err(AccessChangeError::CashCodesWithoutTeller);
+        }
+        if new.scope.ledgers.len() + new.scope.products.len() + new.scope.cash_codes.len()
+            > GRANT_SCOPE_ENTRIES_MAX
+        {
             return Err(AccessChangeError::ScopeTooLarge { max: GRANT_SCOPE_ENTRIES_MAX });
         }
         // A non-numeric id would not restrict anything.
@@ -401,36 +396,96 @@ impl AccessControl {
         Ok(())
     }
 
-    fn start_enforcement(
+    /// Makes a principal the first administrator and enforces grants, unless they are enforced already.
+    fn appoint_administrator(
         &mut self,
-        enabled_by: Principal,
-        enabled_at_ms: u64,
+        principal: Principal,
+        by: Principal,
+        at: u64,
     ) -> Result<(), AccessChangeError> {
-        if self.persisted_state.enforcement_start.is_some() {
+        if self.are_grants_enforced() {
+            return Ok(());
+        }
+        let grant = AccessCommand::Grant {
+            principal,
+            role: Role::Administrator,
+            scope: Scope::default(),
+            person: None,
+        };
+        self.apply_access_command(grant, Some(by.clone()), at, None)?;
+        self.start_enforcement(by, at);
+        Ok(())
+    }
+
+    /// Hands access control to the security officers: enforces grants, and revokes the role of every administrator.
+    fn close(&mut self, by: Principal, at: u64) -> Result<(), AccessChangeError> {
+        let administrators: Vec<Principal> = self.holders(Role::Administrator).cloned().collect();
+        if self.are_grants_enforced() && administrators.is_empty() {
             return Ok(());
         }
         let is_officer = |powers: &EffectivePermissions| powers.has_permission(Permission::GrantAccess);
-        if !self.permission_table.get(&enabled_by).is_some_and(is_officer) {
-            return Err(AccessChangeError::NotAnOfficer(enabled_by));
+        if !self.permission_table.get(&by).is_some_and(is_officer) {
+            return Err(AccessChangeError::NotAnOfficer(by));
         }
-        let officers = self.security_officer_count();
-        if officers < SECURITY_OFFICERS_MIN {
+        let count = self.security_officer_count();
+        if count < SECURITY_OFFICERS_MIN {
             return Err(AccessChangeError::TooFewOfficersToStartEnforcing {
                 min: SECURITY_OFFICERS_MIN,
-                count: officers,
+                count,
             });
         }
-        self.persisted_state.enforcement_start = Some(EnforcementStart { enabled_at_ms, enabled_by });
-        self.persisted_state.grants_version = self.persisted_state.grants_version.saturating_add(1);
+        for administrator in administrators {
+            self.mark_permissions_changed(administrator.clone());
+            self.revoke(&administrator, Some(Role::Administrator), Some(&by), at);
+        }
+        self.start_enforcement(by, at);
         Ok(())
+    }
+
+    fn start_enforcement(&mut self, enabled_by: Principal, enabled_at_ms: u64) {
+        self.persisted_state.enforcement_start.get_or_insert(EnforcementStart { enabled_at_ms, enabled_by });
+        self.persisted_state.grants_version = self.persisted_state.grants_version.saturating_add(1);
+    }
+
+    /// Revokes one role of a principal, or all of them.
+    fn revoke(&mut self, principal: &Principal, role: Option<Role>, by: Option<&Principal>, at: u64) {
+        let is_targeted = |grant: &&mut Grant| {
+            grant.revoked_at.is_none()
+                && grant.principal == *principal
+                && role.is_none_or(|role| role == grant.role)
+        };
+        for grant in self.persisted_state.grants.iter_mut().filter(is_targeted) {
+            (grant.revoked_at, grant.revoked_by) = (Some(at), by.cloned());
+        }
+    }
+
+    /// Turns the role `teller` of each service into `payment_service`, which has the rights that a teller had before
+    /// behaviour version 7.
+    pub fn convert_teller_services(&mut self) {
+        let mut converted = Vec::new();
+        for grant in &mut self.persisted_state.grants {
+            if grant.role == Role::Teller
+                && grant.revoked_at.is_none()
+                && grant.principal.kind() == PrincipalKind::Service
+            {
+                grant.role = Role::PaymentService;
+                converted.push(grant.principal.clone());
+            }
+        }
+        converted.into_iter().for_each(|principal| self.mark_permissions_changed(principal));
+        *self = Self::from(std::mem::take(&mut self.persisted_state));
+    }
+
+    /// Iterates over the principals who hold a role.
+    fn holders(&self, role: Role) -> impl Iterator<Item = &Principal> {
+        let is_held = move |grant: &&Grant| grant.revoked_at.is_none() && grant.role == role;
+        self.persisted_state.grants.iter().filter(is_held).map(|grant| &grant.principal)
     }
 
     /// Returns the number of distinct people who are security officers, counting aliases once.
     pub fn security_officer_count(&self) -> usize {
-        let officers = self.persisted_state.grants.iter().filter(|grant| {
-            grant.revoked_at.is_none() && grant.role.permissions().has(Permission::GrantAccess)
-        });
-        officers.map(|grant| self.resolve_person_alias(&grant.principal)).collect::<BTreeSet<_>>().len()
+        let officers = self.holders(Role::SecurityOfficer);
+        officers.map(|officer| self.resolve_person_alias(officer)).collect::<BTreeSet<_>>().len()
     }
 
     /// Returns the person that a principal belongs to: its alias target, or else the principal itself.
@@ -438,18 +493,25 @@ impl AccessControl {
         self.persisted_state.person_by_alias.get(principal).unwrap_or(principal)
     }
 
-    /// Returns how strictly grants are enforced.
-    pub fn enforcement_mode(&self) -> EnforcementMode {
-        match (&self.persisted_state.enforcement_start, self.persisted_state.grants.is_empty()) {
-            (Some(_), _) => EnforcementMode::Enforced,
-            (None, true) => EnforcementMode::Unrestricted,
-            (None, false) => EnforcementMode::LogOnly,
+    /// Returns the name of the access mode: `open` if grants are not enforced, `administered` while someone may act
+    /// alone, and `closed` otherwise.
+    pub fn mode_name(&self) -> &'static str {
+        match (self.are_grants_enforced(), self.holders(Role::Administrator).next()) {
+            (false, _) => "open",
+            (true, Some(_)) => "administered",
+            (true, None) => "closed",
         }
     }
 
     /// Returns whether a request that the grants do not allow is rejected.
     pub fn are_grants_enforced(&self) -> bool {
-        self.enforcement_mode() == EnforcementMode::Enforced
+        self.persisted_state.enforcement_start.is_some()
+    }
+
+    /// Returns whether a principal is a program other than an administrator. History alone records its payments, which
+    /// would otherwise push everything else out of the audit log.
+    pub fn is_program(&self, principal: &Principal) -> bool {
+        principal.kind() != PrincipalKind::Person && !self.permission_table.acts_alone(Some(principal))
     }
 
     /// Returns whether nothing has ever been granted or proposed.
@@ -527,7 +589,7 @@ impl AccessControl {
 
     /// Returns the union of a principal's permissions over all roles, ignoring their scopes.
     pub fn permissions(&self, principal: &Principal) -> Permissions {
-        let anyone = Permissions::from_slice(&[Permission::NoRoleRequired]);
+        let anyone = Permissions::from_slice(&[Permission::ViewStatus]);
         self.permission_table.get(principal).map_or(anyone, |powers| powers.permissions().union(anyone))
     }
 

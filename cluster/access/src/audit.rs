@@ -82,8 +82,7 @@ pub struct AuditEntry {
     #[serde(skip_serializing_if = "String::is_empty")]
     #[serde(rename = "call")]
     pub api_call: String,
-    /// The outcome: `answered`, `refused`, `busy`, `unavailable`, or `would_be_refused` while grants are
-    /// monitored but not enforced.
+    /// The outcome: `answered`, `refused`, `busy` or `unavailable`.
     #[serde(rename = "ended")]
     pub outcome: String,
     /// The reason, if the call was rejected.

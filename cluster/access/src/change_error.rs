@@ -54,8 +54,14 @@ pub enum AccessChangeError {
         count: usize,
     },
     /// The principal who requested enforcement is not a security officer.
-    #[error("{0} is not a security officer: only a security officer can enforce grants")]
+    #[error("{0} is not a security officer: only a security officer can close access")]
     NotAnOfficer(Principal),
+    /// The role `administrator` was granted with a scope.
+    #[error("an administrator can grant any role, so that role cannot have a scope")]
+    ScopedAdministrator,
+    /// Cash codes were given for a role to which they do not apply.
+    #[error("cash codes apply only to the role teller")]
+    CashCodesWithoutTeller,
     /// The grantee is a node.
     #[error("{0}: a node certificate is not a client certificate, and nodes cannot be granted roles")]
     GrantToNode(Principal),

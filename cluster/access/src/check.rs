@@ -4,13 +4,16 @@
 //! change, and a request costs one bit test. A batch under a scoped grant costs one or two comparisons per
 //! event.
 
-use crate::grant::{Scope, format_amount};
+use crate::grant::{DEFAULT_CASH_CODE, Scope, format_amount};
 use crate::operation::{ApprovalPolicy, Operation};
 use crate::principal::{Principal, PrincipalKind};
 use crate::role::{Permission, Permissions, Role};
 use std::collections::{BTreeSet, HashMap};
 use std::hash::{BuildHasherDefault, DefaultHasher};
 use thiserror::Error;
+
+/// The product of an event that can affect loans of any product. Only a grant without a product scope covers it.
+pub const ANY_PRODUCT: u128 = u128::MAX;
 
 /// The attributes of one event that scopes apply to. Zero means none or unknown.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
@@ -92,6 +95,10 @@ pub struct EffectivePermissions {
     /// The permissions that have no scope restriction.
     unscoped_permissions: Permissions,
     scopes: Vec<CompiledScope>,
+    /// The permissions that also apply to all of the bank's own accounts: those of every role except `teller`.
+    bank_account_permissions: Permissions,
+    /// The codes of the bank's accounts to which a teller's permissions apply.
+    cash_codes: Vec<u16>,
 }
 
 /// The effective permissions of a caller who has no role.
@@ -100,6 +107,8 @@ pub(crate) static NO_PERMISSIONS: EffectivePermissions = EffectivePermissions {
     all_permissions: Permissions::NONE,
     unscoped_permissions: Permissions::NONE,
     scopes: Vec::new(),
+    bank_account_permissions: Permissions::NONE,
+    cash_codes: Vec::new(),
 };
 
 impl EffectivePermissions {
@@ -116,6 +125,13 @@ impl EffectivePermissions {
     pub(crate) fn add_role(&mut self, role: Role, scope: &Scope) {
         let permissions = role.permissions();
         self.all_permissions = self.all_permissions.union(permissions);
+        if role != Role::Teller {
+            self.bank_account_permissions = self.bank_account_permissions.union(permissions);
+        } else if scope.cash_codes.is_empty() {
+            self.cash_codes.push(DEFAULT_CASH_CODE);
+        } else {
+            self.cash_codes.extend(&scope.cash_codes);
+        }
         if scope.is_unrestricted() {
             self.unscoped_permissions = self.unscoped_permissions.union(permissions);
             return;
@@ -144,6 +160,16 @@ impl EffectivePermissions {
     /// Returns whether a permission is unrestricted, so that individual events need no check.
     pub fn is_unrestricted(&self, permission: Permission) -> bool {
         self.unscoped_permissions.has(permission)
+    }
+
+    /// Returns whether a permission applies only to customers' accounts and cash.
+    pub fn is_limited_to_cash(&self, permission: Permission) -> bool {
+        self.has_permission(permission) && !self.bank_account_permissions.has(permission)
+    }
+
+    /// Returns the codes of the bank's accounts that count as cash, which only a teller has.
+    pub fn cash_codes(&self) -> &[u16] {
+        &self.cash_codes
     }
 
     /// Returns whether the principal has a daily limit.
@@ -199,6 +225,11 @@ impl EffectivePermissions {
         let limit = match coverage {
             ScopeCheckResult::WithinScope => return None,
             ScopeCheckResult::LedgerOutOfScope => return out_of_scope(format!("ledger {ledger}")),
+            ScopeCheckResult::ProductOutOfScope if event.product == ANY_PRODUCT => {
+                return out_of_scope(
+                    "holds and collateral, which can secure loans of any product".to_owned(),
+                );
+            }
             ScopeCheckResult::ProductOutOfScope => return out_of_scope(format!("product {}", event.product)),
             ScopeCheckResult::AboveLimit(up_to) => format_amount(ledger, up_to),
             ScopeCheckResult::AboveDailyLimit(per_day) => format!("{} a day", format_amount(ledger, per_day)),
@@ -239,6 +270,18 @@ impl PermissionTable {
         self.0.get(principal)
     }
 
+    /// Returns whether a principal holds any role.
+    pub fn has_role(&self, principal: &Principal) -> bool {
+        self.get(principal).is_some_and(|held| held.all_permissions != Permissions::NONE)
+    }
+
+    /// Returns whether a principal needs no approval, as an administrator does.
+    pub fn acts_alone(&self, principal: Option<&Principal>) -> bool {
+        principal
+            .and_then(|principal| self.get(principal))
+            .is_some_and(|held| held.has_permission(Permission::ActAlone))
+    }
+
     pub(crate) fn entry_mut(&mut self, principal: &Principal) -> &mut EffectivePermissions {
         self.0.entry(principal.clone()).or_default()
     }
@@ -257,7 +300,7 @@ impl PermissionTable {
         principal: Option<&Principal>,
         operation: Operation,
     ) -> Result<&EffectivePermissions, AccessDenial> {
-        if operation.permission() == Permission::NoRoleRequired {
+        if operation.permission() == Permission::ViewStatus {
             return Ok(principal.and_then(|principal| self.0.get(principal)).unwrap_or(&NO_PERMISSIONS));
         }
         let Some(principal) = principal else { return Err(AccessDenial::Unauthenticated { operation }) };
@@ -304,7 +347,10 @@ impl PermissionTable {
                 .map(|event| effective.out_of_scope_denial(principal, approval_role, operation, &event));
             combine_authorization_results(results.map(|rejection| rejection.map_or(Ok(()), Err)))?;
         }
-        if approval_role == ApprovalRole::Maker && operation.approval_policy() == ApprovalPolicy::Always {
+        if approval_role == ApprovalRole::Maker
+            && operation.approval_policy() == ApprovalPolicy::Always
+            && !effective.has_permission(Permission::ActAlone)
+        {
             return Err(AccessDenial::NeedsApproval {
                 operation,
                 reason: "it always needs maker-checker approval".to_owned(),

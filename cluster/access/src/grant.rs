@@ -33,6 +33,9 @@ pub(crate) fn format_amount(ledger: u32, amount: u128) -> String {
     format!("{} {}", unsigned_money(ledger, amount), currency(ledger))
 }
 
+/// The code of the bank's cash accounts, unless a teller's grant names others.
+pub(crate) const DEFAULT_CASH_CODE: u16 = 1001;
+
 /// The scope of a grant. An empty scope is unrestricted.
 #[derive(Clone, Default, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(default)]
@@ -52,11 +55,21 @@ pub struct Scope {
     #[serde(with = "digits", skip_serializing_if = "Option::is_none")]
     #[serde(rename = "per_day")]
     pub daily_limit: Option<u128>,
+    /// The codes of the bank's accounts that count as a teller's cash. Empty means 1001.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub cash_codes: BTreeSet<u16>,
 }
 
 impl Scope {
-    /// Returns whether the scope is unrestricted.
+    /// Returns whether the scope covers all currencies, products and amounts.
     pub fn is_unrestricted(&self) -> bool {
+        self.ledgers.is_empty()
+            && self.products.is_empty()
+            && self.amount_limit.is_none()
+            && self.daily_limit.is_none()
+    }
+
+    pub(crate) fn is_default(&self) -> bool {
         *self == Self::default()
     }
 
@@ -77,6 +90,10 @@ impl Scope {
         }
         if let Some(per_day) = self.daily_limit {
             description = description + ", daily limit " + &format_amount(ledger, per_day);
+        }
+        if !self.cash_codes.is_empty() {
+            let codes: Vec<String> = self.cash_codes.iter().map(u16::to_string).collect();
+            description = description + ", cash accounts with code " + &codes.join(" and ");
         }
         description
     }

@@ -29,7 +29,7 @@ pub mod shard_grants;
 pub mod token;
 mod verifier;
 
-pub use access::{AccessChange, AccessControl, EnforcementMode, Grant, Scope};
+pub use access::{AccessChange, AccessControl, Grant, Scope};
 pub use change_error::{AccessChangeError, ProposalAuthorizationError};
 pub use check::{AccessDenial, EffectivePermissions};
 pub use operation::{ApprovalPolicy, Operation};

@@ -94,8 +94,8 @@ macro_rules! all_operations {
             CreateAccounts "create_accounts" OpenAccounts AboveAmount,
             /// Creates payments and reservations.
             CreateTransfers "create_transfers" Pay AboveAmount,
-            /// Posts or reverses a manual journal voucher.
-            PostVoucher "post_voucher" Pay Always,
+            /// Posts or reverses a journal voucher, a year-end close or a revaluation, or opens their accounts.
+            PostVoucher "post_voucher" PostToGeneralLedger Always,
             /// Posts or voids a chain of reservations.
             EndReservations "end_reservations" Pay AboveAmount,
             /// Sets an account's overdraft limit, or opens an account without any limit.
@@ -139,9 +139,9 @@ macro_rules! all_operations {
 
             // Nodes and shards.
             /// Reads the cluster status.
-            ReadStatus "status" NoRoleRequired Never,
+            ReadStatus "status" ViewStatus Never,
             /// Bootstraps the cluster. This happens once, before any role exists.
-            Found "found" NoRoleRequired Never,
+            Found "found" ViewStatus Never,
             /// Transfers the leadership of a group.
             TransferLeader "transfer_leader" OperateCluster Never,
             /// Restarts a node.
@@ -167,7 +167,7 @@ macro_rules! all_operations {
             ReadAccess "read_access" ReadGrantsAndAuditLog Never,
             /// Grants or revokes a role.
             Grant "grant" GrantAccess Always,
-            /// Starts enforcing grants.
+            /// Ends the role of every administrator, or starts enforcing grants on an open cluster.
             CloseAccess "close_access" GrantAccess Never,
             /// Makes all nodes reject certificates that the CA has revoked. The CA's signature serves as the
             /// second approval.
@@ -179,7 +179,7 @@ macro_rules! all_operations {
             /// Reads the audit log.
             ReadAudit "read_audit" ReadGrantsAndAuditLog Never,
             /// Creates a console login link, logs in with it, or logs out.
-            LogIn "log_in" NoRoleRequired Never,
+            LogIn "log_in" ViewStatus Never,
         }
     };
 }
@@ -190,7 +190,7 @@ impl Operation {
     /// Returns whether the operation changes state, as opposed to only reading it.
     pub const fn is_change(self) -> bool {
         match self.permission() {
-            Permission::NoRoleRequired
+            Permission::ViewStatus
             | Permission::ReadCustomers
             | Permission::FollowChangeFeed
             | Permission::ReadAggregates
@@ -209,6 +209,9 @@ impl Operation {
             | Permission::StoreRemittanceTexts
             | Permission::OperateCluster
             | Permission::BackUp
+            | Permission::PostToGeneralLedger
+            | Permission::OpenBankAccounts
+            | Permission::ActAlone
             | Permission::GrantAccess => true,
         }
     }
@@ -226,18 +229,21 @@ impl Operation {
             | Permission::SubmitPaymentFiles
             | Permission::ApprovePaymentFiles
             | Permission::ReportFileProgress
+            | Permission::PostToGeneralLedger
+            | Permission::OpenBankAccounts
             | Permission::StoreRemittanceTexts => true,
             // The audit log line includes the subject of the proposal.
             Permission::ViewProductsAndProposals => {
                 matches!(self, Self::DecideProposal | Self::ReadProposals)
             }
-            Permission::NoRoleRequired
+            Permission::ViewStatus
             | Permission::ReadAggregates
             | Permission::ManageProducts
             | Permission::OperateCluster
             | Permission::VerifyLedger
             | Permission::BackUp
             | Permission::ReadGrantsAndAuditLog
+            | Permission::ActAlone
             | Permission::GrantAccess => false,
         }
     }

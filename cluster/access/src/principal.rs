@@ -2,9 +2,10 @@
 //!
 //! A certificate identifies its holder by a URI such as `fen://person/clerk-1` in its subject alternative
 //! names. A node certificate from an earlier release has no URI and is identified by its host name, such as
-//! `node-3.fen`.
+//! `node-3.fen`. A certificate from `fen cluster issue --client payroll` has the host name `payroll.client.fen`,
+//! and identifies `service/payroll`.
 //!
-//! **Invariant.** Names are case-insensitive and are stored in lower case. A token's subject that is not a valid
+//! **Invariant.** Names are case-insensitive and are stored in lower case. A token's subject that is not such a
 //! name gets a derived one, which nodes of every release accept; see [`Principal::from_subject`].
 
 use data_encoding::HEXLOWER;
@@ -132,16 +133,16 @@ impl Principal {
     }
 
     /// Returns the principal for a token's subject, which may be any 1 to 255 printable ASCII characters. A
-    /// subject that is a valid name is used as it is. Any other is named by its first letters and digits, `.sub-`,
+    /// subject that is a valid name in lower case is used as it is. Any other is named by its first letters and digits, `.sub-`,
     /// and 128 bits of its SHA-256 hash, so it is case-sensitive.
     ///
     /// # Errors
     /// Returns an error if the subject is invalid or imitates a qualified name, such as `node/1`.
     pub fn from_subject(kind: PrincipalKind, subject: &str) -> Result<Self, PrincipalError> {
         // A subject that imitates a derived name must not get that name's roles.
-        if let Some(principal) =
-            Self::new(kind, subject).ok().filter(|principal| !is_hashed_oidc_subject_name(&principal.name))
-        {
+        let is_own_name =
+            |principal: &Self| principal.name == subject && !is_hashed_oidc_subject_name(subject);
+        if let Some(principal) = Self::new(kind, subject).ok().filter(is_own_name) {
             return Ok(principal);
         }
         let is_printable = subject.bytes().all(|byte| byte == b' ' || byte.is_ascii_graphic());
@@ -205,7 +206,7 @@ impl Principal {
             .subject_alternative_name()
             .map_err(CertificateIdentityError::InvalidSubjectAltNames)?;
         let names = names.map_or(&[][..], |names| &names.value.general_names);
-        let (mut named, mut node) = (None, None);
+        let (mut named, mut by_host) = (None, None);
         for name in names {
             if let GeneralName::URI(uri) = name
                 && let Some(principal) = uri.strip_prefix(PRINCIPAL_URI_SCHEME)
@@ -217,10 +218,13 @@ impl Principal {
             }
             if let GeneralName::DNSName(host) = name {
                 let number = host.strip_prefix("node-").and_then(|rest| rest.strip_suffix(".fen"));
-                node = node.or(number.and_then(|number| Self::new(PrincipalKind::Node, number).ok()));
+                let client =
+                    host.strip_suffix(".client.fen").map(|name| Self::new(PrincipalKind::Service, name));
+                let node = number.map(|number| Self::new(PrincipalKind::Node, number));
+                by_host = by_host.or(client.or(node).and_then(Result::ok));
             }
         }
-        Ok(named.or(node))
+        Ok(named.or(by_host))
     }
 }
 
@@ -271,6 +275,14 @@ mod tests {
         let uri = |uri: &&str| SanType::URI(Ia5String::try_from(*uri).unwrap());
         params.subject_alt_names.extend(uris.iter().map(uri));
         params.self_signed(&KeyPair::generate().unwrap()).unwrap().der().to_vec()
+    }
+
+    #[test]
+    fn subjects_that_differ_in_case_are_different_users() {
+        let [lower, mixed, upper] = ["li", "Li", "LI"]
+            .map(|subject| Principal::from_subject(PrincipalKind::Person, subject).unwrap());
+        assert!(lower != mixed && mixed != upper && lower != upper);
+        assert_eq!(("LI".parse(), "oidc:LI".parse()), (Ok(lower), Ok(upper)));
     }
 
     #[test]

@@ -49,7 +49,7 @@ pub enum AccessControlRequest {
     /// Grants or revokes a role.
     #[serde(rename = "order")]
     GrantOrRevokeRole(AccessCommand),
-    /// Starts enforcing grants.
+    /// Hands access control to the security officers: enforces grants, and ends the role of every administrator.
     #[serde(rename = "close")]
     EnforceGrants,
     /// Revokes the certificates on these lists (X.509 CRL, PEM). Every node rejects them and closes their
@@ -123,7 +123,7 @@ pub enum AccessReply {
     /// The grants and the enforcement mode.
     #[serde(rename = "list")]
     GrantList {
-        /// The enforcement mode: `open`, `watched` or `closed`.
+        /// The enforcement mode: `open`, `administered` or `closed`.
         mode: String,
         /// The caller's identity, as seen by the cluster.
         #[serde(rename = "you")]

@@ -1,8 +1,9 @@
 //! Roles and their permissions.
 //!
 //! **Separation of duties.** The security officer grants roles but can neither pay nor see customers. The
-//! operator runs nodes but cannot see customers. The auditor sees everything but changes nothing. A test
-//! checks the table against these three rules.
+//! operator runs nodes but cannot see customers. The auditor sees everything but changes nothing. The teller
+//! moves customers' money and cash, and only accountants post to the general ledger. The administrator is the
+//! exception: that role sets the bank up alone, and ends when the security officers take over.
 
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -13,10 +14,9 @@ use thiserror::Error;
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 #[repr(u8)]
 pub enum Permission {
-    /// Held by every admitted caller, with or without a role. It covers the cluster status, so an operator's
-    /// first check never fails.
-    NoRoleRequired,
-    /// Held by every role. It covers products and proposals.
+    /// Held by every caller that a node admits. It covers the cluster status and metrics.
+    ViewStatus,
+    /// Held by every role except `monitor`. It covers products and proposals.
     ViewProductsAndProposals,
     /// Reading customers and their accounts, transfers and loans.
     ReadCustomers,
@@ -54,6 +54,12 @@ pub enum Permission {
     GrantAccess,
     /// Following the change feed.
     FollowChangeFeed,
+    /// Posting vouchers, year-end closes and revaluations.
+    PostToGeneralLedger,
+    /// Opening accounts without an overdraft limit, with no approval. It adds no power to that of paying from one.
+    OpenBankAccounts,
+    /// Doing without a second person what otherwise needs approval.
+    ActAlone,
 }
 
 /// A set of permissions.
@@ -63,6 +69,9 @@ pub struct Permissions(u32);
 impl Permissions {
     /// The empty set.
     pub const NONE: Self = Self(0);
+
+    /// The set of all permissions.
+    pub const ALL: Self = Self(u32::MAX);
 
     /// Creates a set from a list.
     pub const fn from_slice(permissions: &[Permission]) -> Self {
@@ -92,7 +101,7 @@ impl Permissions {
 pub enum Role {
     /// Looks up customers.
     Reader,
-    /// Opens accounts, makes payments and collects repayments.
+    /// Opens accounts, makes payments and collects repayments, between customers' accounts and cash.
     Teller,
     /// Originates and manages loans.
     LoanOfficer,
@@ -113,11 +122,19 @@ pub enum Role {
     /// Forwards the change feed, but cannot look up customers.
     #[serde(rename = "relay")]
     ChangeFeedRelay,
+    /// Posts to the general ledger, with the approval of a second accountant.
+    Accountant,
+    /// A program that does what a teller does, on all of the bank's accounts, and opens such accounts.
+    PaymentService,
+    /// Reads the cluster status and metrics, and nothing else.
+    Monitor,
+    /// Does everything, without approval.
+    Administrator,
 }
 
 impl Role {
     /// All roles.
-    pub const ALL: [Self; 10] = [
+    pub const ALL: [Self; 14] = [
         Self::Reader,
         Self::Teller,
         Self::LoanOfficer,
@@ -128,6 +145,10 @@ impl Role {
         Self::Auditor,
         Self::SecurityOfficer,
         Self::ChangeFeedRelay,
+        Self::Accountant,
+        Self::PaymentService,
+        Self::Monitor,
+        Self::Administrator,
     ];
 
     /// Returns the name used in commands and files.
@@ -143,6 +164,10 @@ impl Role {
             Self::Auditor => "auditor",
             Self::SecurityOfficer => "security_officer",
             Self::ChangeFeedRelay => "relay",
+            Self::Accountant => "accountant",
+            Self::PaymentService => "payment_service",
+            Self::Monitor => "monitor",
+            Self::Administrator => "administrator",
         }
     }
 
@@ -224,13 +249,27 @@ impl Role {
             Self::ChangeFeedRelay => {
                 Permissions::from_slice(&[May::ViewProductsAndProposals, May::FollowChangeFeed])
             }
+            Self::Accountant => Permissions::from_slice(&[
+                May::ViewProductsAndProposals,
+                May::ReadCustomers,
+                May::FollowChangeFeed,
+                May::ReadAggregates,
+                May::StoreRemittanceTexts,
+                May::PostToGeneralLedger,
+            ]),
+            Self::PaymentService => {
+                Self::Teller.permissions().union(Permissions::from_slice(&[May::OpenBankAccounts]))
+            }
+            Self::Monitor => Permissions::from_slice(&[May::ViewStatus]),
+            Self::Administrator => Permissions::ALL,
         }
     }
 
-    /// Returns the names of the roles that have a permission, for messages.
+    /// Returns the names of the roles that have a permission, for messages. Nobody should be made an administrator
+    /// for one permission, so that role is omitted.
     pub fn role_names_with_permission(permission: Permission) -> String {
         let matching = Self::ALL.into_iter().filter(|role| role.permissions().has(permission));
-        matching.map(Self::name).collect::<Vec<_>>().join(" or ")
+        matching.filter(|role| *role != Self::Administrator).map(Self::name).collect::<Vec<_>>().join(" or ")
     }
 }
 

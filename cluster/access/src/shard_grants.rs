@@ -25,7 +25,7 @@ pub struct HeldRole {
     /// The role.
     pub role: Role,
     /// The role's scope.
-    #[serde(default, skip_serializing_if = "Scope::is_unrestricted")]
+    #[serde(default, skip_serializing_if = "Scope::is_default")]
     pub scope: Scope,
     /// The principal that granted the role.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -242,7 +242,10 @@ impl TokenValidator {
             reason = "the cast saturates, so the token expires either immediately or never"
         )]
         let expires_at = (expires_at as u64).saturating_add(self.config.clock_skew_seconds);
-        let principal = Principal::from_subject(kind, name).map_err(|error| claim_error(error.into()))?;
+        // OpenID Connect defines `sub` as case-sensitive. Other claims hold user names, which are not.
+        let user_name = Principal::new(kind, name).ok().filter(|_| claim != "sub");
+        let name = user_name.map_or_else(|| name.to_owned(), |_| name.to_ascii_lowercase());
+        let principal = Principal::from_subject(kind, &name).map_err(|error| claim_error(error.into()))?;
         Ok((principal, expires_at))
     }
 }

@@ -5,8 +5,8 @@ use fen_access::check::{ApprovalRole, EventAttributes, ScopeCheckResult};
 use fen_access::proposal::{PENDING_PROPOSALS_MAX, PROPOSAL_CONTENT_BYTES_MAX, PROPOSAL_LIFETIME_MS};
 use fen_access::role::Permission;
 use fen_access::{
-    AccessChange, AccessChangeError, AccessControl, AccessDenial, EnforcementMode, Operation, Principal,
-    Proposal, ProposalError, Role, Scope,
+    AccessChange, AccessChangeError, AccessControl, AccessDenial, Operation, Principal, Proposal,
+    ProposalError, Role, Scope,
 };
 
 fn principal(name: &str) -> Principal {
@@ -32,7 +32,7 @@ fn change(access: &mut AccessControl, change: AccessChange) -> Result<(), Access
 /// Returns a cluster with enforced grants for two security officers, a teller and two loan officers.
 fn with_enforced_grants() -> AccessControl {
     let mut access = AccessControl::default();
-    assert_eq!(access.enforcement_mode(), EnforcementMode::Unrestricted);
+    assert_eq!(access.mode_name(), "open");
     let roles = [
         ("sun", Role::SecurityOfficer),
         ("wu", Role::SecurityOfficer),
@@ -43,9 +43,9 @@ fn with_enforced_grants() -> AccessControl {
     for (name, role) in roles {
         change(&mut access, order(grant(name, role, Scope::default()), "sun", 1, None)).unwrap();
     }
-    assert_eq!(access.enforcement_mode(), EnforcementMode::LogOnly);
+    assert_eq!(access.mode_name(), "open");
     change(&mut access, AccessChange::EnforceGrants { by: principal("sun"), at: 2 }).unwrap();
-    assert_eq!(access.enforcement_mode(), EnforcementMode::Enforced);
+    assert_eq!(access.mode_name(), "closed");
     access
 }
 
@@ -303,4 +303,70 @@ fn grant_is_limited_to_its_scope() {
 
     let json = serde_json::to_string(&access).unwrap();
     assert_eq!(serde_json::from_str::<AccessControl>(&json).unwrap(), access);
+}
+
+fn grant_alone(
+    access: &mut AccessControl,
+    by: &str,
+    name: &str,
+    role: Role,
+) -> Result<(), AccessChangeError> {
+    let command =
+        AccessCommand::Grant { principal: principal(name), role, scope: Scope::default(), person: None };
+    let mut changed = access.clone();
+    changed.apply_change(AccessChange::GrantOrRevokeRole {
+        command,
+        by: Some(principal(by)),
+        at: 2,
+        proposal: None,
+    })?;
+    *access = changed;
+    Ok(())
+}
+
+#[test]
+fn administrator_acts_alone_until_two_officers_take_over() {
+    let mut access = AccessControl::default();
+    let appoint = |name| AccessChange::AppointAdministrator {
+        principal: principal(name),
+        by: principal("node/1"),
+        at: 1,
+    };
+    access.apply_change(appoint("root")).unwrap();
+    access.apply_change(appoint("thief")).unwrap();
+    assert_eq!(access.mode_name(), "administered");
+    assert!(!access.permission_table().has_role(&principal("thief")), "only the first appointment counts");
+
+    let command = AccessCommand::Revoke { principal: principal("root"), role: None };
+    let resign =
+        AccessChange::GrantOrRevokeRole { command, by: Some(principal("root")), at: 2, proposal: None };
+    assert!(matches!(access.clone().apply_change(resign), Err(AccessChangeError::OfficersMustRemain { .. })));
+
+    let close = AccessChange::EnforceGrants { by: principal("root"), at: 3 };
+    grant_alone(&mut access, "root", "sun", Role::SecurityOfficer).unwrap();
+    assert!(access.clone().apply_change(close.clone()).is_err(), "an administrator is not a second officer");
+    assert!(grant_alone(&mut access, "sun", "sun", Role::Teller).is_err(), "an officer never grants alone");
+    grant_alone(&mut access, "root", "wu", Role::SecurityOfficer).unwrap();
+    access.apply_change(close).unwrap();
+    assert_eq!(access.mode_name(), "closed");
+    assert!(grant_alone(&mut access, "root", "root", Role::Teller).is_err());
+    access.apply_change(appoint("root")).unwrap();
+    assert!(!access.permission_table().has_role(&principal("root")), "initialising again appoints nobody");
+}
+
+#[test]
+fn upgrade_leaves_services_their_rights_and_limits_human_tellers() {
+    let mut access = AccessControl::default();
+    for name in ["anna", "service/cards"] {
+        grant_alone(&mut access, "sun", name, Role::Teller).unwrap();
+    }
+    let version = access.grants_version();
+    access.convert_teller_services();
+    let is_limited =
+        |name| access.permission_table().get(&principal(name)).unwrap().is_limited_to_cash(Permission::Pay);
+    assert_eq!((is_limited("anna"), is_limited("service/cards")), (true, false));
+    assert_eq!(
+        access.next_grants_update(version).unwrap().changed_principals[0].roles[0].role,
+        Role::PaymentService
+    );
 }

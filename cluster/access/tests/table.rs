@@ -1,10 +1,9 @@
 //! Checks every operation under every role against a table that a security officer can read.
 
 use fen_access::access::AccessCommand;
+use fen_access::check::ApprovalRole;
 use fen_access::role::Permission;
-use fen_access::{
-    AccessChange, AccessControl, AccessDenial, ApprovalPolicy, Operation, Principal, Role, Scope,
-};
+use fen_access::{AccessChange, AccessControl, AccessDenial, Operation, Principal, Role, Scope};
 
 /// The permission table. The test of all of a cluster's entry points also uses it
 /// (`ops/fen/tests/rights.rs`).
@@ -22,7 +21,7 @@ fn access_with_role(role: Role) -> (AccessControl, Principal) {
 
 #[test]
 fn each_role_is_authorized_as_in_the_permission_table() {
-    let lines = PERMISSION_TABLE.split_once("A G E\n").unwrap().1.lines();
+    let lines = PERMISSION_TABLE.split_once("V M D\n").unwrap().1.lines();
     let lines: Vec<Vec<&str>> = lines.map(|line| line.split_whitespace().collect()).collect();
     assert_eq!(lines.len(), Operation::ALL.len(), "each operation has one line");
     for operation in Operation::ALL {
@@ -33,8 +32,14 @@ fn each_role_is_authorized_as_in_the_permission_table() {
             let (access, principal) = access_with_role(role);
             let decision = access.authorize(Some(&principal), *operation);
             assert_eq!(decision.is_ok(), *cell != ".", "{} as {role}", operation.name());
-            let needs_approval = operation.approval_policy() == ApprovalPolicy::Always;
-            assert_eq!(decision.is_ok() && needs_approval, *cell == "2", "{} as {role}", operation.name());
+            let alone = access.authorize_events(
+                Some(&principal),
+                ApprovalRole::Maker,
+                *operation,
+                std::iter::empty(),
+            );
+            let needs_approval = matches!(alone, Err(AccessDenial::NeedsApproval { .. }));
+            assert_eq!(needs_approval, *cell == "2", "{} as {role}", operation.name());
             if let Err(rejection) = decision {
                 assert!(matches!(rejection, AccessDenial::MissingRole { .. }), "{rejection}");
                 assert!(rejection.to_string().starts_with(operation.name()), "{rejection}");
@@ -48,7 +53,7 @@ fn anonymous_callers_and_nodes_get_only_cluster_status_and_helpful_errors() {
     let (access, _) = access_with_role(Role::Teller);
     let node: Principal = "node/3".parse().unwrap();
     for operation in Operation::ALL {
-        if operation.permission() == Permission::NoRoleRequired {
+        if operation.permission() == Permission::ViewStatus {
             assert!(
                 access.authorize(None, *operation).is_ok()
                     && access.authorize(Some(&node), *operation).is_ok()

@@ -203,7 +203,7 @@ class SecureNode:
                 _run(self._fen, "access", "issue", name, "--authority", root, "--out", self._directory / name)
                 self._as("root", "access", "grant", name, *role)
             for account in (1, 2):
-                self._as("root", "account", "open", account, "--currency", "CNY", "--bank")
+                self._as("root", "account", "open", account, "--currency", "CNY", "--bank", "--code", 1001)
             self._as("officer1", "access", "close")
             yield self
         finally:

@@ -143,6 +143,7 @@ class Bank:
         subprocess.run(
             [self.fen, "access", "issue", "pia", "--authority", str(self.folder), "--out", pia], check=True, capture_output=True
         )
+        self.run("access", "grant", "pia", "payment-service")
         subprocess.run(
             [self.fen, "pay", str(CASH), str(PAYER), "1.00", *self.reach[:2], "--certificates", pia],
             check=True,

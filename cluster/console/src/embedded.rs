@@ -1,6 +1,6 @@
 //! The console for an embedded ledger: a single user with all permissions, and no nodes.
 
-use crate::host::{AuthenticationError, Credential, Host, User, all_permissions};
+use crate::host::{AuthenticationError, Credential, Host, User};
 use axum::http::Extensions;
 use fen_api::node_reports::ClusterReport;
 use fen_connection::Connection;
@@ -67,7 +67,7 @@ impl Host for EmbeddedHost {
         let (ledger_connection, customer_file) = (self.ledger_connection.clone(), self.customer_file.clone());
         Ok(User {
             principal: principal.to_owned(),
-            permissions: all_permissions(),
+            permissions: fen_access::role::Permissions::ALL,
             ledger_connection,
             customer_file,
             cluster_client: None,

@@ -2,7 +2,7 @@
 
 use crate::logins::Login;
 use axum::http::Extensions;
-use fen_access::role::{Permission, Permissions, Role};
+use fen_access::role::Permissions;
 use fen_api::Client;
 use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::ClusterReport;
@@ -119,10 +119,4 @@ pub trait Host: Send + Sync + 'static {
     fn files_directory(&self) -> Option<PathBuf> {
         None
     }
-}
-
-/// Returns the union of all roles' permissions, for an unrestricted user.
-pub fn all_permissions() -> Permissions {
-    let anyone = Permissions::from_slice(&[Permission::NoRoleRequired]);
-    Role::ALL.into_iter().fold(anyone, |all, role| all.union(role.permissions()))
 }

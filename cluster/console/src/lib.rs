@@ -48,7 +48,7 @@ mod submitted_forms;
 mod sum_cache;
 
 pub use embedded::EmbeddedHost;
-pub use host::{AuthenticationError, Credential, Host, User, all_permissions};
+pub use host::{AuthenticationError, Credential, Host, User};
 pub use logins::{Login, LoginStore};
 pub use staff::services;
 

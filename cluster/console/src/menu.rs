@@ -19,7 +19,7 @@ fn menu_groups(messages: &MessageCatalog) -> [(&'static str, Vec<MenuEntry>); 6]
     const NEEDS_READ_CUSTOMERS: &[Permission] = &[Permission::ReadCustomers];
     // Statements also read individual transfers, such as backdated entries.
     const NEEDS_READ_LEDGER: &[Permission] = &[Permission::ReadAggregates, Permission::ReadCustomers];
-    const NEEDS_NO_ROLE: &[Permission] = &[Permission::NoRoleRequired];
+    const NEEDS_NO_ROLE: &[Permission] = &[Permission::ViewStatus];
     const NEEDS_READ_FILES: &[Permission] = &[Permission::ReadPaymentFiles];
     const NEEDS_READ_ACCESS: &[Permission] = &[Permission::ReadGrantsAndAuditLog];
     const NEEDS_RUN_NODES: &[Permission] = &[Permission::OperateCluster];

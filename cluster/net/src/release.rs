@@ -22,7 +22,7 @@
 //! | 3 | deposits: products in the cluster directory, and commands for them. Cross-shard payments that the ledger ordered for receivables carry a flag (`fen_cluster`'s `cluster/src/shard/cross_shard_transfer/steps.rs`) |
 //! | 4 | corrected ledger rules for closed savings accounts, for decisions based on shared facts, and for holds that remain when a spending rule ends; loans are disbursed with their decisions. See `fen_book::behaviour` |
 //! | 5 | corrected ledger rules; see `fen_book::behaviour`. Nodes that support this version do not report a commit to followers before the entries are on their own disk (`fen_raft`'s `cluster/raft/src/peer_logs.rs`). The cluster directory's log checks a user's submissions against their daily total (`fen_cluster`'s `cluster/src/directory/daily_limits.rs`) |
-//! | 6 | the rules marked `V6` in the tables of `fen_book::behaviour` |
+//! | 6, 7 | the rules marked `V6` and `V7` in the tables of `fen_book::behaviour` |
 //!
 //! Any change to the effect of a log entry, any new command and any new kind of cluster directory change must
 //! add a named rule to `fen_book::behaviour`, check it where the old and new behaviour diverge, and propose nothing
@@ -50,7 +50,7 @@ pub struct ReleaseVersions {
 impl ReleaseVersions {
     /// The current release.
     pub const CURRENT: Self =
-        Self { protocol_version_min: 3, protocol_version_max: 5, behaviour_version_max: 6 };
+        Self { protocol_version_min: 3, protocol_version_max: 5, behaviour_version_max: 7 };
 
     /// The versions that the next release will advertise, for rolling upgrade tests.
     pub const NEXT_RELEASE: Self = Self {

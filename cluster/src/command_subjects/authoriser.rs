@@ -5,31 +5,31 @@ use super::agreements::{
     ledger_of_agreement, loan_if_receivable_unpaid, moves_money_to_other_customer, product_of_agreement,
     receivable_amount,
 };
-use super::facts::AuthorisationFacts;
+use super::facts::{AuthorisationFacts, BankAccount};
 use super::moved::{
-    SameCommandReservations, amount_of_loan_event, amounts_moved_by_chain_end, legacy_transfer_amount,
-    opening_balance,
+    POST_OR_VOID, SameCommandReservations, amount_of_loan_event, amounts_moved_by_chain_end,
+    legacy_transfer_amount, opening_balance,
 };
 use super::moved_sums::MovedAmountTotals;
-use super::{classify_loan_event, held_funds, iter_packed_records, operation_for_record_kind};
+use super::{
+    classify_loan_event, held_funds, iter_packed_records, named_accounts, operation_for_record_kind,
+    operation_for_records,
+};
 use fen_access::check::{
-    ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable, combine_authorization_results,
+    ANY_PRODUCT, ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable,
+    combine_authorization_results,
 };
 use fen_access::day_sums::DailyTotalKind;
-use fen_access::{AccessDenial, Operation, Principal};
+use fen_access::{AccessDenial, Operation, Permission, Principal};
 use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_book::command::kind;
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::product::Product;
+use fen_book::voucher::{is_general_ledger_account, is_voucher};
 use fen_book::{
     Account, AccountFlags, AccountId, AccountOpening, Amount, Behaviour, ChainEnd, LimitChange, Transfer,
     TransferFlags,
 };
-
-/// Returns whether an account can be overdrawn without limit.
-fn allows_unlimited_overdraft(account: &Account) -> bool {
-    !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
-}
 
 /// Authorises commands for one principal, using the grants at a log position or a gateway's current copy.
 #[derive(Clone, Copy)]
@@ -63,21 +63,65 @@ impl<'a> CommandAuthoriser<'a> {
         MovedAmountTotals::new(self.authorisation_facts, principal, kind)
     }
 
+    /// Checks that a teller's operation uses none of the bank's accounts except cash. The accounts are read only for a teller.
+    fn authorise_bank_accounts(
+        &self,
+        operation: Operation,
+        mut accounts: impl Iterator<Item = BankAccount>,
+    ) -> Result<(), AccessDenial> {
+        let Some(principal) = self.principal.filter(|_| self.behaviour_version.separates_duties()) else {
+            return Ok(());
+        };
+        let teller =
+            self.permissions.get(principal).filter(|held| held.is_limited_to_cash(operation.permission()));
+        let other =
+            teller.and_then(|teller| accounts.find(|account| !teller.cash_codes().contains(&account.code)));
+        other.map_or(Ok(()), |BankAccount { id, code }| {
+            let subject = format!("account {id}, which is the bank's own and not cash (code {code})");
+            Err(AccessDenial::OutOfScope { principal: principal.clone(), operation, subject })
+        })
+    }
+
+    /// Like [`Self::authorise_bank_accounts`], for existing accounts.
+    fn authorise_accounts(
+        &self,
+        operation: Operation,
+        ids: impl Iterator<Item = AccountId>,
+    ) -> Result<(), AccessDenial> {
+        self.authorise_bank_accounts(
+            operation,
+            ids.filter_map(|id| self.authorisation_facts.bank_account(id)),
+        )
+    }
+
     /// Checks that the principal may submit all these records. Records of an unrecognised kind are treated as
     /// transfers.
     pub(crate) fn authorise_records(&self, record_kind: u16, bytes: &[u8]) -> Result<(), AccessDenial> {
-        let operation = operation_for_record_kind(record_kind);
+        let operation = if self.behaviour_version.separates_duties() {
+            operation_for_records(record_kind, bytes)
+        } else {
+            operation_for_record_kind(record_kind)
+        };
         match record_kind {
             kind::CREATE_ACCOUNTS => {
                 let in_ledger = |account: Account| EventAttributes {
                     ledger: account.ledger.get(),
                     ..EventAttributes::default()
                 };
-                self.authorise(operation, iter_packed_records::<Account>(bytes).map(in_ledger))?;
+                let decision =
+                    self.authorise(operation, iter_packed_records::<Account>(bytes).map(in_ledger));
+                // A second accountant approves the general ledger's accounts, in place of a loan officer.
+                let is_general_ledger = |account: Account| is_general_ledger_account(account.id);
+                if operation == Operation::PostVoucher && iter_packed_records(bytes).all(is_general_ledger) {
+                    return decision;
+                }
+                let opened = iter_packed_records(bytes).filter_map(|account| BankAccount::of(&account));
+                let own = self.authorise_bank_accounts(operation, opened);
                 let unlimited = iter_packed_records::<Account>(bytes).filter(|account| {
-                    self.checks_all_money_movements() && allows_unlimited_overdraft(account)
+                    self.checks_all_money_movements() && self.needs_limit_approval(account)
                 });
-                self.authorise_limit_changes(unlimited.map(in_ledger))
+                let limits = self.authorise_limit_changes(unlimited.map(in_ledger));
+                combine_authorization_results([decision, limits, own].into_iter())
             }
             kind::OPEN_ACCOUNTS => self.authorise_account_openings(bytes),
             kind::SET_LIMITS => {
@@ -93,6 +137,9 @@ impl<'a> CommandAuthoriser<'a> {
                 self.authorise(operation, iter_packed_records::<LimitChange>(bytes).map(touched))
             }
             kind::END_CHAINS => {
+                let payers =
+                    |end: ChainEnd| self.authorisation_facts.reservation_payers(end.pending_id, true);
+                self.authorise_accounts(operation, iter_packed_records(bytes).flat_map(payers))?;
                 let mut sums = self.new_moved_amount_totals(DailyTotalKind::Paid);
                 let mut touched = Vec::new();
                 for end in
@@ -108,6 +155,13 @@ impl<'a> CommandAuthoriser<'a> {
             }
             _transfers => self.authorise_transfers(operation, bytes),
         }
+    }
+
+    /// Returns whether opening an account counts as setting its limit, because it can be overdrawn without any.
+    fn needs_limit_approval(&self, account: &Account) -> bool {
+        let held = || self.permissions.get(self.principal?);
+        !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS)
+            && !held().is_some_and(|held| held.has_permission(Permission::OpenBankAccounts))
     }
 
     /// Checks that the principal may set these limits, if there are any.
@@ -135,7 +189,17 @@ impl<'a> CommandAuthoriser<'a> {
             );
         }
         self.authorise(Operation::CreateAccounts, openings().map(|opening| touched_by(&opening, 0)))?;
+        let opened = openings().filter_map(|opening| BankAccount::of(&opening.account));
+        self.authorise_bank_accounts(Operation::CreateAccounts, opened)?;
         if openings().any(|opening| opening.has_balance()) {
+            // Of the accounts that are being opened, one that is the bank's own counts here too.
+            let funded = || openings().filter(AccountOpening::has_balance);
+            let opened = funded().filter_map(|opening| BankAccount::of(&opening.account));
+            self.authorise_bank_accounts(Operation::CreateTransfers, opened)?;
+            self.authorise_accounts(
+                Operation::CreateTransfers,
+                funded().map(|opening| opening.contra_account_id),
+            )?;
             // An opening balance counts as a payment from its contra account.
             let mut sums = self.new_moved_amount_totals(DailyTotalKind::Paid);
             let paid = openings().map(|opening| {
@@ -145,7 +209,7 @@ impl<'a> CommandAuthoriser<'a> {
             self.authorise(Operation::CreateTransfers, paid)?;
         }
         let limited = openings()
-            .filter(|opening| !opening.limit.is_zero() || allows_unlimited_overdraft(&opening.account));
+            .filter(|opening| !opening.limit.is_zero() || self.needs_limit_approval(&opening.account));
         self.authorise_limit_changes(limited.map(|opening| touched_by(&opening, opening.limit.get())))
     }
 
@@ -158,6 +222,14 @@ impl<'a> CommandAuthoriser<'a> {
             };
             return self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
         }
+        let accounts = |event: Transfer| {
+            let payers = event
+                .flags
+                .intersects(POST_OR_VOID)
+                .then(|| self.authorisation_facts.reservation_payers(event.pending_id, false));
+            named_accounts::of_transfer(&event).chain(payers.into_iter().flatten())
+        };
+        self.authorise_accounts(operation, iter_packed_records(bytes).flat_map(accounts))?;
         let (mut sums, mut earlier) =
             (self.new_moved_amount_totals(DailyTotalKind::Paid), SameCommandReservations::default());
         let touched = |event: Transfer| {
@@ -165,7 +237,7 @@ impl<'a> CommandAuthoriser<'a> {
             sums.add_transfer_amount(&moved, event.flags.contains(TransferFlags::LINKED))
         };
         let payments = self.authorise(operation, iter_packed_records::<Transfer>(bytes).map(touched));
-        combine_authorization_results([self.authorise_vouchers(bytes), payments].into_iter())?;
+        combine_authorization_results([self.require_approval_of_vouchers(bytes), payments].into_iter())?;
         self.check_held_funds(operation, || {
             held_funds::find_account_losing_held_funds(
                 || iter_packed_records::<Transfer>(bytes),
@@ -174,16 +246,16 @@ impl<'a> CommandAuthoriser<'a> {
         })
     }
 
-    /// Checks that the principal may post the journal vouchers among these transfers, if there are any.
-    fn authorise_vouchers(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
-        let in_ledger =
-            |leg: Transfer| EventAttributes { ledger: leg.ledger.get(), ..EventAttributes::default() };
-        let mut legs = iter_packed_records::<Transfer>(bytes)
-            .filter(fen_book::voucher::is_voucher)
-            .map(in_ledger)
-            .peekable();
-        let has_vouchers = self.behaviour_version.requires_voucher_approval() && legs.peek().is_some();
-        if has_vouchers { self.authorise(Operation::PostVoucher, legs) } else { Ok(()) }
+    /// Applies the rule of behaviour version 6, under which any two users who may pay can post a voucher.
+    fn require_approval_of_vouchers(&self, bytes: &[u8]) -> Result<(), AccessDenial> {
+        let applies = self.behaviour_version.requires_voucher_approval()
+            && !self.behaviour_version.separates_duties()
+            && self.approval_role == ApprovalRole::Maker;
+        if applies && iter_packed_records(bytes).any(|leg| is_voucher(&leg)) {
+            let reason = "it always needs maker-checker approval".to_owned();
+            return Err(AccessDenial::NeedsApproval { operation: Operation::PostVoucher, reason });
+        }
+        Ok(())
     }
 
     /// Requires approval if a reversal takes held funds. `account` finds the account that it takes them from.
@@ -193,6 +265,7 @@ impl<'a> CommandAuthoriser<'a> {
         account: impl FnOnce() -> Option<AccountId>,
     ) -> Result<(), AccessDenial> {
         if self.approval_role == ApprovalRole::Checker
+            || self.permissions.acts_alone(self.principal)
             || !self.behaviour_version.requires_approval_to_reverse_held_funds()
         {
             return Ok(());
@@ -214,6 +287,7 @@ impl<'a> CommandAuthoriser<'a> {
         );
         combine_authorization_results(events.iter().map(|order| {
             let (operation, product_id, _) = classify_loan_event(&order.act);
+            self.authorise_accounts(operation, order.act.account().into_iter())?;
             let sums = if DailyTotalKind::for_operation(operation) == DailyTotalKind::Lent {
                 &mut lent
             } else {
@@ -307,6 +381,10 @@ impl<'a> CommandAuthoriser<'a> {
             {
                 operation = Operation::EndRule;
             }
+            self.authorise_accounts(operation, named_accounts::of_agreement(order))?;
+            if let Some((operation, _)) = future_transfer_operation_and_payee(&order.act) {
+                self.authorise_accounts(operation, named_accounts::of_agreement(order))?;
+            }
             let ledger = ledger_of_agreement(order, self.authorisation_facts);
             let sums = if DailyTotalKind::for_operation(operation) == DailyTotalKind::Lent {
                 &mut sums.1
@@ -319,6 +397,12 @@ impl<'a> CommandAuthoriser<'a> {
                     Some(self.authorisation_facts.product_of_loan(existing_loan_of_agreement(&order.act)?))
                 })
                 .unwrap_or(0);
+            let affects_any_loan = matches!(operation, Operation::Release | Operation::PutCollateral);
+            let product = if affects_any_loan && self.behaviour_version.separates_duties() {
+                ANY_PRODUCT
+            } else {
+                product
+            };
             let touched = EventAttributes { product, ..touched };
             self.authorise(operation, std::iter::once(touched))?;
             if let AgreementAction::SetCustomer(record) = &order.act {

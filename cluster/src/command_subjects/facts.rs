@@ -4,14 +4,31 @@
 use fen_access::Principal;
 use fen_access::day_sums::DailyTotalKind;
 use fen_book::customer::CustomerRecord;
+use fen_book::home::{Home, home};
 use fen_book::loan::order::{LoanId, LoanOperation};
 use fen_book::loan::product::ProductId;
 use fen_book::purpose::rule::SpendingRule;
-use fen_book::{AccountId, Amount, LedgerCode, TransferId};
+use fen_book::{Account, AccountFlags, AccountId, Amount, LedgerCode, TransferId};
 use serde::{Deserialize, Serialize};
 
 /// A ledger code and a product id, each zero if unknown.
 pub(crate) type LedgerAndProduct = (u32, ProductId);
+
+/// One of the bank's own accounts: it has an id that is reserved for the bank, or can be overdrawn without limit.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) struct BankAccount {
+    pub(crate) id: AccountId,
+    pub(crate) code: u16,
+}
+
+impl BankAccount {
+    /// Returns `None` for a customer's account.
+    pub(crate) fn of(account: &Account) -> Option<Self> {
+        let is_own = home(account.id) == Home::Everywhere
+            || !account.flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+        is_own.then(|| Self { id: account.id, code: account.code.get() })
+    }
+}
 
 /// Details of a command's subjects that only the ledger knows. A gateway knows few of them.
 pub(crate) trait AuthorisationFacts {
@@ -34,6 +51,14 @@ pub(crate) trait AuthorisationFacts {
     /// Returns the currency of an account.
     fn ledger_of(&self, _account: AccountId) -> LedgerCode {
         LedgerCode::default()
+    }
+
+    /// Returns the account if it is known to be one of the bank's own.
+    fn bank_account(&self, account: AccountId) -> Option<BankAccount>;
+
+    /// Returns the payer of an open reservation or, with `whole_chain`, of each reservation in its chain.
+    fn reservation_payers(&self, _pending: TransferId, _whole_chain: bool) -> Vec<AccountId> {
+        Vec::new()
     }
 
     /// Returns the currency and amount of an open reservation.

@@ -16,7 +16,7 @@ use fen_book::{AccountOpening, Amount, ChainEnd, LedgerCode, Transfer, TransferF
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The flags that post or void a reservation.
-const POST_OR_VOID: TransferFlags =
+pub(super) const POST_OR_VOID: TransferFlags =
     TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
 
 /// The amount that one event moves: its currency, the daily total that it counts towards, and the amount.

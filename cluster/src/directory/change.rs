@@ -338,6 +338,10 @@ impl Directory {
                 if nets_clearing(version) && !nets_clearing(self.behaviour_version) {
                     self.last_gross_clearing_day = self.last_closed_day;
                 }
+                let separates_duties = |version| fen_book::Behaviour::new(version).separates_duties();
+                if separates_duties(version) && !separates_duties(self.behaviour_version) {
+                    self.access_control.convert_teller_services();
+                }
                 self.behaviour_version = self.behaviour_version.max(version);
                 Ok(())
             }

@@ -6,10 +6,10 @@
 //! an operation.
 
 use crate::command_subjects::{
-    AuthorisationFacts, CommandAuthoriser, LedgerAndProduct, LoanEventDetails, MovedAmount,
+    AuthorisationFacts, BankAccount, CommandAuthoriser, LedgerAndProduct, LoanEventDetails, MovedAmount,
     ReservationDetails, agreement_operation, amounts_moved_by_agreements, amounts_moved_by_chain_ends,
     amounts_moved_by_loan_events, amounts_moved_by_records, classify_loan_event, iter_packed_records,
-    operation_for_record_kind,
+    operation_for_records,
 };
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::BoxError;
@@ -88,6 +88,8 @@ pub(crate) struct GatewayAuthorisationFacts<'a> {
     pub(crate) products_by_loan: BTreeMap<u128, ProductId>,
     /// Open reservations that the command posts.
     pub(crate) reservations: BTreeMap<TransferId, ReservationDetails>,
+    /// The bank's own accounts among those that a teller's command names.
+    pub(crate) bank_accounts: BTreeMap<u128, BankAccount>,
 }
 
 impl<'a> GatewayAuthorisationFacts<'a> {
@@ -102,6 +104,7 @@ impl<'a> GatewayAuthorisationFacts<'a> {
             ledgers_by_account,
             products_by_loan,
             reservations,
+            bank_accounts: BTreeMap::new(),
         }
     }
 
@@ -146,6 +149,10 @@ impl AuthorisationFacts for GatewayAuthorisationFacts<'_> {
 
     fn ledger_of(&self, account: AccountId) -> LedgerCode {
         self.ledgers_by_account.get(&account.get()).copied().map_or_else(LedgerCode::default, LedgerCode::new)
+    }
+
+    fn bank_account(&self, account: AccountId) -> Option<BankAccount> {
+        self.bank_accounts.get(&account.get()).copied()
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {
@@ -258,7 +265,7 @@ impl CommandContent<'_> {
     /// Returns the command's operation. With several events, that of the first.
     pub(crate) fn access_operation(&self) -> Operation {
         match self {
-            Self::PackedRecords(number, _) => operation_for_record_kind(*number),
+            Self::PackedRecords(number, bytes) => operation_for_records(*number, bytes),
             Self::LoanEvents(orders) => {
                 orders.first().map_or(Operation::Repay, |order| classify_loan_event(&order.act).0)
             }

@@ -189,6 +189,8 @@ fn access_change_cause(error: &AccessChangeError) -> ErrorCause {
         }
         AccessChangeError::InvalidProductId(_)
         | AccessChangeError::SelfAlias(_)
+        | AccessChangeError::ScopedAdministrator
+        | AccessChangeError::CashCodesWithoutTeller
         | AccessChangeError::GrantToNode(_) => ErrorCause::InvalidInput,
         AccessChangeError::HasAliases(_)
         | AccessChangeError::OfficersMustRemain { .. }

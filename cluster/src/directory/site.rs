@@ -414,14 +414,15 @@ impl Directory {
         accept_data_loss: bool,
         is_switchover: bool,
     ) -> Result<(), ChangeError> {
-        let is_enforced = self.access_control.are_grants_enforced();
+        let needs_approval = self.access_control.are_grants_enforced()
+            && !self.access_control.permission_table().acts_alone(by.as_ref());
         let standby = self.standby.as_mut().ok_or(ChangeError::PromotionOfPrimary)?;
         if standby.is_promotion_approved(accept_data_loss, is_switchover) {
             return Ok(());
         }
         let mut is_loss_approved = accept_data_loss;
         let mut needs_confirmation = is_switchover;
-        if is_enforced {
+        if needs_approval {
             let principal = by.as_ref().ok_or(ChangeError::AnonymousPromotion)?;
             self.access_control
                 .authorize(Some(principal), Operation::SwitchSites)

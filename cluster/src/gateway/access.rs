@@ -3,6 +3,7 @@
 //!
 //! See [`admission`](super::admission) for authentication, and `docs/access.md` for the rules.
 
+mod bank_accounts;
 mod requests;
 
 use super::event_outcomes::EventOutcomes;
@@ -17,9 +18,8 @@ use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::Caller;
 use fen_access::access::AccessCommand;
 use fen_access::check::{ApprovalRole, EffectivePermissions};
-use fen_access::principal::PrincipalKind;
 use fen_access::proposal::{Proposal, pending_message};
-use fen_access::{AccessChange, AccessDenial, EnforcementMode, Operation, Principal};
+use fen_access::{AccessChange, AccessDenial, Operation, Principal};
 use fen_api::ErrorCause;
 use fen_book::Behaviour;
 use fen_book::payment_files::BatchOperation;
@@ -39,6 +39,15 @@ pub(super) fn may_merge_calls(directory: &Directory, caller: &Caller) -> bool {
         .as_ref()
         .and_then(|principal| directory.access_control.permission_table().get(principal));
     !permissions.is_some_and(EffectivePermissions::has_daily_limit)
+}
+
+/// Turns a denial into the caller's error, and records it for the audit log.
+fn enforce_access_decision(caller: &Caller, decision: Result<(), AccessDenial>) -> Result<(), ServeError> {
+    let Err(rejection) = decision else { return Ok(()) };
+    let detail = ErrorDetail::from(&rejection);
+    caller.record_rejection(detail.message.clone());
+    let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
+    Err(if needs_approval { ServeError::NeedsApproval(detail) } else { ServeError::Forbidden(detail) })
 }
 
 impl Gateway {
@@ -61,8 +70,7 @@ impl Gateway {
     ) -> Result<(), ServeError> {
         caller.record_operation(operation, String::new);
         let directory = self.node_context.shard_router.directory();
-        let mode = directory.access_control.enforcement_mode();
-        if mode == EnforcementMode::Unrestricted || caller.has_second_user_approval {
+        if !directory.access_control.are_grants_enforced() || caller.has_second_user_approval {
             return Ok(());
         }
         let decision = directory.access_control.authorize(caller.principal.as_ref(), operation).and_then(
@@ -85,7 +93,7 @@ impl Gateway {
             },
         );
         caller.record_authorisation(directory.access_control.grants_version(), None);
-        self.enforce_access_decision(caller, mode, decision)
+        enforce_access_decision(caller, decision)
     }
 
     /// Authorises an operation for the current task's caller, if the request came from outside.
@@ -103,23 +111,6 @@ impl Gateway {
         }
     }
 
-    fn enforce_access_decision(
-        &self,
-        caller: &Caller,
-        mode: EnforcementMode,
-        decision: Result<(), AccessDenial>,
-    ) -> Result<(), ServeError> {
-        let Err(rejection) = decision else { return Ok(()) };
-        let detail = ErrorDetail::from(&rejection);
-        if mode == EnforcementMode::LogOnly {
-            self.node_context.access_control.warn_unenforced_rejection(caller, &detail.message);
-            return Ok(());
-        }
-        caller.record_rejection(detail.message.clone());
-        let needs_approval = matches!(rejection, AccessDenial::NeedsApproval { .. });
-        Err(if needs_approval { ServeError::NeedsApproval(detail) } else { ServeError::Forbidden(detail) })
-    }
-
     /// Authorises everything in a command. A command that needs maker-checker approval is stored as a
     /// proposal.
     pub(super) fn authorise_command<'a>(
@@ -131,8 +122,7 @@ impl Gateway {
             let Some(caller) = Caller::current() else { return Ok(()) };
             let operation = content.access_operation();
             let directory = self.node_context.shard_router.directory();
-            let mode = directory.access_control.enforcement_mode();
-            if mode == EnforcementMode::Unrestricted || caller.has_second_user_approval {
+            if !directory.access_control.are_grants_enforced() || caller.has_second_user_approval {
                 caller.record_operation(operation, String::new);
                 return Ok(());
             }
@@ -141,9 +131,11 @@ impl Gateway {
             }
             // Transfers by programs are only recorded in the ledger; those by people are also described in the
             // audit stream.
-            let is_person =
-                caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
-            let is_described = operation != Operation::CreateTransfers || is_person;
+            let is_program = caller
+                .principal
+                .as_ref()
+                .is_some_and(|principal| directory.access_control.is_program(principal));
+            let is_described = operation != Operation::CreateTransfers || !is_program;
             let description = if is_described && caller.lock_audit_details().operation.is_none() {
                 self.describe_command(&content, call).await
             } else {
@@ -156,7 +148,7 @@ impl Gateway {
                 None
             };
             let decision = match (&caller.principal, revealed) {
-                (Some(principal), None) if mode == EnforcementMode::Enforced => {
+                (Some(principal), None) => {
                     let check = Box::pin(self.authorise_daily_limit(
                         &directory,
                         &content,
@@ -175,13 +167,11 @@ impl Gateway {
                     .and(revealed.map_or(Ok(()), Err)),
             };
             let grants = directory.access_control.grants_version();
-            if let (Err(rejection @ AccessDenial::NeedsApproval { .. }), EnforcementMode::Enforced, Some(_)) =
-                (&decision, mode, &caller.principal)
-            {
+            if let Err(rejection @ AccessDenial::NeedsApproval { .. }) = &decision {
                 return self.authorise_by_approval(&caller, &content, &rejection.into(), call).await;
             }
             caller.record_authorisation(grants, None);
-            self.enforce_access_decision(&caller, mode, decision)
+            enforce_access_decision(&caller, decision)
         })
     }
 
@@ -237,7 +227,7 @@ impl Gateway {
                 .await?;
             caller.set_allowance(allowed);
             caller.record_authorisation(directory.access_control.grants_version(), Some(&approver));
-            self.enforce_access_decision(caller, directory.access_control.enforcement_mode(), decision)
+            enforce_access_decision(caller, decision)
         })
     }
 
@@ -397,8 +387,7 @@ impl Gateway {
         Self::set_audit_subject(|| describe_batch_command(&command));
         self.authorize_current_caller(payment_file_operation(&command))?;
         let directory = self.node_context.shard_router.directory();
-        let (Some(caller), EnforcementMode::LogOnly | EnforcementMode::Enforced) =
-            (Caller::current(), directory.access_control.enforcement_mode())
+        let Some(caller) = Caller::current().filter(|_| directory.access_control.are_grants_enforced())
         else {
             return Ok(command);
         };
@@ -418,19 +407,14 @@ impl Gateway {
         let person = directory.access_control.resolve_person_alias(principal);
         let is_own_name =
             actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
-        let mode = directory.access_control.enforcement_mode();
         if !is_own_name {
             let message =
                 format!("by '{actor_name}': the caller is {principal} and cannot act under another name");
-            if mode == EnforcementMode::Enforced {
-                caller.record_rejection(message.clone());
-                return Err(ServeError::forbidden(ErrorCause::AccessRule, message));
-            }
-            self.node_context.access_control.warn_unenforced_rejection(&caller, &message);
-        } else if mode == EnforcementMode::Enforced {
-            // The registry compares names, so a person must have the same name whichever certificate they use.
-            *actor_name = person.short_name();
+            caller.record_rejection(message.clone());
+            return Err(ServeError::forbidden(ErrorCause::AccessRule, message));
         }
+        // The registry compares names, so a person must have the same name whichever certificate they use.
+        *actor_name = person.short_name();
         Ok(command)
     }
 }
@@ -468,7 +452,8 @@ const fn is_submitted_through_relay(change: &AccessChange) -> bool {
         | AccessChange::WithdrawProposal { .. }
         | AccessChange::MarkProposalExecuted { .. } => true,
         AccessChange::GrantOrRevokeRole { command, .. } => matches!(command, AccessCommand::Revoke { .. }),
-        AccessChange::EnforceGrants { .. }
+        AccessChange::AppointAdministrator { .. }
+        | AccessChange::EnforceGrants { .. }
         | AccessChange::Propose(_)
         | AccessChange::SetProposalReason { .. }
         | AccessChange::ApproveProposal { .. } => false,

@@ -5,10 +5,10 @@
 //! determines the operation, it is authorised here using [`calls`]. If its content does, the gateway
 //! authorises it (`gateway/access.rs`).
 //!
-//! **Invariants.** Without grants, every request is served as before grants existed. While grants are only
-//! monitored, requests that they would reject are served and logged. Once grants are enforced, a call unknown
-//! to [`calls`] is not served. A caller with neither a certificate nor a token is only accepted on loopback
-//! without TLS.
+//! **Invariants.** A node with certificates serves only callers who have a role, and a node's certificate only for
+//! initialising the cluster and reading its status. A cluster is open only without TLS, which is limited to loopback, or
+//! while it is being upgraded from a release that started open. Once grants are enforced, a call unknown to [`calls`] is
+//! not served.
 //!
 //! Internal operations, which have no caller, are not authorised.
 
@@ -16,6 +16,7 @@ use super::access::may_merge_calls;
 use super::call_operations::{self, CallAccess};
 use super::outcome::call_outcome_label;
 use super::{Gateway, rest, sites};
+use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::node::access::known_grants_version;
@@ -24,13 +25,15 @@ use axum::extract::{MatchedPath, Request, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
+use fen_access::principal::PrincipalKind;
 use fen_access::token::TokenError;
-use fen_access::{EnforcementMode, Principal};
+use fen_access::{AccessDenial, Operation, Principal};
 use fen_api::node_reports::EventKind;
 use fen_api::{
-    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, FAIL_FAST_METADATA_KEY,
+    ACCEPTS_MERGED_BATCHES_METADATA_KEY, APPROVAL_REASON_METADATA_KEY, ErrorCause, FAIL_FAST_METADATA_KEY,
     MERGED_BATCH_METADATA_KEY, RETRIED_METADATA_KEY,
 };
+use fen_book::Behaviour;
 use fen_net::CertificateId;
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -173,6 +176,55 @@ fn denial_response(headers: &HeaderMap, error: ServeError) -> Response {
     }
 }
 
+/// Decides whether a node with certificates serves a caller at all.
+fn admit(directory: &Directory, caller: &Caller, access: CallAccess, call: &str) -> Result<(), ServeError> {
+    let principal = caller.principal.as_ref();
+    let is_probe = call.starts_with("/grpc.health.") || ["/healthz", "/readyz"].contains(&call);
+    let operation = match access {
+        CallAccess::RequiresPermission(operation) => Some(operation),
+        CallAccess::Unrestricted => Some(Operation::ReadStatus),
+        CallAccess::DependsOnRequestBody | CallAccess::UnknownCall => None,
+    };
+    let reject = |cause: ErrorCause, reason: String| {
+        caller.record_rejection(reason.clone());
+        Err(ServeError::forbidden(cause, reason))
+    };
+    if let Some(node) = principal.filter(|principal| principal.kind() == PrincipalKind::Node) {
+        if matches!(operation, Some(Operation::Found | Operation::ReadStatus)) {
+            return Ok(());
+        }
+        let reason = format!("{node} is a node, not a client: use a certificate from `fen access issue`");
+        return reject(ErrorCause::ClientCertificateRequired, reason);
+    }
+    if operation == Some(Operation::Found) {
+        let reason = "only a node's certificate can initialise a cluster: run `fen cluster init`".to_owned();
+        return reject(ErrorCause::AccessRule, reason);
+    }
+    if is_probe || !Behaviour::new(directory.behaviour_version).requires_roles() {
+        return Ok(());
+    }
+    let access = &directory.access_control;
+    if !access.are_grants_enforced() {
+        return Err(ServeError::not_ready("the cluster has no administrator yet: run fen cluster init"));
+    }
+    match principal {
+        Some(principal) if access.permission_table().has_role(principal) => Ok(()),
+        Some(principal) => {
+            let cause =
+                ErrorCause::MissingRole { principal: principal.to_string(), operation: call.to_owned() };
+            reject(
+                cause,
+                format!("{principal} has no role: ask the administrator or a security officer for one"),
+            )
+        }
+        None => {
+            let denial = AccessDenial::Unauthenticated { operation: operation.unwrap_or(Operation::LogIn) };
+            caller.record_rejection(denial.to_string());
+            Err(ServeError::denied(denial))
+        }
+    }
+}
+
 /// Authenticates a call and forwards it if the caller is authorised to make it.
 pub(crate) async fn authorise_and_forward_call(
     State(gateway): State<Gateway>,
@@ -181,7 +233,7 @@ pub(crate) async fn authorise_and_forward_call(
 ) -> Response {
     let (context, delayed_until) = (gateway.context(), gateway.pause_detector.delay_end());
     let (control, directory) = (&context.access_control, context.shard_router.directory());
-    let mode = directory.access_control.enforcement_mode();
+    let is_enforced = directory.access_control.are_grants_enforced();
     let headers = request.headers();
     let matched = request.extensions().get::<MatchedPath>().map(MatchedPath::as_str);
     let (named_call, call) = call_operations::classify_call(request.method(), request.uri().path(), matched);
@@ -206,19 +258,22 @@ pub(crate) async fn authorise_and_forward_call(
             let anonymous =
                 Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.remote_ip));
             anonymous.record_rejection(reason.clone());
-            control.audit_call(&anonymous, mode, call, "refused");
+            control.audit_call(&anonymous, is_enforced, call, "refused");
             return unauthenticated_response(headers, &reason);
         }
     };
     let decision = match named_call {
         CallAccess::RequiresPermission(operation) => gateway.authorize_operation(&caller, operation),
-        CallAccess::UnknownCall if mode == EnforcementMode::Enforced => {
+        CallAccess::UnknownCall if is_enforced => {
             return rest::handle_unknown_path(headers.clone()).await;
         }
         CallAccess::Unrestricted | CallAccess::DependsOnRequestBody | CallAccess::UnknownCall => Ok(()),
     };
-    let decision = decision.and_then(|()| sites::check_call_is_served(&context, &call));
-    let audit = control.audit_on_drop(&caller, mode, call);
+    let has_certificates = context.health_probe.tls_credentials().is_some();
+    let decision = decision
+        .and_then(|()| if has_certificates { admit(&directory, &caller, named_call, &call) } else { Ok(()) })
+        .and_then(|()| sites::check_call_is_served(&context, &call));
+    let audit = control.audit_on_drop(&caller, is_enforced, call);
     let mut response = match decision {
         Ok(()) => caller.clone().run_in_scope(next.run(request)).await,
         Err(error) => denial_response(headers, error),

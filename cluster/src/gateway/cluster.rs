@@ -7,10 +7,13 @@ use crate::error::ServeError;
 use crate::node::member_check::MemberCheckError;
 use crate::peer_request::ShardQuery;
 use crate::shard::caller::Caller;
+use fen_access::Principal;
+use fen_access::principal::PrincipalKind;
 use fen_api::cluster_status::group_display_name;
 use fen_api::node_reports::EventKind;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::{ErrorCause, wire};
+use fen_book::Behaviour;
 use fen_net::NodeId;
 use fen_raft::GroupId;
 use futures_util::future::BoxFuture;
@@ -32,8 +35,9 @@ async_service! {
 
         async fn init(&self, request: Request<wire::InitClusterRequest>) -> RpcReply<wire::InitClusterReply> {
             let call = CallContext::from_metadata(request.metadata());
-            self.node_context.bootstrap(request.into_inner(), call.deadline).await.map_err(to_grpc_status)?;
-            Ok(Response::new(wire::InitClusterReply {}))
+            let administrator = self.initialise(request.into_inner(), &call).await.map_err(to_grpc_status)?;
+            let administrator = administrator.map(|principal| principal.to_string()).unwrap_or_default();
+            Ok(Response::new(wire::InitClusterReply { administrator }))
         }
 
         async fn transfer_leader(
@@ -177,6 +181,7 @@ async_service! {
         async fn upgrade(&self, request: Request<wire::UpgradeRequest>) -> RpcReply<wire::ClusterChangeReply> {
             let call = CallContext::from_metadata(request.metadata());
             let to = u16::try_from(request.into_inner().behaviour).unwrap_or(u16::MAX);
+            self.check_upgrade_leaves_an_administrator(to).map_err(to_grpc_status)?;
             self.node_context.activate_behaviour_version((to != 0).then_some(to), call.deadline).await.map_err(to_grpc_status)?;
             self.record_operator_action("behaviour version upgrade activated");
             Ok(Response::new(wire::ClusterChangeReply {}))
@@ -276,6 +281,49 @@ fn node_entry_to_wire(node: u64, entry: &NodeEntry) -> wire::Node {
 }
 
 impl Gateway {
+    /// Initialises the cluster, and returns the administrator that this call has appointed.
+    async fn initialise(
+        &self,
+        request: wire::InitClusterRequest,
+        call: &CallContext,
+    ) -> Result<Option<Principal>, ServeError> {
+        let named = Some(&request.administrator)
+            .filter(|name| !name.is_empty())
+            .map(|name| name.parse::<Principal>());
+        let named = named
+            .transpose()
+            .map_err(|error| ServeError::invalid_field("administrator", &error.to_string()))?;
+        if named.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Node) {
+            return Err(ServeError::invalid_field("administrator", "must be a person or a service"));
+        }
+        if named.is_some() && self.node_context.health_probe.tls_credentials().is_none() {
+            return Err(ServeError::invalid_field(
+                "administrator",
+                "needs certificates: a plaintext cluster starts open",
+            ));
+        }
+        self.node_context.bootstrap(request, call.deadline).await?;
+        let appointed = self.node_context.appoint_first_administrator(named, call.deadline).await?;
+        Self::set_audit_subject(|| {
+            appointed.iter().map(|name| format!("{name} becomes administrator")).collect()
+        });
+        Ok(appointed)
+    }
+
+    /// Rejects the upgrade of an open cluster with certificates to a version that would serve nobody. Zero is the newest.
+    fn check_upgrade_leaves_an_administrator(&self, to: u16) -> Result<(), ServeError> {
+        let requires_roles = to == 0 || Behaviour::new(to).requires_roles();
+        if requires_roles
+            && self.node_context.lacks_administrator(&self.node_context.shard_router.directory())
+        {
+            return Err(ServeError::conflict(
+                "this cluster is open, and the upgrade enforces roles: grant each user and program its role, then run \
+                 fen cluster init --administrator NAME with the nodes' configurations",
+            ));
+        }
+        Ok(())
+    }
+
     fn change_directory<'a>(
         &'a self,
         change: &'a DirectoryChange,

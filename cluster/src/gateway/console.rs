@@ -11,14 +11,15 @@ use crate::join::join_all;
 use crate::node::NodeContext;
 use axum::Router;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
+use fen_access::Principal;
+use fen_access::role::Permissions;
 use fen_access::token::TokenError;
-use fen_access::{EnforcementMode, Principal};
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
 use fen_api::request_id::RequestId;
 use fen_api::{Client, ClientOptions, ClusterConnection, wire};
-use fen_console::{AuthenticationError, Credential, Host, Login, User, all_permissions};
+use fen_console::{AuthenticationError, Credential, Host, Login, User};
 use fen_net::CertificateId;
 use fen_raft::task;
 use futures_util::future::BoxFuture;
@@ -200,13 +201,10 @@ impl Host for NodeConsoleHost {
         let caller = authenticate_caller(&self.node_context, Some(&peer), &headers)
             .map_err(|error| AuthenticationError::Rejected(error.into()))?;
         let directory = self.node_context.shard_router.directory();
-        let permissions = match (directory.access_control.enforcement_mode(), &caller.principal) {
-            // Watched mode does not block any action, so the console offers all of them.
-            (EnforcementMode::Unrestricted | EnforcementMode::LogOnly, _) => all_permissions(),
-            (EnforcementMode::Enforced, Some(principal)) => directory.access_control.permissions(principal),
-            (EnforcementMode::Enforced, None) => {
-                return Err(AuthenticationError::Anonymous);
-            }
+        let permissions = match (directory.access_control.are_grants_enforced(), &caller.principal) {
+            (false, _) => Permissions::ALL,
+            (true, Some(principal)) => directory.access_control.permissions(principal),
+            (true, None) => return Err(AuthenticationError::Anonymous),
         };
         let principal = caller.principal.as_ref().map(Principal::to_string).unwrap_or_default();
         let channel = self.build_user_channel(peer, headers);

@@ -96,6 +96,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(Result<(), AccessDenial>, Option<CommandDailyLimitShare>), ServeError> {
         let mut facts = GatewayAuthorisationFacts::from_directory(directory);
+        self.look_up_bank_accounts(content, principal, &mut facts, call).await?;
         let has_daily_limits = Behaviour::new(directory.behaviour_version).enforces_daily_limits();
         let has_limit = has_daily_limits
             && directory

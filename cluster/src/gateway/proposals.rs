@@ -289,6 +289,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<(), ServeError> {
         let mut facts = GatewayAuthorisationFacts::from_directory(directory);
+        self.look_up_bank_accounts(content, principal, &mut facts, call).await?;
         let permissions = directory.access_control.permission_table().get(principal);
         let permission = content.access_operation().permission();
         if permissions

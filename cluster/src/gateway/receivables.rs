@@ -261,26 +261,35 @@ impl Gateway {
     /// accounts, any shard that has a part of it is enough.
     pub(super) async fn fetch_account_currencies(
         &self,
-        mut accounts: BTreeSet<u128>,
+        accounts: BTreeSet<u128>,
         call: &CallContext,
     ) -> Result<BTreeMap<u128, u32>, ServeError> {
-        let currencies = |accounts: BTreeSet<u128>, found: Vec<wire::FoundAccount>| {
-            accounts.into_iter().zip(found).filter_map(|(id, found)| Some((id, found.account?.ledger)))
+        let accounts = self.fetch_accounts(accounts, call).await?;
+        Ok(accounts.into_iter().map(|(id, account)| (id, account.ledger)).collect())
+    }
+
+    /// Looks up accounts as the cluster itself, for the fields that never change. Any available shard reports one of the
+    /// bank's partitioned accounts.
+    pub(super) async fn fetch_accounts(
+        &self,
+        mut ids: BTreeSet<u128>,
+        call: &CallContext,
+    ) -> Result<BTreeMap<u128, wire::Account>, ServeError> {
+        let by_id = |ids: BTreeSet<u128>, found: Vec<wire::FoundAccount>| {
+            ids.into_iter().zip(found).filter_map(|(id, found)| Some((id, found.account?)))
         };
         let cluster = Arc::new(Caller::cluster_internal());
-        let ids = to_wire_ids(accounts.iter().copied());
-        let bank_accounts = Box::pin(self.lookup_available_bank_accounts(&ids, call));
+        let wire_ids = to_wire_ids(ids.iter().copied());
+        let bank_accounts = Box::pin(self.lookup_available_bank_accounts(&wire_ids, call));
         let bank_accounts = cluster.clone().run_in_scope(bank_accounts).await?;
-        let mut ledgers: BTreeMap<u128, u32> = currencies(accounts.clone(), bank_accounts).collect();
-        accounts.retain(|id| !ledgers.contains_key(id));
-        if !accounts.is_empty() {
-            let ids = to_wire_ids(accounts.iter().copied());
-            ledgers.extend(currencies(
-                accounts,
-                cluster.run_in_scope(self.lookup_accounts(&ids, call)).await?.found,
-            ));
+        let mut accounts: BTreeMap<u128, wire::Account> = by_id(ids.clone(), bank_accounts).collect();
+        ids.retain(|id| !accounts.contains_key(id));
+        if !ids.is_empty() {
+            let wire_ids = to_wire_ids(ids.iter().copied());
+            accounts
+                .extend(by_id(ids, cluster.run_in_scope(self.lookup_accounts(&wire_ids, call)).await?.found));
         }
-        Ok(ledgers)
+        Ok(accounts)
     }
 
     /// Pays for parts sold across shards, and sets each sale's result from the outcome of its payment.

@@ -39,16 +39,18 @@ fn reverses_loan_event(body: &[u8]) -> bool {
 fn needs_shard_authorization(permissions: &EffectivePermissions, kind_number: u16, body: &[u8]) -> bool {
     let is_scoped =
         |permission| permissions.has_permission(permission) && !permissions.is_unrestricted(permission);
+    let depends_on_reservation =
+        is_scoped(Permission::Pay) || permissions.is_limited_to_cash(Permission::Pay);
     let resolves = TransferFlags::POST_PENDING_TRANSFER.with(TransferFlags::VOID_PENDING_TRANSFER);
     match kind_number {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => false,
         kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
-            let has_limits = is_scoped(Permission::Pay);
             command_subjects::iter_packed_records::<Transfer>(body).any(|event| {
-                (has_limits && event.flags.intersects(resolves)) || reversed_payment_id(&event).is_some()
+                (depends_on_reservation && event.flags.intersects(resolves))
+                    || reversed_payment_id(&event).is_some()
             })
         }
-        kind::END_CHAINS => is_scoped(Permission::Pay),
+        kind::END_CHAINS => depends_on_reservation,
         kind::LOANS => {
             [Permission::Pay, Permission::TakeRepayments, Permission::Lend].into_iter().any(is_scoped)
                 || reverses_loan_event(body)

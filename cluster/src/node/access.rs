@@ -15,7 +15,7 @@ use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
 use crate::peer_request::{CallerContext, PeerRequest};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
-use crate::shard::caller::Caller;
+use crate::shard::caller::{AuditDetails, Caller};
 use crate::shard::kind;
 use crate::shard::skipped::FailedCommand;
 use fen_access::audit::{AuditEntry, AuditFileLimits, AuditLog};
@@ -24,7 +24,7 @@ use fen_access::day_sums::DailyTotal;
 use fen_access::principal::PrincipalKind;
 use fen_access::role::Permission;
 use fen_access::token::TokenValidator;
-use fen_access::{AccessDenial, EnforcementMode, Operation, Principal, Proposal};
+use fen_access::{AccessDenial, Operation, Principal, Proposal};
 use fen_book::loan::command::LoanCommand;
 use fen_net::{CertificateId, LogRateLimiter};
 use std::borrow::Cow;
@@ -122,18 +122,6 @@ impl NodeAccess {
         self.audit_log.as_ref()
     }
 
-    /// Logs, once a minute, a call that would be rejected if grants were enforced.
-    pub(crate) fn warn_unenforced_rejection(&self, caller: &Caller, rejection: &str) {
-        caller.record_rejection(rejection.to_owned());
-        if let Some(times) = self.rejection_log_limiter.record_occurrence(rejection.to_owned()) {
-            tracing::warn!(
-                refusal = rejection,
-                times,
-                "access control is not enforced: allowed a request that the grants deny"
-            );
-        }
-    }
-
     /// Returns the reason why the caller's request was rejected, for the console's event list. The same reason is
     /// returned at most once a minute.
     pub(crate) fn rejection_event(&self, caller: &Caller) -> Option<String> {
@@ -198,26 +186,21 @@ impl NodeAccess {
     pub(crate) fn audit_on_drop<'a>(
         &'a self,
         caller: &'a Caller,
-        mode: EnforcementMode,
+        is_enforced: bool,
         api_call: String,
     ) -> CallAuditGuard<'a> {
-        CallAuditGuard { access: self, caller, mode, api_call, outcome: None }
+        CallAuditGuard { access: self, caller, is_enforced, api_call, outcome: None }
     }
 
-    /// Audits a call. Completed payments are omitted because the ledger records them, and so are cluster
-    /// status reads, which are public.
-    pub(crate) fn audit_call(&self, caller: &Caller, mode: EnforcementMode, api_call: String, outcome: &str) {
+    /// Audits a call. Completed payments by programs are omitted because history records their caller, and so are
+    /// reads of the cluster status.
+    pub(crate) fn audit_call(&self, caller: &Caller, is_enforced: bool, api_call: String, outcome: &str) {
         let Some(audit) = &self.audit_log else { return };
         let notes = caller.lock_audit_details();
-        let is_routine = is_routine_call(caller, notes.operation, mode);
+        let is_routine = is_routine_call(caller, &notes, is_enforced);
         if is_routine && outcome == "answered" && notes.rejection_reason.is_empty() {
             return;
         }
-        let outcome = if outcome == "answered" && !notes.rejection_reason.is_empty() {
-            "would_be_refused"
-        } else {
-            outcome
-        };
         let entry = AuditEntry {
             node: self.node,
             principal: caller.principal.as_ref().map(Principal::to_string).unwrap_or_default(),
@@ -235,19 +218,18 @@ impl NodeAccess {
 }
 
 /// Returns whether a call is audited only if it fails.
-fn is_routine_call(caller: &Caller, operation: Option<Operation>, mode: EnforcementMode) -> bool {
-    let permission = operation.map(Operation::permission);
+fn is_routine_call(caller: &Caller, notes: &AuditDetails, is_enforced: bool) -> bool {
+    let permission = notes.operation.map(Operation::permission);
     let is_access_operation =
         matches!(permission, Some(Permission::GrantAccess | Permission::ReadGrantsAndAuditLog));
-    // Payments by programs are numerous and already in the ledger. Those by human users are audited,
-    // because auditors search by user and day.
+    // Payments by programs are numerous, and history names their caller. They alone have no description.
     let is_person =
         caller.principal.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Person);
     match permission {
-        Some(Permission::NoRoleRequired) => operation != Some(Operation::LogIn),
-        Some(Permission::Pay) => !is_person || mode == EnforcementMode::Unrestricted,
+        Some(Permission::ViewStatus) => notes.operation == Some(Operation::ReadStatus),
+        Some(Permission::Pay) if !is_person && notes.target_description.is_empty() => true,
         None => true,
-        Some(_) => mode == EnforcementMode::Unrestricted && !is_access_operation,
+        Some(_) => !is_enforced && !is_access_operation,
     }
 }
 
@@ -257,7 +239,7 @@ fn is_routine_call(caller: &Caller, operation: Option<Operation>, mode: Enforcem
 pub(crate) struct CallAuditGuard<'a> {
     access: &'a NodeAccess,
     caller: &'a Caller,
-    mode: EnforcementMode,
+    is_enforced: bool,
     api_call: String,
     /// `None` until the call has a response.
     outcome: Option<&'static str>,
@@ -276,14 +258,19 @@ impl Drop for CallAuditGuard<'_> {
             let mut notes = self.caller.lock_audit_details();
             if notes.rejection_reason.is_empty() {
                 // Clients abandon many payments and status queries during an overload.
-                if is_routine_call(self.caller, notes.operation, self.mode) {
+                if is_routine_call(self.caller, &notes, self.is_enforced) {
                     return;
                 }
                 CANCELLED_CALL_REASON.clone_into(&mut notes.rejection_reason);
             }
         }
         let api_call = std::mem::take(&mut self.api_call);
-        self.access.audit_call(self.caller, self.mode, api_call, self.outcome.unwrap_or("unavailable"));
+        self.access.audit_call(
+            self.caller,
+            self.is_enforced,
+            api_call,
+            self.outcome.unwrap_or("unavailable"),
+        );
     }
 }
 
@@ -410,7 +397,7 @@ mod tests {
         ] {
             let caller = Caller::new(Some("service/app".parse().unwrap()), "certificate", None);
             caller.record_operation(operation, String::new);
-            let audit = access.audit_on_drop(&caller, EnforcementMode::Enforced, String::new());
+            let audit = access.audit_on_drop(&caller, true, String::new());
             if let Some(outcome) = outcome {
                 audit.finish(outcome);
             }

@@ -1,12 +1,17 @@
-//! Writes a new cluster's first directory entry, at the newest behaviour version that all its nodes support.
+//! Writes a new cluster's first directory entry, at the newest behaviour version that its nodes support, and appoints
+//! its first administrator. Between the two, a cluster with certificates serves no client.
 //!
 //! If every node can read it, one entry holds both the nodes and the version, so no failure can leave the
 //! cluster at the first version. Otherwise the version follows in a second entry, as in earlier releases.
 
-use crate::directory::{BalancerChange, DirectoryChange, NodeEntry};
+use crate::clock::ProposalClock as _;
+use crate::directory::{BalancerChange, Directory, DirectoryChange, NodeEntry};
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::NodeContext;
+use fen_access::principal::PrincipalKind;
+use fen_access::{AccessChange, Principal};
+use fen_api::ErrorCause;
 use fen_book::Behaviour;
 use fen_net::NodeId;
 use std::collections::BTreeMap;
@@ -17,7 +22,56 @@ use tokio::time::Instant;
 const BOOTSTRAP_TIMEOUT: Duration = Duration::from_secs(5);
 const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
+/// The first administrator, unless another is named. It is the certificate `operator` of `fen cluster prepare`.
+const DEFAULT_ADMINISTRATOR: &str = "operator";
+
 impl NodeContext {
+    /// Returns whether this node has certificates, but its cluster does not enforce grants.
+    pub(crate) fn lacks_administrator(&self, directory: &Directory) -> bool {
+        self.health_probe.tls_credentials().is_some() && !directory.access_control.are_grants_enforced()
+    }
+
+    /// Appoints the first administrator if the cluster lacks one, and returns the name. A cluster of an earlier release is
+    /// upgraded first, but only if an administrator is named: its programs stop working unless they have roles.
+    pub(crate) async fn appoint_first_administrator(
+        &self,
+        named: Option<Principal>,
+        deadline: Instant,
+    ) -> Result<Option<Principal>, ServeError> {
+        let router = &self.shard_router;
+        if !self.lacks_administrator(&router.directory()) {
+            return Ok(None);
+        }
+        if !Behaviour::new(router.directory().behaviour_version).requires_roles() {
+            if named.is_none() {
+                return Ok(None);
+            }
+            self.activate_behaviour_version(Some(Behaviour::NEWEST.get()), deadline).await?;
+        }
+        let name = |kind, name: &str| Principal::new(kind, name).map_err(ServeError::invalid_input);
+        let principal = named.map_or_else(|| name(PrincipalKind::Service, DEFAULT_ADMINISTRATOR), Ok)?;
+        let change = AccessChange::AppointAdministrator {
+            principal: principal.clone(),
+            by: name(PrincipalKind::Node, &self.node_id.0.to_string())?,
+            at: router.clocks().now() / 1_000_000,
+        };
+        router.submit_directory_change(&DirectoryChange::Access(Box::new(change)), deadline).await?;
+        let directory = router.read_latest_directory(deadline).await?;
+        let (grants, behaviour) = (directory.access_control.grants_version(), directory.behaviour_version);
+        let is_on_all_shards = |directory: &Directory| {
+            directory
+                .shards
+                .iter()
+                .all(|shard| shard.grants_version >= grants && shard.behaviour_version >= behaviour)
+        };
+        if !router.wait_for_directory(is_on_all_shards, deadline).await {
+            return Err(ServeError::incomplete(
+                "roles are enforced, but not every shard has received them yet: retry",
+            ));
+        }
+        Ok(directory.access_control.permission_table().acts_alone(Some(&principal)).then_some(principal))
+    }
+
     /// Initialises the cluster directory, whose group must have been bootstrapped.
     pub(super) async fn initialise_directory(
         &self,
@@ -31,7 +85,14 @@ impl NodeContext {
         let probes = nodes
             .iter()
             .map(|(id, entry)| self.fetch_newest_behaviour_version(NodeId(*id), entry, wait_deadline));
-        let common = join_all(probes).await.into_iter().min().flatten();
+        // A node that starts late must support this version, or its peers reject it.
+        let common = join_all(probes).await.into_iter().flatten().min();
+        let requires_roles = common.is_some_and(|version| Behaviour::new(version).requires_roles());
+        if !requires_roles && self.lacks_administrator(&self.shard_router.directory()) {
+            let reason =
+                "some nodes run a release whose clusters start open: install this release on all of them";
+            return Err(ServeError::invalid(ErrorCause::NodeOutdated, reason));
+        }
         if let Some(version) = common.filter(|version| Behaviour::new(*version).balances_replicas()) {
             let change = DirectoryChange::FoundAtVersion { nodes, shards, replicas, version };
             return self.shard_router.submit_directory_change(&change, deadline).await;

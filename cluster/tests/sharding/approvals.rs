@@ -73,7 +73,7 @@ async fn access_control_behaves_as_on_a_single_shard() {
         ("lender", Role::LoanOfficer, Scope::default()),
         ("reader", Role::Reader, Scope::default()),
     ] {
-        access_request(&sun, grant(name, role, scope)).await.unwrap();
+        access_request(&cluster.client, grant(name, role, scope)).await.unwrap();
     }
     access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
@@ -220,7 +220,7 @@ async fn check_daily_limits(shards: u32) {
     grants.extend(["t1", "t2", "t3", "t4", "t5"].map(|name| (name, Role::Teller, per_day(1_000))));
     grants.extend(["l1", "l2", "l3"].map(|name| (name, Role::LoanOfficer, per_day(300_000))));
     for (name, role, scope) in grants {
-        access_request(&sun, grant(name, role, scope)).await.unwrap();
+        access_request(&cluster.client, grant(name, role, scope)).await.unwrap();
     }
     access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {
@@ -408,7 +408,7 @@ async fn check_interrupted_approval(shards: u32) {
         ("chief", Role::Teller, Scope::default()),
         ("clerk", Role::Teller, small.clone()),
     ] {
-        access_request(&sun, grant(name, role, scope)).await.unwrap();
+        access_request(&cluster.client, grant(name, role, scope)).await.unwrap();
     }
     access_request(&sun, AccessControlRequest::EnforceGrants).await.unwrap();
     while cluster.nodes.iter().flatten().any(|node| node.context().status().access != "closed") {

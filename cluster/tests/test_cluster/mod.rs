@@ -86,14 +86,25 @@ impl TestCluster {
         ca: Option<&CertificateAuthority>,
         limits: &NodeResourceLimits,
     ) -> Self {
-        let test_cluster = Self::start_uninitialised(disks, ca, limits, |_configs| {}).await;
-        let entries = test_cluster.configs.iter().map(|config| wire::Node {
+        let mut test_cluster = Self::start_uninitialised(disks, ca, limits, |_configs| {}).await;
+        test_cluster.initialise(shards, ca).await;
+        test_cluster
+    }
+
+    /// Initialises the cluster. With certificates, `client` is the administrator's from then on.
+    pub async fn initialise(&mut self, shards: u32, ca: Option<&CertificateAuthority>) {
+        let entries = self.configs.iter().map(|config| wire::Node {
             id: config.node_id,
             peer_address: config.peer_address.to_string(),
             client_address: config.client_address.to_string(),
         });
-        test_cluster.client.init(entries.collect(), shards).await.unwrap();
-        test_cluster
+        self.client.init(entries.collect(), shards).await.unwrap();
+        if let Some(ca) = ca {
+            let addresses: Vec<String> =
+                self.configs.iter().map(|config| config.client_address.to_string()).collect();
+            let options = ClientOptions { security: Some(administrator_security(ca)), ..CLIENT_OPTIONS };
+            self.client = Client::new(&addresses, options).unwrap();
+        }
     }
 
     /// Starts the nodes without bootstrapping the cluster. `prepare` can write data for them first.
@@ -253,7 +264,7 @@ impl TestCluster {
         let account = |id: &AccountId| Account {
             id: *id,
             ledger: CNY,
-            code: Code::new(1),
+            code: Code::new(if *id == BANK { 1001 } else { 1 }),
             flags: if *id == BANK {
                 AccountFlags::NONE
             } else {
@@ -331,6 +342,13 @@ async fn start_node_on_disk(
         None => environment,
     };
     runtime.spawn(Node::start_in_environment(environment, config.clone())).await.unwrap()
+}
+
+/// Returns the credentials of a new cluster's administrator.
+pub fn administrator_security(ca: &CertificateAuthority) -> fen_api::ClientSecurity {
+    let (certificate, key) = ca.issue(&["operator.client.fen".to_owned()]).unwrap();
+    let (authority, server_name) = (ca.certificate().to_owned(), SHARED_NODE_DNS_NAME.to_owned());
+    fen_api::ClientSecurity { authority, certificate, key, server_name }
 }
 
 fn certificates(directory: &Path, node: u64, ca: &CertificateAuthority) -> SecurityConfig {

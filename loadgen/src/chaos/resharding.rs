@@ -31,9 +31,8 @@ use crate::error::{LoadError, LoadResult};
 use crate::target::ClusterTarget;
 use crate::workload::Workload;
 use actions::{Operator, Topology};
-use fen_api::{Client, ClientOptions, wire};
-use fen_cluster::Config;
-use fen_cluster::local::{LocalCluster, LocalError};
+use fen_api::{Client, wire};
+use fen_cluster::local::LocalCluster;
 use payments::Payments;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::ScopedJoinHandle;
@@ -108,11 +107,7 @@ impl ReshardingRunner<'_> {
     fn new_client(&self) -> LoadResult<Client> {
         let address = |index: &usize| self.processes.node_details(*index).3.to_string();
         let endpoints: Vec<String> = self.topology.members().iter().map(address).collect();
-        let (_, _, config_path, _) = self.processes.node_details(0);
-        let config = Config::read(config_path).map_err(LocalError::from)?;
-        let credentials = config.read_pem_credentials().map_err(LocalError::from)?;
-        let security = credentials.map(|pem| pem.client_security());
-        Ok(Client::new(&endpoints, ClientOptions { security, ..ClientOptions::default() })?)
+        Ok(self.processes.client_for_endpoints(&endpoints)?)
     }
 
     fn connect(&self) -> LoadResult<ClusterTarget> {

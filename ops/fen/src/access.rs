@@ -22,16 +22,14 @@ use fen_terms::Day;
 
 /// Manage who may do what on a cluster: certificates and roles.
 #[derive(Args, Debug)]
-#[command(
-    after_help = "Example, as the first security officer, on a cluster that is open to everybody who has a certificate:
+#[command(after_help = "Example, as the administrator of a new cluster:
   fen access issue sun --authority fen-dev --out sun
   fen access grant sun security-officer --endpoint 127.0.0.1:7001 --certificates fen-dev
-  fen access grant clerk-1 teller --ledger 156 --up-to 50000.00 --endpoint 127.0.0.1:7001 --certificates sun
+  fen access grant clerk-1 teller --ledger 156 --up-to 50000.00 --endpoint 127.0.0.1:7001 --certificates fen-dev
   fen access list --endpoint 127.0.0.1:7001 --certificates sun
   fen access close --endpoint 127.0.0.1:7001 --certificates sun
 
-docs/access.md explains the roles and all steps."
-)]
+docs/access.md explains the roles and all steps.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
     command: Command,
@@ -51,8 +49,8 @@ enum Command {
 #[command(after_help = "Example:
   fen access grant clerk-1 teller --ledger 156 --up-to 50000.00 --per-day 200000.00 --endpoint 127.0.0.1:7001 --certificates sun
 
-Roles: reader, teller, loan-officer, submitter, releaser, product-owner, operator, auditor, security-officer, relay.
-Once roles are enforced, a second security officer must approve each grant: `fen approve`.")]
+Roles: reader, teller, loan-officer, accountant, submitter, releaser, product-owner, operator, auditor, security-officer, relay,
+payment-service, monitor, administrator. A second security officer must approve a security officer's grant: `fen approve`.")]
 struct Grant {
     /// The name: clerk-1 is a person, service/payroll a program.
     #[arg(value_name = "NAME")]
@@ -72,6 +70,9 @@ struct Grant {
     /// given: many small payments are the way around that.
     #[arg(long, value_name = "AMOUNT", requires = "ledger")]
     per_day: Option<String>,
+    /// For a teller: the code of the bank's accounts that are cash. Can be repeated [default: 1001].
+    #[arg(long, value_name = "CODE")]
+    cash_code: Vec<u16>,
     /// The person behind this name, if one person has several names: they cannot approve each other's proposals.
     #[arg(long, value_name = "NAME")]
     person: Option<Principal>,
@@ -105,12 +106,12 @@ struct ListGrantsArguments {
     reach: ClusterArgs,
 }
 
-/// Enforce roles: from now on, any request that no role allows is denied. Needs two security officers.
+/// Hand over to the security officers: nobody is an administrator any more. Needs two security officers.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen access close --endpoint 127.0.0.1:7001 --certificates sun
 
-Until then, nodes only log the requests that they would deny: check those logs first. Enforcement cannot be disabled.")]
+Afterwards, everything that needs approval needs two people. On a plaintext cluster, this also starts enforcing roles.")]
 struct EnforceAccessArguments {
     #[command(flatten)]
     reach: ClusterArgs,
@@ -152,7 +153,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
         Command::Close(close) => execute_and_print(
             &close.reach,
             &AccessControlRequest::EnforceGrants,
-            "roles are now enforced: anything not granted is rejected",
+            "access is closed: roles are enforced, and nobody is an administrator",
             json,
         ),
     }
@@ -172,7 +173,14 @@ impl Grant {
         let daily_limit =
             parse_amount("--per-day", if prompted.is_some() { &prompted } else { &self.per_day })?;
         let products = self.product.iter().map(u128::to_string).collect();
-        Ok(Scope { ledgers: self.ledger.iter().copied().collect(), products, amount_limit, daily_limit })
+        let cash_codes = self.cash_code.iter().copied().collect();
+        Ok(Scope {
+            ledgers: self.ledger.iter().copied().collect(),
+            products,
+            amount_limit,
+            daily_limit,
+            cash_codes,
+        })
     }
 }
 
@@ -248,8 +256,8 @@ fn list_grants(arguments: &ListGrantsArguments, json: bool) -> Result<Exit, Fail
     }
     let you = you.map_or("anonymous".to_owned(), |you| you.to_string());
     let mode_description = match mode.as_str() {
-        "open" => "open: every authenticated client may do everything",
-        "watched" => "watched: anything not granted is logged but allowed; `fen access close` enforces roles",
+        "open" => "open: roles are not enforced",
+        "administered" => "administered: an administrator may do everything, until `fen access close`",
         _closed => "closed: anything not granted is rejected",
     };
     let columns = [
@@ -280,7 +288,11 @@ fn grant_row(grant: &Given) -> Vec<String> {
         |principal: &Option<Principal>| principal.as_ref().map(Principal::to_string).unwrap_or_default();
     vec![
         grant.principal.to_string(),
-        role_name(grant.role),
+        grant
+            .scope
+            .cash_codes
+            .iter()
+            .fold(role_name(grant.role), |text, code| format!("{text}, cash {code}")),
         all(ledgers.join(" ")),
         all(products.join(" ")),
         grant.scope.amount_limit.map_or(String::new(), |amount| unsigned_money(ledger, amount)),

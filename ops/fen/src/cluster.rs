@@ -8,6 +8,7 @@ mod backup;
 mod certificates;
 mod debug_bundle;
 mod drain;
+mod init;
 mod locate;
 mod membership_change;
 mod prepare;
@@ -21,13 +22,11 @@ mod split;
 mod status;
 mod status_tables;
 
-use crate::connect::{ClusterArgs, FIRST_RESPONSE_TIMEOUT, block_on, client_failure};
+use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
-use crate::print::plural;
 use clap::{Args, Subcommand};
-use fen_api::{Client, ClientError, ClientOptions, wire};
+use fen_api::{Client, wire};
 use fen_cluster::Config;
-use serde_json::json;
 use std::path::{Path, PathBuf};
 
 /// Create and operate a cluster.
@@ -40,7 +39,7 @@ pub(crate) struct Arguments {
 #[derive(Subcommand, Debug)]
 enum Command {
     Prepare(prepare::PrepareClusterArguments),
-    Init(InitClusterArguments),
+    Init(init::InitClusterArguments),
     Status(ClusterStatusArguments),
     Locate(locate::LocateArguments),
     Ready(ready::ReadinessArguments),
@@ -68,24 +67,6 @@ enum Command {
     Promote(sites::promote::PromoteStandbyArguments),
     Fence(sites::fence::FenceSiteArguments),
     Switchover(sites::switchover::SwitchoverArguments),
-}
-
-/// Create a cluster from running nodes. Safe to repeat.
-#[derive(Args, Debug)]
-#[command(after_help = "Example:
-  fen cluster init --shards 1 node-1.toml node-2.toml node-3.toml
-
-With five nodes and --replicas 5, each shard survives the loss of any two nodes, such as one site in a 2-2-1 layout over three sites.")]
-struct InitClusterArguments {
-    /// How many shards. More can be added later.
-    #[arg(long, default_value_t = 1)]
-    shards: u32,
-    /// The replication factor, 3 or 5. A cluster with fewer nodes uses all of them.
-    #[arg(long, default_value_t = 3)]
-    replicas: u32,
-    /// The configuration files of all nodes. The first one's certificates are used to connect.
-    #[arg(value_name = "CONFIG", required = true)]
-    configs: Vec<PathBuf>,
 }
 
 /// Show whether payments work, what is wrong and what to do; then all nodes, groups and leaders.
@@ -280,25 +261,7 @@ struct TransferLeaderArguments {
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.command {
         Command::Prepare(options) => prepare::prepare_cluster(options, json)?,
-        Command::Init(init) => {
-            let configs = init.configs.iter().map(|file| Config::read(file)).collect::<Result<Vec<_>, _>>();
-            let configs = configs.map_err(Failure::usage)?;
-            let entries =
-                init.configs.iter().map(|file| read_node_entry(file)).collect::<Result<Vec<_>, _>>()?;
-            block_on(bootstrap_cluster(&configs, entries, (init.shards, init.replicas)))?;
-            let nodes = configs.len();
-            let text = if json {
-                format!("{}\n", json!({"nodes": nodes, "shards": init.shards}))
-            } else {
-                format!(
-                    "the cluster is initialised: {nodes} {}, {} {}\n",
-                    plural(u64::try_from(nodes).unwrap_or(u64::MAX), "node", "nodes"),
-                    init.shards,
-                    plural(u64::from(init.shards), "shard", "shards")
-                )
-            };
-            print_stdout(&text)?;
-        }
+        Command::Init(options) => init::run(options, json)?,
         Command::Status(status) => return status::run(&status.reach, json),
         Command::Locate(options) => locate::run(options, json)?,
         Command::DebugBundle(options) => return debug_bundle::run(options, json),
@@ -428,36 +391,6 @@ async fn transfer_leader(reach: &ClusterArgs, group: u32, to: u64) -> Result<boo
     }
     client.transfer_leader(group, to).await.map_err(client_failure)?;
     Ok(status.groups.iter().any(|group_status| (group_status.group, group_status.leader) == (group, to)))
-}
-
-/// Bootstraps a cluster from running nodes with the given configurations.
-async fn bootstrap_cluster(
-    configs: &[Config],
-    nodes: Vec<wire::Node>,
-    (shards, replicas): (u32, u32),
-) -> Result<(), Failure> {
-    let first = configs.first().ok_or_else(|| Failure::usage("no node configuration was specified"))?;
-    let certificates = first.read_pem_credentials().map_err(Failure::usage)?;
-    let security = certificates.map(|pem| pem.client_security());
-    let options = ClientOptions { security, ..ClientOptions::default() };
-    // Try both the advertised address and the listen address: a published port may be unreachable from the
-    // node's own machine.
-    let listen_address = Some(first.client_address).filter(|address| !address.ip().is_unspecified());
-    let listen_address = listen_address.map(|address| address.to_string());
-    let mut addresses: Vec<String> =
-        nodes.iter().take(1).map(|node| node.client_address.clone()).chain(listen_address).collect();
-    addresses.dedup();
-    let probe = Client::new(&addresses, options.clone())
-        .map_err(client_failure)?
-        .with_first_contact_timeout(FIRST_RESPONSE_TIMEOUT);
-    if let Err(error @ ClientError::Unreachable { .. }) = probe.status().await {
-        eprintln!(
-            "fen: {error}. The node may still be starting: waiting up to {} s more",
-            options.patience.as_secs()
-        );
-    }
-    let client = Client::new(&addresses, options).map_err(client_failure)?;
-    client.init_with_replicas(nodes, shards, replicas).await.map_err(client_failure)
 }
 
 /// Reads a node's id and advertised addresses from its configuration.

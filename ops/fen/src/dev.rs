@@ -99,7 +99,9 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
             ))?;
         }
         let directory = (!is_plaintext).then_some(arguments.data.as_path());
-        let console = console_link(&cluster, directory).await?;
+        // After `fen access close`, the cluster's own certificate has no role.
+        let console =
+            console_link(&cluster, directory).await.unwrap_or_else(|error| format!("no link: {error}"));
         // Written in one call: a script that waits for the nodes may close the pipe as soon as it reads that
         // they are up.
         print_stdout(&format!(

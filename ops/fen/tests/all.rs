@@ -49,6 +49,7 @@ mod schedule;
 mod screening;
 mod search;
 mod security;
+mod separation_of_duties;
 mod shard_down;
 mod statement;
 mod teller;

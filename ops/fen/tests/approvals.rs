@@ -18,6 +18,8 @@ async fn bank() -> Bank {
         ("bo", Role::Teller),
         ("li", Role::LoanOfficer),
         ("he", Role::LoanOfficer),
+        ("cy", Role::Accountant),
+        ("di", Role::Accountant),
         ("op", Role::Operator),
         ("sub", Role::PaymentFileSubmitter),
         ("rel", Role::PaymentFileApprover),
@@ -253,6 +255,7 @@ async fn console_settlements_and_vouchers_need_a_role_and_an_approval() {
     let mut bank = bank().await;
     bank.log_in("anna").await;
     bank.log_in("li").await;
+    bank.log_in("cy").await;
     let post = |name: &str, path: &str, id: u32, fields: &str| {
         bank.browse(
             name,
@@ -275,10 +278,10 @@ async fn console_settlements_and_vouchers_need_a_role_and_an_approval() {
     assert!(!bank.page("li", "/console/loans/17").contains(settle));
 
     let voucher = "narrative=Goodwill&account1=1000&debit1=12.34&account2=1003&credit2=12.34";
-    assert_eq!(post("li", "/console/vouchers", 74, voucher).0, 403);
-    let (_, head, page) = post("anna", "/console/vouchers", 75, voucher);
+    assert_eq!(post("anna", "/console/vouchers", 74, voucher).0, 403);
+    let (_, head, page) = post("cy", "/console/vouchers", 75, voucher);
     assert!(head.contains("/console/proposals#2"), "{head}{page}");
     assert!(!bank.page("anna", "/console/vouchers").contains("Goodwill"));
-    assert!(bank.fen("bo", &["approve", "2"]).contains("created"));
+    assert!(bank.fen("di", &["approve", "2"]).contains("created"));
     assert!(bank.page("anna", "/console/vouchers").contains("Goodwill"));
 }

@@ -92,7 +92,12 @@ impl Bank {
         nodes.run_ok(&issue.into_iter().chain(files.clone()).collect::<Vec<_>>());
         (1..=count).for_each(|node| nodes.start_with(node, &[], variables));
         let shards = shards.to_string();
-        nodes.run_ok(&["cluster", "init", "--shards", &shards].into_iter().chain(files).collect::<Vec<_>>());
+        nodes.run_ok(
+            &["cluster", "init", "--administrator", "service/root", "--shards", &shards]
+                .into_iter()
+                .chain(files)
+                .collect::<Vec<_>>(),
+        );
         let mut addresses = nodes.endpoints(&(1..=count).collect::<Vec<_>>()).into_iter();
         let (address, second_node_address) = (addresses.next().unwrap(), addresses.next());
         let bank = Self {
@@ -121,7 +126,7 @@ impl Bank {
                 format!(",{{\"id\":\"{id}\",\"ledger\":{ledger},\"code\":1,\"flags\":[\"debits_must_not_exceed_credits\"]}}")
             }));
             lines.push(format!(
-                "{{\"op\":\"create_accounts\",\"events\":[{{\"id\":\"{first}\",\"ledger\":{ledger},\"code\":1}}{}]}}",
+                "{{\"op\":\"create_accounts\",\"events\":[{{\"id\":\"{first}\",\"ledger\":{ledger},\"code\":1001}}{}]}}",
                 accounts.collect::<String>()
             ));
             let (id, payee, borrower) = (first / 1_000 * 5, first + 1, first + 2);
@@ -237,9 +242,14 @@ impl Bank {
         Nodes::exec(&["--endpoint", &self.address, "--certificates", certificates.to_str().unwrap()], lines)
     }
 
+    /// Returns the path of a file in the commands' working directory.
+    pub(crate) fn path(&self, name: &str) -> std::path::PathBuf {
+        self.nodes.directory().join(name)
+    }
+
     /// Writes a file into the commands' working directory.
     pub(crate) fn write(&self, name: &str, text: &str) {
-        let path = self.nodes.directory().join(name);
+        let path = self.path(name);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(path, text).unwrap();
     }

@@ -28,7 +28,7 @@ fn bundle_has_diagnostics_and_nothing_private() {
     fs::write(nodes.config(1), config).unwrap();
     nodes.run_ok(&["cluster", "issue", "--authority", "authority", "--client", "root", "node-1.toml"]);
     nodes.start_with(1, &["--zone", "rack-1"], &[("AWS_SECRET_ACCESS_KEY", SENSITIVE_VALUES[4])]);
-    nodes.run_ok(&["cluster", "init", "node-1.toml"]);
+    nodes.run_ok(&["cluster", "init", "--administrator", "service/root", "node-1.toml"]);
     let endpoint = nodes.endpoints(&[1]).remove(0);
     let line = |command: &str| format!("{command} --endpoint {endpoint} --certificates root");
     let run = |command: &str| nodes.run_ok(&line(command).split(' ').collect::<Vec<_>>());

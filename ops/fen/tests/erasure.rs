@@ -49,7 +49,7 @@ fn start(nodes: &mut Nodes, console: &str) -> Child {
     let mut line = String::new();
     BufReader::new(node.stdout.as_mut().unwrap()).read_line(&mut line).unwrap();
     assert!(line.contains("is up"), "{line}");
-    nodes.run_ok(&["cluster", "init", "--shards", "1", "node-1.toml"]);
+    nodes.run_ok(&["cluster", "init", "--administrator", "service/root", "--shards", "1", "node-1.toml"]);
     node
 }
 

@@ -93,7 +93,7 @@ fn assert_parsers_match_openapi(api: &Api<'_>) {
         if has_json_body && operation.get("x-fen-kind").is_some() {
             let send = |body: &Value| -> Value {
                 let (_, _, text) =
-                    api.bank.rest("teller", "POST", &path.replace("{id}", "1"), &body.to_string());
+                    api.bank.rest("administrator", "POST", &path.replace("{id}", "1"), &body.to_string());
                 serde_json::from_str(&text).unwrap()
             };
             readers::assert_same_fields(&api.description, operation, &send);
@@ -105,12 +105,17 @@ fn assert_parsers_match_openapi(api: &Api<'_>) {
 /// Sends the example of every row of the operation table, after creating what the examples refer to.
 fn run_write_examples(api: &Api<'_>) {
     let account = |id: &str| json!({"id": id, "ledger": 156, "code": 1, "flags": ["history"]});
-    api.ok("teller", "createAccounts", "", &json!({"events": [account("1"), account("2"), account("3")]}));
+    api.ok(
+        "administrator",
+        "createAccounts",
+        "",
+        &json!({"events": [account("1"), account("2"), account("3")]}),
+    );
     let mut transfers = api.example("createTransfers");
     (transfers["events"][0]["id"], transfers["balances"]) = (json!("50"), json!(true));
-    assert_eq!(api.ok("teller", "createTransfers", "", &transfers)["results"][0]["status"], "created");
+    assert_eq!(api.ok("administrator", "createTransfers", "", &transfers)["results"][0]["status"], "created");
     for name in ["putProduct", "putDepositProduct", "setLimits", "postPendingChains", "voidPendingChains"] {
-        api.ok("teller", name, "", &api.example(name));
+        api.ok("administrator", name, "", &api.example(name));
     }
     let operations = api.description.operations();
     for write in WriteOperation::ALL {
@@ -119,10 +124,10 @@ fn run_write_examples(api: &Api<'_>) {
         let name = operation["operationId"].as_str().unwrap();
         let (published, declared) = (api.example(name), serde_json::from_str(write.spec().example).unwrap());
         assert_eq!(readers::parse(write.name(), &published), readers::parse(write.name(), &declared));
-        assert_eq!(api.ok("teller", name, "", &published)["op"], write.name());
+        assert_eq!(api.ok("administrator", name, "", &published)["op"], write.name());
     }
     // The first instalment of loan 17 becomes overdue.
-    api.ok("teller", "closeDays", "", &json!({"through": "2026-04-03"}));
+    api.ok("administrator", "closeDays", "", &json!({"through": "2026-04-03"}));
 }
 
 fn run_reads(api: &Api<'_>) {
@@ -155,17 +160,17 @@ fn run_reads(api: &Api<'_>) {
     ];
     for (target, names) in reads {
         for name in names.split(' ') {
-            api.get("teller", name, target);
+            api.get("administrator", name, target);
         }
     }
-    let records = api.get("teller", "getProofHeads", "")["heads"][0]["records"].clone();
-    api.get("teller", "proveInclusion", &format!("?shard=1&transfer=5&records={records}&who=true"));
-    assert!(api.get("teller", "getReceiptDocument", "5").as_str().unwrap().contains("%PDF"));
+    let records = api.get("administrator", "getProofHeads", "")["heads"][0]["records"].clone();
+    api.get("administrator", "proveInclusion", &format!("?shard=1&transfer=5&records={records}&who=true"));
+    assert!(api.get("administrator", "getReceiptDocument", "5").as_str().unwrap().contains("%PDF"));
     for name in ["Transfers", "Balances", "Statement", "Loans", "Receivables"] {
-        let code = api.error_code("teller", &format!("getAccount{name}"), "77", &Value::Null);
+        let code = api.error_code("administrator", &format!("getAccount{name}"), "77", &Value::Null);
         assert_eq!(code, "not_found", "{name}");
     }
-    assert_eq!(api.get("teller", "getAccountLoans", "3")["results"], json!([]));
+    assert_eq!(api.get("administrator", "getAccountLoans", "3")["results"], json!([]));
 }
 
 fn run_customers(api: &Api<'_>) {
@@ -232,35 +237,38 @@ fn run_payment_files(api: &Api<'_>) {
 fn run_financial_statements(api: &Api<'_>) {
     api.bank.write("node-1/batches/chart.toml", include_str!("../../examples/gl/small-bank.toml"));
     let amount = |value: &Value| value.as_str().unwrap().parse::<i128>().unwrap();
-    let sheet = api.get("teller", "getBalanceSheet", "?date=2026-04-03")["statements"][0].clone();
+    let sheet = api.get("administrator", "getBalanceSheet", "?date=2026-04-03")["statements"][0].clone();
     let [assets, liabilities, equity] = [0, 1, 2].map(|section| amount(&sheet["sections"][section]["total"]));
     assert_eq!(assets, liabilities + equity + amount(&sheet["result"]));
-    let income = api.get("teller", "getIncomeStatement", "?from=2026-01-01&to=2026-04-03");
+    let income = api.get("administrator", "getIncomeStatement", "?from=2026-01-01&to=2026-04-03");
     assert_eq!(income["statements"][0]["result"], sheet["result"]);
-    assert_ne!(api.get("teller", "getJournal", "?date=2026-04-03")["lines"][0]["name"], Value::Null);
+    assert_ne!(api.get("administrator", "getJournal", "?date=2026-04-03")["lines"][0]["name"], Value::Null);
 }
 
 fn run_vouchers(api: &Api<'_>) {
     let voucher = api.example("postVoucher");
-    let listed = || api.get("teller", "listVouchers", "?from=2026-04-01&to=2026-04-30")["vouchers"].clone();
+    let listed =
+        || api.get("accountant-1", "listVouchers", "?from=2026-04-01&to=2026-04-30")["vouchers"].clone();
     let approve = |proposal: String| {
-        let approval = json!({"hash": api.get("releaser", "lookupProposal", &proposal)["hash"]});
-        api.ok("releaser", "approveProposal", &proposal, &approval);
+        let approval = json!({"hash": api.get("accountant-2", "lookupProposal", &proposal)["hash"]});
+        api.ok("accountant-2", "approveProposal", &proposal, &approval);
     };
-    assert_eq!(api.error_code("lender-1", "postVoucher", "", &voucher), "permission_denied");
-    let proposal = api.propose("teller", "postVoucher", &voucher);
+    assert_eq!(api.error_code("teller", "postVoucher", "", &voucher), "permission_denied");
+    let proposal = api.propose("accountant-1", "postVoucher", &voucher);
     assert_eq!(listed(), json!([]));
     approve(proposal);
-    assert_eq!(api.ok("teller", "postVoucher", "", &voucher)["status"], "exists");
+    assert_eq!(api.ok("accountant-1", "postVoucher", "", &voucher)["status"], "exists");
     let mut other = voucher.clone();
     other["narrative"] = json!("Something else");
-    assert_eq!(api.ok("teller", "postVoucher", "", &other)["status"], "exists_with_different_voucher");
+    assert_eq!(api.ok("accountant-1", "postVoucher", "", &other)["status"], "exists_with_different_voucher");
     let mut expected = voucher;
     (expected["booked_on"], expected["reversed"]) = (json!("2026-04-04"), json!(false));
     assert_eq!(listed(), json!([expected]));
 
-    approve(api.call("teller", "reverseVoucher", "700", &Value::Null).1["error"]["proposal"].to_string());
-    assert_eq!(api.get("teller", "reverseVoucher", "700")["status"], "exists");
+    approve(
+        api.call("accountant-1", "reverseVoucher", "700", &Value::Null).1["error"]["proposal"].to_string(),
+    );
+    assert_eq!(api.get("accountant-1", "reverseVoucher", "700")["status"], "exists");
     assert_eq!(listed()[0]["reversed"], true);
 }
 
@@ -291,6 +299,9 @@ async fn openapi_spec_matches_what_the_node_accepts_and_returns() {
     let mut bank = Bank::open();
     for (name, role, amount_limit) in [
         ("teller", Role::Teller, None),
+        ("administrator", Role::Administrator, None),
+        ("accountant-1", Role::Accountant, None),
+        ("accountant-2", Role::Accountant, None),
         ("lender-1", Role::LoanOfficer, None),
         ("lender-2", Role::LoanOfficer, None),
         ("submitter", Role::PaymentFileSubmitter, Some(100)),
@@ -308,13 +319,12 @@ async fn openapi_spec_matches_what_the_node_accepts_and_returns() {
         succeeded_operations: RefCell::default(),
     };
 
-    // Until grants are enforced, any user may call anything.
     assert_parsers_match_openapi(&api);
     run_write_examples(&api);
     run_reads(&api);
     run_financial_statements(&api);
     for name in ["grantRole", "revokeRole"] {
-        api.ok("officer-1", name, "", &api.example(name));
+        api.ok("administrator", name, "", &api.example(name));
     }
     bank.enforce_grants("officer-1").await;
     run_customers(&api);

@@ -3,12 +3,13 @@
 //! from the code: `cluster/access/tests/rights.txt`.
 //!
 //! A new operation does not compile until it has a request ([`requests`]), and fails until it has a line in
-//! the table. [`scopes`] tries each kind of scope on two shards, and [`random`] sends random requests under random grants.
+//! the table. [`account_kinds`] tries each kind of account, [`scopes`] each kind of scope on two shards, and [`random`] sends random requests under random grants.
 //! `wording` sends every request with
 //! and without messages.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod account_kinds;
 mod calls;
 mod random;
 mod requests;
@@ -26,6 +27,11 @@ use fen_book::payment_files::{BatchOperation, BatchStatus};
 use requests::{OperationRequest, RequestTargets, request_for};
 
 const PERMISSIONS_TABLE: &str = include_str!("../../../cluster/access/tests/rights.txt");
+
+/// Returns the roles that remain once access is closed: all except `administrator`.
+fn staff_roles() -> Vec<Role> {
+    Role::ALL.into_iter().filter(|role| *role != Role::Administrator).collect()
+}
 
 /// The observed outcome of a request.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -173,8 +179,7 @@ impl Bank {
         for ledger in [CNY, USD] {
             let subject = RequestTargets { ledger, first_unused_id: 0, amount: 0 };
             let BatchOperation::Enter(mut file) = pending_file(subject) else { panic!("a file") };
-            // Until grants are enforced, the caller's name is not filled in automatically.
-            "payroll".clone_into(&mut file.submitted_by);
+            "service/root".clone_into(&mut file.submitted_by);
             let reply = self
                 .client_for_user("root")
                 .submit_payment_file_command(&BatchOperation::Enter(file))
@@ -284,7 +289,7 @@ impl ScopedRoleGrant {
             ledgers: self.ledger.into_iter().collect(),
             products: self.product.map(|id| id.to_string()).into_iter().collect(),
             amount_limit: self.amount_limit,
-            daily_limit: None,
+            ..Scope::default()
         }
     }
 
@@ -300,7 +305,10 @@ impl ScopedRoleGrant {
             return self.scope() == Scope::default();
         }
         // A product that is being registered is in no role's scope yet.
-        let product = if operation == Operation::PutProduct { 0 } else { subject.product() };
+        // A hold or collateral can secure a loan of any product.
+        let is_outside_products =
+            matches!(operation, Operation::PutProduct | Operation::Release | Operation::PutCollateral);
+        let product = if is_outside_products { 0 } else { subject.product() };
         let has_product = PRODUCT_SCOPED_OPERATIONS.contains(&operation);
         self.ledger.is_none_or(|ledger| ledger == subject.ledger)
             && (!has_product || self.product.is_none_or(|own| own == product))
@@ -308,7 +316,9 @@ impl ScopedRoleGrant {
 }
 
 /// Operations scoped by product: loan operations, and those that reveal all activity in a currency.
-const PRODUCT_SCOPED_OPERATIONS: [Operation; 34] = [
+const PRODUCT_SCOPED_OPERATIONS: [Operation; 36] = [
+    Operation::Release,
+    Operation::PutCollateral,
     Operation::PutProduct,
     Operation::ReadLoans,
     Operation::Export,
@@ -432,7 +442,7 @@ async fn every_interface_enforces_the_same_permissions() {
     let mut bank = Bank::open();
     bank.add_pending_files_and_helpers().await;
     let mut users = Vec::new();
-    for role in Role::ALL {
+    for role in staff_roles() {
         for ledger in [None, Some(USD)] {
             let held = ScopedRoleGrant { role, ledger, product: None, amount_limit: None };
             let name = format!("{}{}", role.name(), if ledger.is_some() { "-usd" } else { "" });

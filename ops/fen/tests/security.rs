@@ -24,8 +24,20 @@ fn secured_node() -> (Nodes, String) {
     let output = nodes.run_ok(&issued);
     assert!(output.contains("keep authority/authority.key off the nodes"), "{output}");
     nodes.start(1);
-    nodes.run_ok(&["cluster", "init", "node-1.toml"]);
+    nodes.run_ok(&["cluster", "init", "--administrator", "service/officer", "node-1.toml"]);
     let address = nodes.endpoints(&[1]).remove(0);
+    for name in ["service/clerk", "service/thief"] {
+        nodes.run_ok(&[
+            "access",
+            "grant",
+            name,
+            "monitor",
+            "--endpoint",
+            &address,
+            "--certificates",
+            "officer",
+        ]);
+    }
     (nodes, address)
 }
 

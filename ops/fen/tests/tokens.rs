@@ -47,7 +47,7 @@ fn start_node(nodes: &mut Nodes) -> (String, ClientSecurity) {
     std::fs::write(nodes.config(1), text).unwrap();
     nodes.run_ok(&["cluster", "issue", "--authority", "authority", "--client", "root", "node-1.toml"]);
     nodes.start(1);
-    nodes.run_ok(&["cluster", "init", "node-1.toml"]);
+    nodes.run_ok(&["cluster", "init", "--administrator", "li", "node-1.toml"]);
     let authority = std::fs::read_to_string(nodes.directory().join("root/authority.pem")).unwrap();
     let (certificate, key, server_name) =
         (String::new(), String::new(), fen_net::SHARED_NODE_DNS_NAME.to_owned());

@@ -196,6 +196,11 @@ def disk_is_slow(bank: Bank, page: Page) -> Iterator[None]:
     tracing.wait(60)
 
 
+def grant(bank: Bank, name: str, role: str) -> None:
+    """Grants a role as the administrator."""
+    must(f"fen access grant {name} {role} --endpoint {bank.addresses} --certificates bank/operator", bank.folder)
+
+
 @trial("FenConnectionsRejected")
 def client_has_foreign_certificate(bank: Bank, page: Page) -> Iterator[None]:
     """A client keeps connecting with a certificate from another CA."""
@@ -212,6 +217,7 @@ def client_has_foreign_certificate(bank: Bank, page: Page) -> Iterator[None]:
     yield
     page.do("journalctl", on=bank.machines[1], says="from=127.0.0.1")
     page.do("fen access issue", places={"NAME": "payroll"})
+    grant(bank, "payroll", "reader")
     until("the client is served", is_served.is_set)
 
 
@@ -331,6 +337,7 @@ class Receiver(http.server.BaseHTTPRequestHandler):
 def start_relay(bank: Bank, tries: int) -> subprocess.Popen[bytes]:
     """Starts a relay as docs/events.md describes, with short retry intervals."""
     must("fen access issue service/relay --authority bank/authority --out relay", bank.folder)
+    grant(bank, "service/relay", "relay")
     must('echo "whsec_$(openssl rand -base64 32)" > shop.secret', bank.folder)
     nodes = json.dumps(bank.addresses.split(","))
     (bank.folder / "relay.toml").write_text(
@@ -377,6 +384,7 @@ def start_interbank(bank: Bank, order_id: str) -> subprocess.Popen[bytes]:
     """Starts the service without a clearing house, and orders a payment."""
     if not (bank.folder / "interbank.toml").exists():
         must("fen access issue service/interbank --authority bank/authority --out interbank", bank.folder)
+        grant(bank, "service/interbank", "payment-service")
         (bank.folder / "interbank.toml").write_text(
             f'cluster = {json.dumps(bank.addresses.split(","))}\ncertificates = "interbank"\nstate = "interbank-state"\n'
             'scheme = "sepa-instant"\nbank = "COBADEFF"\nclearing_house = "CLRHDEFF"\niban_bank_code = "37040044"\n'

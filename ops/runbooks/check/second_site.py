@@ -243,15 +243,15 @@ class Trial:
             ("wu", "security-officer"),
             ("li", "operator"),
             ("wang", "operator"),
-            ("desk", "teller"),
+            ("desk", "payment-service"),
             ("night", "auditor"),
         ):
-            self.south.must("access", "grant", name, role, by="sun")
+            self.south.must("access", "grant", name, role, by="desk")
         self.south.must("access", "close", by="sun")
 
     def init(self, files: list[Path]) -> bool:
         """Returns whether the cluster is initialised."""
-        command = self.south.inside(self.fen, "cluster", "init", "--shards", str(SHARDS), *files)
+        command = self.south.inside(self.fen, "cluster", "init", "--administrator", "desk", "--shards", str(SHARDS), *files)
         return subprocess.run(command, capture_output=True, check=False, timeout=60).returncode == 0
 
     def ask(self, site: Site, what: str, *words: str) -> str:

@@ -64,19 +64,13 @@ impl Client {
 
     /// Initialises the cluster.
     pub fn init(&self, nodes: Vec<wire::Node>, shards: u32) -> ClientFuture<'_, ()> {
-        self.init_with_replicas(nodes, shards, 0)
+        let message = wire::InitClusterRequest { nodes, shards, ..wire::InitClusterRequest::default() };
+        call!(move self.send_admin_command, new_cluster_client.init(message))
     }
 
-    /// Initialises the cluster with 3 or 5 replicas per shard; 0 means 3. Five replicas tolerate the loss of
-    /// two.
-    pub fn init_with_replicas(
-        &self,
-        nodes: Vec<wire::Node>,
-        shards: u32,
-        replicas: u32,
-    ) -> ClientFuture<'_, ()> {
-        let message = wire::InitClusterRequest { nodes, shards, replicas };
-        call!(move self.send_admin_command, new_cluster_client.init(message))
+    /// Like [`Self::init`], with a choice of the number of replicas and of the first administrator.
+    pub fn init_with(&self, message: wire::InitClusterRequest) -> ClientFuture<'_, wire::InitClusterReply> {
+        Box::pin(async move { call!(self.call_with_retry, new_cluster_client.init(message)).await })
     }
 
     /// Transfers the leadership of a Raft group to the node `to`.

@@ -104,7 +104,7 @@ fn render_alerts(
         }
         @match cluster_status.reply.access.as_str() {
             "open" => p.quiet { (messages.access_open) },
-            "watched" => p.quiet { (messages.access_monitored) },
+            "administered" => p.quiet { (messages.access_administered) },
             _other => {},
         }
     }

@@ -309,7 +309,9 @@ fn render_payment_reversal_form(session: &Session, transfer: &Transfer) -> Marku
     let labels = &session.messages().staff_pages;
     let is_plain = fen_ledger::loan_posting(transfer).is_none()
         && !transfer.flags.intersects(TransferFlags::PENDING.with(TransferFlags::VOID_PENDING_TRANSFER));
-    if !is_plain || !session.has_permission(Permission::Pay) {
+    let is_general_ledger = fen_book::voucher::is_general_ledger_entry(transfer);
+    let permission = if is_general_ledger { Permission::PostToGeneralLedger } else { Permission::Pay };
+    if !is_plain || !session.has_permission(permission) {
         return html! {};
     }
     let action = format!("/console/transfers/{}/reverse", format_id(transfer.id.get()));

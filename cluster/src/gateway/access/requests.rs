@@ -3,7 +3,7 @@
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway, to_grpc_status};
 use crate::shard::caller::Caller;
-use fen_access::access::AccessCommand;
+use fen_access::access::{AccessCommand, Scope};
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_access::proposal::Proposal;
 use fen_access::request::{AccessControlRequest as AccessRequest, AccessReply};
@@ -28,6 +28,19 @@ fn cap_audit_query_limit(query: AuditQuery) -> AuditQuery {
         query.limit.min(AUDIT_LINES_PER_RESPONSE_MAX)
     };
     AuditQuery { limit, ..query }
+}
+
+/// Returns the first behaviour version at which every node knows a role and enforces its scope.
+fn first_version_with_grant(role: Role, scope: &Scope) -> Behaviour {
+    let is_new_role =
+        matches!(role, Role::Accountant | Role::PaymentService | Role::Monitor | Role::Administrator);
+    if is_new_role || !scope.cash_codes.is_empty() {
+        Behaviour::first_with_rule(Behaviour::separates_duties)
+    } else if scope.daily_limit.is_some() || role == Role::ChangeFeedRelay {
+        Behaviour::first_with_rule(Behaviour::supports_extended_grants)
+    } else {
+        Behaviour::V1
+    }
 }
 
 /// The audit log's reason for a rejected request to the customer file.
@@ -97,8 +110,8 @@ impl Gateway {
                 self.authorize_current_caller(Operation::ReadAccess)?;
                 let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
                 let (mode, grants) =
-                    (directory.access_control.enforcement_mode(), directory.access_control.grants().to_vec());
-                Ok(AccessReply::GrantList { mode: mode.name().to_owned(), caller: principal, grants })
+                    (directory.access_control.mode_name(), directory.access_control.grants().to_vec());
+                Ok(AccessReply::GrantList { mode: mode.to_owned(), caller: principal, grants })
             }
             AccessRequest::ListProposals => self.list_proposals(call).await,
             AccessRequest::QueryNodeAuditLog(query) => {
@@ -149,7 +162,7 @@ impl Gateway {
                 let by = require_principal(Operation::CloseAccess)?;
                 self.change_access(AccessChange::EnforceGrants { by: by.clone(), at: self.now_ms() }, call)
                     .await?;
-                tracing::warn!(%by, "grants are now enforced");
+                tracing::warn!(%by, "access is closed");
                 self.wait_for_grants_on_all_shards(call).await?;
                 Ok(AccessReply::Done { text: "grants are in force".to_owned() })
             }
@@ -228,8 +241,8 @@ impl Gateway {
         Ok(AccessReply::LoginLink { url: format!("{console}{link}") })
     }
 
-    /// Grants or revokes a role: immediately while grants are not enforced, otherwise after approval by a
-    /// second security officer.
+    /// Grants or revokes a role: immediately for an administrator or on an open cluster, otherwise after approval by
+    /// a second security officer.
     async fn change_grant(
         &self,
         command: AccessCommand,
@@ -242,25 +255,15 @@ impl Gateway {
             caller.record_operation(Operation::Grant, || command.to_string());
         }
         self.authorize_current_caller(Operation::Grant)?;
-        if let AccessCommand::Grant { scope, role, .. } = &command
-            && (scope.daily_limit.is_some() || *role == Role::ChangeFeedRelay)
-        {
-            // A node of an earlier release would ignore the daily limit or not know the role.
-            self.directory_supporting_behaviour(
-                Behaviour::first_with_rule(Behaviour::supports_extended_grants),
-                call,
-            )
-            .await?;
+        if let AccessCommand::Grant { scope, role, .. } = &command {
+            self.directory_supporting_behaviour(first_version_with_grant(*role, scope), call).await?;
         }
         let (by, at) = (caller.and_then(|caller| caller.principal.clone()), self.now_ms());
-        let is_enforced = self
-            .node_context
-            .shard_router
-            .read_latest_directory(call.deadline)
-            .await?
-            .access_control
-            .are_grants_enforced();
-        if let (true, Some(caller), Some(by)) = (is_enforced, caller, &by) {
+        let directory = self.node_context.shard_router.read_latest_directory(call.deadline).await?;
+        let access = &directory.access_control;
+        let needs_approval =
+            access.are_grants_enforced() && !access.permission_table().acts_alone(by.as_ref());
+        if let (true, Some(caller), Some(by)) = (needs_approval, caller, &by) {
             let proposal = Proposal::new(Operation::Grant, command.to_string(), content, by.clone(), at);
             self.propose_for_approval(
                 Some(caller),

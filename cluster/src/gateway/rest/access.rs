@@ -139,28 +139,37 @@ fn parse_role(json: &Json, path: &FieldPath) -> Result<Role, FieldError> {
     parse_string(json, path)?.parse::<Role>().map_err(|error| path.field_error(error.to_string()))
 }
 
-fn parse_ledger_codes(json: &Json, path: &FieldPath) -> Result<BTreeSet<u32>, FieldError> {
+fn parse_set<T: Ord>(
+    json: &Json,
+    path: &FieldPath,
+    parse: fn(&Json, &FieldPath) -> Result<T, FieldError>,
+) -> Result<BTreeSet<T>, FieldError> {
     expect_list(json, path)?
         .iter()
         .enumerate()
-        .map(|(index, json)| parse_integer(json, &path.element(index)))
+        .map(|(index, json)| parse(json, &path.element(index)))
         .collect()
 }
 
 /// Parses product ids into the decimal form in which scopes compare them.
 fn parse_product_ids(json: &Json, path: &FieldPath) -> Result<BTreeSet<String>, FieldError> {
-    let elements = expect_list(json, path)?.iter().enumerate();
-    elements.map(|(index, json)| id(json, &path.element(index)).map(|product| product.to_string())).collect()
+    parse_set(json, path, |json, path| id(json, path).map(|product| product.to_string()))
 }
 
 /// Parses a scope. An unknown field is an error, because a misspelt restriction would widen the grant.
 fn parse_scope(json: &Json, path: &FieldPath) -> Result<Scope, FieldError> {
-    let fields = ObjectFields::from_json(json, path, &["ledgers", "products", "up_to", "per_day"])?;
+    let fields =
+        ObjectFields::from_json(json, path, &["ledgers", "products", "up_to", "per_day", "cash_codes"])?;
     Ok(Scope {
-        ledgers: fields.parse_optional("ledgers", parse_ledger_codes)?.unwrap_or_default(),
+        ledgers: fields
+            .parse_optional("ledgers", |json, path| parse_set(json, path, parse_integer))?
+            .unwrap_or_default(),
         products: fields.parse_optional("products", parse_product_ids)?.unwrap_or_default(),
         amount_limit: fields.parse_optional("up_to", parse_integer)?,
         daily_limit: fields.parse_optional("per_day", parse_integer)?,
+        cash_codes: fields
+            .parse_optional("cash_codes", |json, path| parse_set(json, path, parse_integer))?
+            .unwrap_or_default(),
     })
 }
 

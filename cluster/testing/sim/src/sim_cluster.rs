@@ -313,6 +313,7 @@ impl SimCluster {
             nodes: nodes.collect(),
             shards: self.highest_shard_number,
             replicas: self.replicas_per_shard,
+            administrator: String::new(),
         };
         loop {
             let Some((node, _)) = &self.hosts[0].running_node else { return };

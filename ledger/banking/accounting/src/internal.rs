@@ -25,9 +25,9 @@ use sha2::{Digest, Sha256};
 
 /// The code of the accounts that offset loan income and expense in a year-end close, and of closing
 /// transfers.
-pub const YEAR_END_CLOSING_CODE: u16 = 9_900;
+pub const YEAR_END_CLOSING_CODE: u16 = fen_book::voucher::YEAR_END_CLOSING_CODE;
 /// The code of revaluation transfers.
-pub const REVALUATION_TRANSFER_CODE: u16 = 9_901;
+pub const REVALUATION_TRANSFER_CODE: u16 = fen_book::voucher::REVALUATION_TRANSFER_CODE;
 /// The code of currency exchange transfers.
 pub const EXCHANGE_TRANSFER_CODE: u16 = fen_book::transfer::EXCHANGE_CODE;
 /// The code of foreign-currency position accounts.
@@ -40,7 +40,7 @@ pub const REVALUATION_ACCOUNT_CODE: u16 = 9_912;
 pub const MARGIN_ACCOUNT_CODE: u16 = 9_913;
 
 const LOW_64_BITS_MASK: u128 = 0xffff_ffff_ffff_ffff;
-const INTERNAL_ID_MARKER: u128 = 0xfe;
+const INTERNAL_ID_MARKER: u128 = fen_book::voucher::GENERAL_LEDGER_ID_MARKER;
 
 /// Account purposes. These numbers are embedded in ids and must never change.
 mod purpose {

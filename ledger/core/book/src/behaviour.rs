@@ -11,7 +11,7 @@
 //! | 2 | see [`Behaviour::V2`] |
 //! | 3 | interest-bearing deposits: products, accounts under a product, postings at day-end; spending rules and holds; receivables |
 //! | 4 | see [`Behaviour::V4`] |
-//! | 5, 6 | one named rule per change, in `behaviour/payments.rs`, `deposits.rs`, `loans.rs`, `collections.rs` and `cluster.rs` |
+//! | 5 to 7 | one named rule per change, in `behaviour/payments.rs`, `deposits.rs`, `loans.rs`, `collections.rs` and `cluster.rs` |
 //!
 //! **Activation.** A ledger in a data directory writes [`Command::Behave`](crate::Command::Behave) before the
 //! first command from a newer release. A cluster activates a version with `fen cluster upgrade` once every
@@ -25,7 +25,7 @@
 //! an upgrade never changes a borrower's schedule. From version 6, a loan rule uses the version under which
 //! each event was accepted. The old rule stays in the code alongside the new one.
 //!
-//! **Adding a rule.** Add `name since V6;` with a doc comment to the table of its area, next to related
+//! **Adding a rule.** Add `name since V7;` with a doc comment to the table of its area, next to related
 //! rules. The rules of a released version never change.
 
 /// Declares a predicate for each rule, which is true from the rule's version on.
@@ -76,10 +76,12 @@ impl Behaviour {
     /// The rules of release 0.3.0: corrections for limits, reversals, customers, deposits, loans and
     /// receivables. The tables in `src/behaviour` list each one.
     pub const V5: Self = Self(5);
-    /// The rules that follow release 0.3.0. The tables in `src/behaviour` list each one.
+    /// The rules of release 0.4.0. The tables in `src/behaviour` list each one.
     pub const V6: Self = Self(6);
+    /// The rules that follow release 0.4.0. The tables in `src/behaviour` list each one.
+    pub const V7: Self = Self(7);
     /// The newest version that this release supports.
-    pub const NEWEST: Self = Self::V6;
+    pub const NEWEST: Self = Self::V7;
 
     /// Returns the version that introduced a rule, as in `Behaviour::first_with_rule(Behaviour::enforces_daily_limits)`.
     pub fn first_with_rule(rule: fn(Self) -> bool) -> Self {

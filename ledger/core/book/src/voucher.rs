@@ -1,15 +1,34 @@
-//! Identifies manual journal vouchers by their code and marker. A voucher is a linked chain of ordinary transfers, which the
-//! general ledger builds. Access control recognises vouchers in this way, and requires maker-checker approval.
+//! Identifies the general ledger's own entries and accounts, so that access control can reserve them for accountants.
+//! A voucher is a linked chain of ordinary transfers with a code and a marker.
 
+use crate::home::{Home, home};
+use crate::quantity::AccountId;
 use crate::transfer::Transfer;
 
+/// The code of the transfers that close a year, and of the accounts that offset closed control accounts.
+pub const YEAR_END_CLOSING_CODE: u16 = 9_900;
+/// The code of the transfers that revalue a currency position.
+pub const REVALUATION_TRANSFER_CODE: u16 = 9_901;
 /// The code of a voucher's transfers and of their reversals.
 pub const VOUCHER_CODE: u16 = 9_904;
 
 /// The `user_data_32` that distinguishes those transfers from a client's own with the same code.
 pub const VOUCHER_USER_DATA_MARKER: u32 = 0x6665_6e76;
 
+/// The lowest byte of the ids of the accounts that the general ledger opens.
+pub const GENERAL_LEDGER_ID_MARKER: u128 = 0xfe;
+
 /// Returns whether a transfer is a leg of a voucher, or the reversal of one.
 pub fn is_voucher(transfer: &Transfer) -> bool {
     transfer.code.get() == VOUCHER_CODE && transfer.user_data_32 == VOUCHER_USER_DATA_MARKER
+}
+
+/// Returns whether a transfer belongs to a voucher, a year-end close or a revaluation.
+pub fn is_general_ledger_entry(transfer: &Transfer) -> bool {
+    is_voucher(transfer) || matches!(transfer.code.get(), YEAR_END_CLOSING_CODE | REVALUATION_TRANSFER_CODE)
+}
+
+/// Returns whether an id is that of an account that the general ledger opens, such as a currency position.
+pub fn is_general_ledger_account(id: AccountId) -> bool {
+    home(id) == Home::Everywhere && id.get() & 0xff == GENERAL_LEDGER_ID_MARKER
 }

@@ -114,7 +114,7 @@ impl Topology {
     ) -> LoadResult<()> {
         let nodes = self.members.iter().map(|index| node_entry(processes, *index));
         let nodes = nodes.collect::<LoadResult<Vec<_>>>()?;
-        Ok(cluster.block_on(cluster.next_client().init(nodes, shards))?)
+        Ok(cluster.block_on(processes.bootstrap_nodes(nodes, shards))?)
     }
 
     fn is_possible(&self, action: OperatorAction) -> bool {

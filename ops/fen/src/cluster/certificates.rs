@@ -14,9 +14,9 @@ use std::path::{Path, PathBuf};
 /// Issue certificates for nodes and clients. The first call creates the cluster's certificate authority.
 #[derive(Args, Debug)]
 #[command(after_help = "Example, on a machine where no node runs:
-  fen cluster issue --authority authority node-1.toml node-2.toml node-3.toml --client payroll
+  fen cluster issue --authority authority node-1.toml node-2.toml node-3.toml --client operator
   scp node-1.toml authority.pem node-1.pem node-1.key node-1.bank.example:/etc/fen/
-  fen cluster status --endpoint node-1.bank.example:7001 --certificates payroll
+  fen cluster status --endpoint node-1.bank.example:7001 --certificates operator
 
 Run it again to renew certificates, and copy the new files over the old ones: nodes reload them without a restart. Keep authority/authority.key
 off the nodes: anyone who has it can issue certificates.")]
@@ -27,7 +27,7 @@ pub(super) struct IssueCertificateArguments {
     /// How many days the certificates are valid.
     #[arg(long, value_name = "N", default_value_t = fen_net::CERTIFICATE_VALIDITY_DAYS, value_parser = clap::value_parser!(u16).range(1..=3650))]
     days: u16,
-    /// Issue a client certificate with this name, into a directory of this name for --certificates.
+    /// Issue a certificate for the program service/NAME, into a directory of this name for --certificates. The name operator is the default administrator.
     #[arg(long, value_name = "NAME", value_delimiter = ',', required_unless_present_any = ["configs", "nodes"])]
     client: Vec<String>,
     /// Issue certificates for these node ids, into the directory `nodes`, for nodes whose configuration is written elsewhere, as in Kubernetes.

@@ -28,7 +28,7 @@ const ARCHIVE_PLACEHOLDER: &str = "# [archive]\n# directory = \"/mnt/archive/fen
   fen cluster init bank/node-*/node.toml
   fen cluster status --endpoint 10.0.0.1:7001 --certificates bank/operator
 
-Keep bank/authority off the nodes: anyone who has its key can issue certificates.")]
+bank/operator is the administrator's certificate. Keep it and bank/authority off the nodes: anyone who has the CA's key can issue certificates.")]
 pub(super) struct PrepareClusterArguments {
     /// A directory that does not exist yet.
     #[arg(value_name = "DIR")]

@@ -202,14 +202,10 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus, membership: &Membe
         line(format_args!("  {versions}"));
     }
     match overview.reply.access.as_str() {
-        "open" => {
-            line(format_args!(
-                "  access is open: every authenticated client may do everything (docs/access.md)"
-            ));
-        }
-        "watched" => line(format_args!(
-            "  access is watched: actions without a grant are logged but allowed; fen access close \
-             enforces grants"
+        "open" => line(format_args!("  access is open: roles are not enforced (docs/access.md)")),
+        "administered" => line(format_args!(
+            "  an administrator may do everything without approval; fen access close hands over to the \
+             security officers"
         )),
         // Either closed, as it should be, or a release that does not report the mode.
         _other => {}

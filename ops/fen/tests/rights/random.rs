@@ -59,7 +59,7 @@ impl Rng {
             let ledger = self.choose(&[None, None, Some(CNY), Some(USD)]);
             let product = self.choose(&[None, None, None, Some(102), Some(103)]);
             let amount_limit = ledger.and_then(|_| self.choose(&[None, Some(5_000), Some(20_000)]));
-            let role = self.choose(&Role::ALL);
+            let role = self.choose(&super::staff_roles());
             roles.retain(|held| held.role != role);
             roles.push(ScopedRoleGrant { role, ledger, product, amount_limit });
         }
@@ -122,7 +122,7 @@ impl Coverage {
 
     fn uncovered_cases(&self) -> Vec<(Operation, Interface, Role, ScopeKind)> {
         let all = self.operation_interface_pairs.iter().flat_map(|(operation, interface)| {
-            Role::ALL
+            super::staff_roles()
                 .into_iter()
                 .flat_map(move |role| ScopeKind::ALL.map(|kind| (*operation, *interface, role, kind)))
         });

@@ -92,12 +92,12 @@ async fn outcome(
 async fn run_all(variables: EnvironmentVariables<'_>) -> (Vec<(String, String)>, String) {
     let mut bank = Bank::with_environment(1, 1, variables);
     bank.add_pending_files_and_helpers().await;
-    for role in Role::ALL {
+    for role in super::staff_roles() {
         bank.add_user(role.name(), &[(role, Scope::default())]).await;
     }
     bank.add_user("second-officer", &[(Role::SecurityOfficer, Scope::default())]).await;
     bank.enforce_grants("security_officer").await;
-    for role in Role::ALL {
+    for role in super::staff_roles() {
         bank.log_in(role.name()).await;
     }
     let write_off = request_for(
@@ -114,7 +114,9 @@ async fn run_all(variables: EnvironmentVariables<'_>) -> (Vec<(String, String)>,
                 ScopedRoleGrant { role, ledger: None, product: None, amount_limit: None }
                     .is_permitted_to(operation)
             };
-            let Some(role) = Role::ALL.into_iter().find(|role| is_permitted_to(*role) == is_allowed) else {
+            let Some(role) =
+                super::staff_roles().into_iter().find(|role| is_permitted_to(*role) == is_allowed)
+            else {
                 continue;
             };
             // Starting a process is slow, and the CLI reports all denials in one place.

@@ -92,7 +92,7 @@ pub(super) async fn vouchers_page(session: Session, query: PageQuery) -> PageRes
     let (accounts, is_loading) = cached_named_accounts(&session).await;
     let (refresh, input) = (is_loading.then_some("soon"), FormInput::default());
     let body = html! {
-        @if session.has_permission(Permission::Pay) {
+        @if session.has_permission(Permission::PostToGeneralLedger) {
             (layout::render_action_row(&html! { details name="act" open {
                 summary { (strings.new_voucher) }
                 (render_voucher_form(&session, (&accounts, refresh), input))
@@ -169,7 +169,7 @@ fn render_posted_vouchers(
         } } };
         let action = if posted.is_reversed {
             render_badge(StatusColour::Neutral, staff.reversed)
-        } else if session.has_permission(Permission::Pay) {
+        } else if session.has_permission(Permission::PostToGeneralLedger) {
             let button = html! { button.grave { (staff.reverse_confirm) } };
             layout::render_confirmable_action(
                 staff.reverse,

@@ -3,8 +3,8 @@
 
 use super::{ShardLedger, rule_changes};
 use crate::command_subjects::{
-    AuthorisationFacts, LedgerAndProduct, LoanEventDetails, ReservationDetails, amount_of_loan_event,
-    classify_loan_event, owning_customer_id,
+    AuthorisationFacts, BankAccount, LedgerAndProduct, LoanEventDetails, ReservationDetails,
+    amount_of_loan_event, classify_loan_event, owning_customer_id,
 };
 use fen_access::Principal;
 use fen_access::day_sums::DailyTotalKind;
@@ -105,6 +105,20 @@ impl AuthorisationFacts for ShardLedger {
     fn ledger_of(&self, account: AccountId) -> LedgerCode {
         let accounts = self.storage.book().accounts();
         accounts.slot_of(account).map_or_else(LedgerCode::default, |slot| accounts.get(slot).ledger)
+    }
+
+    fn bank_account(&self, account: AccountId) -> Option<BankAccount> {
+        let accounts = self.storage.book().accounts();
+        BankAccount::of(&accounts.get(accounts.slot_of(account)?))
+    }
+
+    fn reservation_payers(&self, pending: TransferId, whole_chain: bool) -> Vec<AccountId> {
+        let pendings = self.storage.book().pendings();
+        let Some(open) = pendings.get(pending).or_else(|| pendings.get(step_id(pending, Step::Hold))) else {
+            return Vec::new();
+        };
+        let chain = whole_chain.then(|| pendings.in_linked_chain(open.chain)).into_iter().flatten();
+        chain.chain([open]).map(|member| member.transfer.debit_account_id).collect()
     }
 
     fn reservation(&self, pending: TransferId) -> (LedgerCode, Amount) {

@@ -48,7 +48,7 @@ impl SecurityOfficers {
             officers.change(grant(principal, Role::SecurityOfficer, Scope::default())).await;
         }
         for payer in 1..=payer_count {
-            officers.change(grant(payer_principal(payer), Role::Teller, Scope::default())).await;
+            officers.change(grant(payer_principal(payer), Role::PaymentService, Scope::default())).await;
         }
         if let Err(reason) = officers.send_as_officer("sun", &AccessControlRequest::EnforceGrants).await {
             officers.client.context.trace.record_failure(&format!("failed to enforce grants: {reason}"));
@@ -63,9 +63,9 @@ impl SecurityOfficers {
             let payer = self.client.rng.between(1, self.payer_count);
             let ledger = |ledger| Scope { ledgers: [ledger].into(), ..Scope::default() };
             let (command, may_pay) = match self.client.rng.below(4) {
-                0 => (grant(payer_principal(payer), Role::Teller, Scope::default()), true),
-                1 => (grant(payer_principal(payer), Role::Teller, ledger(CNY_LEDGER.get())), true),
-                2 => (grant(payer_principal(payer), Role::Teller, ledger(USD)), false),
+                0 => (grant(payer_principal(payer), Role::PaymentService, Scope::default()), true),
+                1 => (grant(payer_principal(payer), Role::PaymentService, ledger(CNY_LEDGER.get())), true),
+                2 => (grant(payer_principal(payer), Role::PaymentService, ledger(USD)), false),
                 _revoke => (AccessCommand::Revoke { principal: payer_principal(payer), role: None }, false),
             };
             self.change_role_and_record_period(payer, command, may_pay).await;
@@ -73,7 +73,7 @@ impl SecurityOfficers {
         for payer in 1..=self.payer_count {
             self.change_role_and_record_period(
                 payer,
-                grant(payer_principal(payer), Role::Teller, Scope::default()),
+                grant(payer_principal(payer), Role::PaymentService, Scope::default()),
                 true,
             )
             .await;

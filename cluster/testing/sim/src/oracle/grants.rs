@@ -14,7 +14,7 @@ use serde_json::Value;
 use std::collections::BTreeMap;
 
 /// The roles that may make payments.
-const PAYMENT_ROLES: [&str; 2] = ["teller", "releaser"];
+const PAYMENT_ROLES: [&str; 3] = ["teller", "releaser", "payment_service"];
 
 /// Tracks which principals may make payments, from the part of one shard's log read so far.
 #[derive(Default)]

@@ -160,4 +160,10 @@ rules! {
     value_dates_reservations_across_splits since V6;
     /// A payment between two of the bank's own accounts is reversed on the shard that posted it.
     reverses_bank_payments_where_posted since V6;
+
+    /// A cluster with certificates serves only callers who have a role, and has an administrator until its security
+    /// officers take over.
+    requires_roles since V7;
+    /// Only accountants post to the general ledger, and a teller's role covers only customers' accounts and cash.
+    separates_duties since V7;
 }

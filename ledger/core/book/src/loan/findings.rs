@@ -92,7 +92,8 @@ impl Loans {
         state.posting_behaviour = loan.behaviour;
         let mut differences = ledger_differences(&state, &loan.posted_position, product, as_of);
         let mut rejection = None;
-        if loan.contract.behaviour < Behaviour::NEWEST {
+        // The last version that corrected a loan rule.
+        if loan.contract.behaviour < Behaviour::V6 {
             let newest = EventBehaviourVersions::uniform(Behaviour::NEWEST);
             match LoanLifecycle::replay_with_behaviour_versions(&loan.contract, &loan.events, &newest, as_of)
             {
