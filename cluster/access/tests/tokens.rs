@@ -66,7 +66,7 @@ fn header() -> Value {
 
 fn claims() -> Value {
     let now = get_current_timestamp();
-    json!({"iss": "https://login.bank.example", "aud": "fen", "sub": "Clerk-1", "exp": now + 300, "nbf": now})
+    json!({"iss": "https://login.bank.example", "aud": "fen", "sub": "clerk-1", "exp": now + 300, "nbf": now})
 }
 
 fn claims_with(name: &str, value: Value) -> Value {
@@ -152,4 +152,18 @@ fn unsupported_keys_are_rejected() {
     let secret = json!({"keys": [{"kty": "oct", "k": "c2VjcmV0", "alg": "HS256"}]}).to_string();
     assert!(matches!(TokenValidator::new(config(), &secret), Err(KeySetError::NoSupportedKey)));
     assert!(matches!(TokenValidator::new(config(), "<html>"), Err(KeySetError::Malformed(_))));
+}
+
+#[test]
+fn case_matters_in_a_subject_but_not_in_a_user_name() {
+    let signer = Signer::es256();
+    let keys = json!({"keys": [signer.jwk("one")]}).to_string();
+    let principal_of = |claim: &str| {
+        let mut config = config();
+        config.principal_name_claim = claim.to_owned();
+        let token = signer.sign(&header(), &claims_with(claim, json!("Clerk-1")));
+        TokenValidator::new(config, &keys).unwrap().authenticate(&token).unwrap().to_string()
+    };
+    assert!(principal_of("sub").starts_with("person/clerk-1.sub-"));
+    assert_eq!(principal_of("preferred_username"), "person/clerk-1");
 }
