@@ -6,7 +6,7 @@ use crate::test_cluster::{BANK, TestCluster, customer, execute_status, pay, post
 use fen_access::Role;
 use fen_access::access::Scope;
 use fen_access::request::{AccessControlRequest, AccessReply};
-use fen_api::{Client, wire};
+use fen_api::Client;
 use fen_book::AccountId;
 use fen_cluster::NodeResourceLimits;
 use fen_net::CertificateAuthority;

@@ -115,7 +115,7 @@ async fn split_between_check_and_command(
         }
         assert_eq!(error_code(cluster, transfer).await, busy);
     };
-    let principal: fen_access::Principal = "chief".parse().unwrap();
+    let principal: fen_access::Principal = "service/operator".parse().unwrap();
     cluster.nodes[0].as_ref().unwrap().gateway().run_as_principal(&principal, Box::pin(request)).await;
     assert_eq!(cluster.balance(payee).await, 0);
 }

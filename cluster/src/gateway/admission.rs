@@ -186,6 +186,7 @@ fn admit(directory: &Directory, caller: &Caller, access: CallAccess, call: &str)
         CallAccess::DependsOnRequestBody | CallAccess::UnknownCall => None,
     };
     let reject = |cause: ErrorCause, reason: String| {
+        caller.set_subject(call.to_owned());
         caller.record_rejection(reason.clone());
         Err(ServeError::forbidden(cause, reason))
     };

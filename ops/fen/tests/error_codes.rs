@@ -99,7 +99,7 @@ async fn approval_and_permission_do_not_depend_on_messages() {
 #[tokio::test(flavor = "multi_thread")]
 async fn shard_without_a_quorum_is_named() {
     let mut bank = Bank::with_environment(2, 1, &CODES_AS_MESSAGES_ENV);
-    bank.add_user("anna", &[]).await;
+    bank.add_user("anna", &[(Role::Teller, Scope::default())]).await;
     bank.log_in("anna").await;
     bank.kill(2);
     let (bank, runtime) = (&bank, tokio::runtime::Handle::current());

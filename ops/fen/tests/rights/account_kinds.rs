@@ -68,8 +68,13 @@ async fn only_a_teller_is_limited_to_customers_accounts_and_cash() {
                 {
                     *value = json!(account.to_string());
                 }
-                if !setup.is_null() {
-                    administrator.execute(&setup.to_string()).await.unwrap();
+                if !setup.is_null() && administrator.execute(&setup.to_string()).await.is_err() {
+                    assert_eq!(
+                        (operation, account & PARTITIONED),
+                        (Operation::LiftCustomer, PARTITIONED),
+                        "{setup}"
+                    );
+                    continue;
                 }
                 let held = ScopedRoleGrant { role, ledger: None, product: None, amount_limit: None };
                 let mut expected = documented_outcome(&[held], operation, subject(bank.last_id));

@@ -176,7 +176,7 @@ fn shard_authorizes_by_grants_at_its_log_position() {
 
     assert_eq!(
         bank.payment_rejection_message("person/stranger", 5),
-        "create_transfers: person/stranger lacks the role teller or releaser"
+        "create_transfers: person/stranger lacks the role teller or releaser or payment_service"
     );
     assert!(bank.payment_rejection_message("", 5).contains("the caller is not authenticated"));
     assert_eq!(parse_rejection(&bank.submit_payment("person/clerk", 500, 0)), None);
