@@ -4,13 +4,15 @@
 //! ```text
 //! authority.pem   the CA certificate, trusted by every node and client
 //! authority.key   the CA key, which issues node and client certificates
+//! backup.key      the key of backups and of the log archive, for every node
 //! revoked.pem     the list of revoked certificates, for every node
 //! ```
 //! Nodes reload their files when they change, so a certificate is renewed by replacing its file.
 
-use crate::config::Config;
+use crate::config::{BACKUP_KEY_FILE_NAME, Config};
 use fen_access::Principal;
 use fen_access::principal::PrincipalKind;
+use fen_encryption::Keys;
 use fen_net::{CertificateAuthority, NetError, NodeId, SHARED_NODE_DNS_NAME, certificate_expiry, node_name};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -93,7 +95,7 @@ impl CaDirectory {
         Ok(Self { dir: dir.to_path_buf(), certificate_authority, is_newly_generated: false })
     }
 
-    /// Writes a node's certificate, key and trusted CA certificate to the files named in its configuration.
+    /// Writes a node's certificate, key, trusted CA certificate and backup key to the files named in its configuration.
     ///
     /// # Errors
     /// Returns an error if the configuration names no files or they cannot be written.
@@ -116,10 +118,32 @@ impl CaDirectory {
         if let Some(revoked) = &security.revocation_list_path {
             write_owner_only_file(revoked, &self.read_crl()?).map_err(file_error(revoked))?;
         }
+        security.backup_key_path().map_or(Ok(()), |file| self.provide_backup_key(&file))
+    }
+
+    /// Returns the file with the CA's copy of the backup key.
+    pub fn backup_key_path(&self) -> PathBuf {
+        self.dir.join(BACKUP_KEY_FILE_NAME)
+    }
+
+    /// Copies the backup key to a file. If the CA has none yet, it adopts the file's key or generates one. No key is
+    /// ever overwritten, because backups may depend on it.
+    ///
+    /// # Errors
+    /// Returns an error if a file cannot be read or written.
+    pub fn provide_backup_key(&self, file: &Path) -> Result<(), CertificateError> {
+        let own = self.backup_key_path();
+        let text = match [own.as_path(), file].into_iter().find(|path| path.exists()) {
+            Some(path) => fs::read_to_string(path).map_err(file_error(path))?,
+            None => Keys::generate_text().map_err(io::Error::other).map_err(file_error(&own))?,
+        };
+        for path in [own.as_path(), file].into_iter().filter(|path| !path.exists()) {
+            write_owner_only_file(path, &text).map_err(file_error(path))?;
+        }
         Ok(())
     }
 
-    /// Writes `node-ID.pem`, `node-ID.key` and `authority.pem` to a directory, for nodes that are configured
+    /// Writes `node-ID.pem`, `node-ID.key`, `authority.pem` and `backup.key` to a directory, for nodes that are configured
     /// externally, as in Kubernetes. `hosts` lists additional names that clients use to reach the node.
     ///
     /// # Errors
@@ -140,6 +164,7 @@ impl CaDirectory {
             write_owner_only_file(&path, text).map_err(file_error(&path))?;
         }
         self.write_trust_anchor(&dir.join("authority.pem"))?;
+        self.provide_backup_key(&dir.join(BACKUP_KEY_FILE_NAME))?;
         Ok(certificate)
     }
 
@@ -281,13 +306,18 @@ fn node_certificate_names(config: &Config) -> Vec<String> {
 }
 
 /// Renews soon-to-expire certificates in a directory that holds the CA, the nodes and a client together, as
-/// in a development cluster.
+/// in a development cluster. Also creates the backup key if it is missing.
 pub(crate) fn renew_expiring_certificates(dir: &Path, nodes: &[Config]) -> Result<(), CertificateError> {
     let now = jiff::Timestamp::now().as_second();
     let expires_soon = |path: &Path| {
         let expiry = fs::read_to_string(path).ok().and_then(|text| certificate_expiry(&text));
         expiry.is_some_and(|expiry| expiry - now < RENEW_BEFORE_EXPIRY_DAYS * 86_400)
     };
+    if let Some(file) =
+        nodes.first().and_then(|node| node.security.backup_key_path()).filter(|file| !file.exists())
+    {
+        CaDirectory::open(dir)?.provide_backup_key(&file)?;
+    }
     let client = dir.join("client.pem");
     let nodes = nodes.iter().filter(|node| node.security.certificate.as_deref().is_some_and(expires_soon));
     let nodes: Vec<&Config> = nodes.collect();

@@ -14,6 +14,7 @@
 //! certificate = "node-1.pem"
 //! key = "node-1.key"
 //! revoked = "revoked.pem"              # optional: certificate revocation lists, signed by the CA
+//! backup_key = "backup.key"            # optional: encrypts the log archive; by default this file next to `key`
 //! # or, on loopback only:
 //! # plaintext = true
 //!
@@ -85,6 +86,14 @@ use std::path::{Path, PathBuf};
 
 /// Maximum request size, in MiB. Equal to the maximum line length of `fen exec`.
 pub(crate) const REQUEST_MB_MAX: usize = 16;
+
+/// The name of the backup key's file, in the CA's directory and next to each node's private key.
+pub const BACKUP_KEY_FILE_NAME: &str = "backup.key";
+
+/// Returns the backup key's file that the environment names. It takes precedence over a configuration's.
+pub fn backup_key_path_from_environment() -> Option<PathBuf> {
+    std::env::var_os("FEN_ARCHIVE_KEY_FILE").filter(|file| !file.is_empty()).map(PathBuf::from)
+}
 
 /// A node's configuration. See the module documentation.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -233,9 +242,20 @@ pub struct SecurityConfig {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[serde(rename = "revoked")]
     pub revocation_list_path: Option<PathBuf>,
+    /// The backup key; see [`Config::backup_key_path`].
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub backup_key: Option<PathBuf>,
     /// The issuer whose bearer tokens authenticate callers, in addition to certificates.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tokens: Option<TokensConfig>,
+}
+
+impl SecurityConfig {
+    /// Returns the backup key's file, regardless of the environment.
+    pub(crate) fn backup_key_path(&self) -> Option<PathBuf> {
+        let default = || Some(self.private_key_path.as_ref()?.with_file_name(BACKUP_KEY_FILE_NAME));
+        self.backup_key.clone().or_else(default)
+    }
 }
 
 /// A node's memory and disk limits.
@@ -381,6 +401,7 @@ impl Config {
             ("zone, balancer", self.zone != other.zone || self.balancer != other.balancer),
             ("tempo", self.raft_timing != other.raft_timing),
             ("archive", self.archive != other.archive),
+            ("security.backup_key", self.backup_key_path() != other.backup_key_path()),
         ];
         sections.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name).collect()
     }
@@ -398,11 +419,13 @@ impl Config {
             certificate,
             private_key_path,
             revocation_list_path,
+            backup_key,
             tokens: _,
             plaintext: _,
         } = security;
-        for path in
-            [ca_certificate_path, certificate, private_key_path, revocation_list_path].into_iter().flatten()
+        for path in [ca_certificate_path, certificate, private_key_path, revocation_list_path, backup_key]
+            .into_iter()
+            .flatten()
         {
             *path = dir.join(&*path);
         }
@@ -512,6 +535,12 @@ impl Config {
             .ok()
             .filter(|id| *id != 0 && self.cluster_id.len() <= 32);
         id.map(ClusterId).ok_or(ConfigError::InvalidClusterId)
+    }
+
+    /// Returns the file of the key that encrypts backups, the log archive and old history in a bucket. Only a plaintext
+    /// node can have none.
+    pub fn backup_key_path(&self) -> Option<PathBuf> {
+        backup_key_path_from_environment().or_else(|| self.security.backup_key_path())
     }
 
     /// Returns the node id.

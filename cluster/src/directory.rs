@@ -195,6 +195,9 @@ pub struct Directory {
     #[serde(default, skip_serializing_if = "is_default")]
     #[serde(rename = "replicas")]
     replicas_per_shard: u32,
+    /// For a restored cluster, the id of the bank's first cluster. Clusters with the same origin have the same customers.
+    #[serde(default, rename = "origin", skip_serializing_if = "Option::is_none")]
+    pub(crate) origin_cluster_id: Option<String>,
     /// The split in progress, at most one at a time. The new shard receives no requests until it is open.
     #[serde(default, rename = "birth")]
     pub split_in_progress: Option<ShardSplit>,

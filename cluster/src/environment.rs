@@ -8,7 +8,8 @@ use crate::error::{ConfigError, NodeError};
 use fen_net::{ReleaseVersions, TcpTransport, Transport};
 use fen_raft::{EntryBatch, Executor, LogPosition};
 use fen_store::disk::{Disk, RealDisk};
-use std::path::PathBuf;
+use std::io;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// How clients connect.
@@ -56,10 +57,20 @@ pub struct NodeEnvironment {
     pub supported_versions: ReleaseVersions,
 }
 
-fn open_archive(archive: &ArchiveConfig) -> Result<Arc<dyn Disk>, NodeError> {
-    fen_objects::open_archive(&archive.directory).map_err(|source| NodeError::Config {
-        file: "configuration".to_owned(),
-        reason: ConfigError::CannotOpenArchive { directory: archive.directory.clone(), source },
+/// Opens a log archive with the backup key in a file.
+pub(crate) fn open_archive_with_key_file(
+    location: &Path,
+    key_file: Option<&Path>,
+) -> io::Result<Arc<dyn Disk>> {
+    fen_objects::open_archive(location, fen_objects::load_backup_key(key_file)?)
+}
+
+fn open_archive(config: &Config, archive: &ArchiveConfig) -> Result<Arc<dyn Disk>, NodeError> {
+    open_archive_with_key_file(&archive.directory, config.backup_key_path().as_deref()).map_err(|source| {
+        NodeError::Config {
+            file: "configuration".to_owned(),
+            reason: ConfigError::CannotOpenArchive { directory: archive.directory.clone(), source },
+        }
     })
 }
 
@@ -69,13 +80,17 @@ impl NodeEnvironment {
         let disk =
             RealDisk::open(&config.data_dir).map_err(|error| NodeError::DataDirectory(error.to_string()))?;
         Ok(Self {
-            disk: fen_objects::with_remote_history(Arc::new(disk)),
+            disk: fen_objects::with_remote_history(Arc::new(disk), config.backup_key_path()),
             peer_transport: Arc::new(TcpTransport),
             executor: Executor::Threads,
             clock: Arc::new(SystemClock),
             client_listener_mode: ClientListenerMode::Network,
             secondary_index_dir: Some(config.data_dir.clone()),
-            log_archive_disk: config.archive.as_ref().map(open_archive).transpose()?,
+            log_archive_disk: config
+                .archive
+                .as_ref()
+                .map(|archive| open_archive(config, archive))
+                .transpose()?,
             primary_site_archive: None,
             apply_observer: None,
             supported_versions: ReleaseVersions::CURRENT,

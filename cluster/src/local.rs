@@ -263,6 +263,7 @@ fn node_security_config(node: u64) -> SecurityConfig {
         private_key_path: Some(format!("node-{node}.key").into()),
         tokens: None,
         revocation_list_path: None,
+        backup_key: None,
     }
 }
 

@@ -19,6 +19,7 @@
 //! | `readiness` | decides whether this node should receive traffic |
 //! | `disk_space`, `disk_monitor`, `disk_reports` | transfers leadership away while the disk is full; measures the disk's usage; reports the disk's condition and failed replicas to the balancer |
 //! | `identity`, `stale_disk` | identifies the data directory and the current start; rejects a node that runs on a stale copy of its disk |
+//! | `files` | serves the texts of payment files and the audit trail to a backup |
 //! | `failed_commands` | reports to the directory the commands on which this node's replicas fail |
 //! | `member_check`, `upgrade`, `access` | preconditions for changing replicas, versions and grants |
 
@@ -35,6 +36,7 @@ mod disk_monitor;
 pub(crate) mod disk_reports;
 pub(crate) mod disk_space;
 pub(crate) mod failed_commands;
+pub(crate) mod files;
 mod founding;
 pub(crate) mod health;
 pub(crate) mod identity;
@@ -107,6 +109,7 @@ pub struct NodeContext {
     pub(crate) console_url: OnceLock<String>,
     /// The keys and indexes of customer records.
     pub(crate) customer_record_state: NodeCustomerRecordState,
+    pub(crate) files: files::NodeFiles,
     /// The directory for payment files that are submitted in the console.
     pub(crate) payment_files_dir: PathBuf,
     /// The size of a shard's log between two checkpoints.

@@ -66,6 +66,8 @@ pub enum PeerRequest {
     /// A request about customer records, for a shard's leader or, if it is addressed to the directory group, for
     /// the receiving node; see `node/customers.rs`. Earlier releases reject it.
     CustomerRecords(Bytes),
+    /// Lists or reads the receiving node's files for a backup; see `node/files.rs`. Earlier releases reject it.
+    NodeFiles(Bytes),
     /// Checks that the node hosts the shard, whether or not it is the leader. The response is empty.
     HostsShard,
     /// A membership request, for the group's leader.
@@ -187,6 +189,8 @@ const REBALANCE_PLAN_TAG: u8 = 170;
 const CROSS_SHARD_TAG: u8 = 10;
 /// The tag of such a batch if it has bulk priority or fails fast. One byte of flags follows, then the events.
 const FLAGGED_CROSS_SHARD_TAG: u8 = 171;
+/// The tag of [`PeerRequest::NodeFiles`].
+const NODE_FILES_TAG: u8 = 172;
 /// The tag of a stale read. The query follows.
 const STALE_READ_TAG: u8 = 32;
 /// The tag of a follower read. The query follows.
@@ -306,6 +310,10 @@ impl PeerRequest {
                 bytes.put_u8(40);
                 bytes.put_slice(request);
             }
+            Self::NodeFiles(request) => {
+                bytes.put_u8(NODE_FILES_TAG);
+                bytes.put_slice(request);
+            }
             Self::Read(read) => read.encode(protocol, &mut bytes),
             Self::StaleRead(read) => {
                 bytes.put_u8(STALE_READ_TAG);
@@ -355,6 +363,7 @@ impl PeerRequest {
             STANDBY_ENTRIES_TAG => Ok(Self::ApplyPrimarySiteEntries(bytes)),
             34 => Ok(Self::Console(bytes)),
             40 => Ok(Self::CustomerRecords(bytes)),
+            NODE_FILES_TAG => Ok(Self::NodeFiles(bytes)),
             26 if bytes.len() > 4 => {
                 let grants_version = bytes.get_u32_le();
                 let length = usize::from(bytes.get_u8());
@@ -530,6 +539,7 @@ mod tests {
             PeerRequest::GetNodeReport,
             PeerRequest::Console(Bytes::from_static(b"{}")),
             PeerRequest::CustomerRecords(Bytes::from_static(b"abc")),
+            PeerRequest::NodeFiles(Bytes::from_static(b"abc")),
             PeerRequest::RemittanceTexts(RemittanceTextsRequest::Store(wire::RemittanceTextChunk {
                 size: 7,
                 ..Default::default()

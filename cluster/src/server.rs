@@ -19,10 +19,11 @@ use crate::gateway::{CallContext, Gateway};
 use crate::node::access::NodeAccess;
 use crate::node::backup::{is_partially_restored, read_restore_origin};
 use crate::node::disk_reports::PeerDiskReports;
+use crate::node::files::NodeFiles;
 use crate::node::health::{HealthProbeState, HostResources};
 use crate::node::identity::DataDirectoryIdentity;
 use crate::node::log_archive::LogArchiver;
-use crate::node::payer_texts::{RemittanceTextStore, catch_up};
+use crate::node::payer_texts::{RemittanceTextStore, archive::sync_texts_with_archives, catch_up};
 use crate::node::router::ShardRouter;
 use crate::node::router::timing::RequestTiming;
 use crate::node::stale_disk::{self, DiskIdentityRecords};
@@ -143,7 +144,13 @@ impl Node {
             .with_handshake_context(peer_versions);
         let peer_listener = builder.start_directory_group(machine, listener).await?;
         let context = build_node_context(&builder, cluster, credentials.clone())?;
-        let sites = standby::start(context.shard_router.clone(), &builder.environment, cluster.0).await;
+        let sites = standby::start(
+            context.shard_router.clone(),
+            &builder.environment,
+            cluster.0,
+            builder.config.backup_key_path(),
+        )
+        .await;
         let gateway = Gateway::new(context.clone());
         let client_listener = match builder.environment.client_listener_mode {
             ClientListenerMode::Network => {
@@ -379,6 +386,7 @@ fn periodic_tasks(
     ];
     if let Some(context) = sampled_context {
         loops.push(last_hour::run_activity_sampler(context.clone()).boxed());
+        loops.push(sync_texts_with_archives(context.clone()).boxed());
         loops.push(customers::maintain_keys_and_local_file(context).boxed());
     }
     loops.extend(archiver.map(|archiver| async move { archiver.run().await }.boxed()));
@@ -433,6 +441,7 @@ fn build_node_context(
         console_logins: Arc::default(),
         console_url: OnceLock::new(),
         customer_record_state: customers::NodeCustomerRecordState::new(&builder.config, &builder.environment),
+        files: NodeFiles::new(&builder.config, &builder.environment),
         payment_files_dir: builder.config.data_dir.join("batches"),
         replay_bytes_max: builder.config.limits.checkpoint_after_log_mb << 20,
         restart_requested: tokio::sync::Notify::new(),

@@ -10,10 +10,9 @@ use data_encoding::BASE64;
 use fen_api::request_id::RequestId;
 use fen_api::{Client, ClusterConnection, wire};
 use fen_book::AccountId;
-use fen_cluster::backup::{self, RestorePoint};
+use fen_cluster::backup::{self, BackupDirectory, RestorePoint};
 use fen_cluster::peer_request::PeerRequest;
 use fen_cluster::{ArchiveConfig, Config, NodeResourceLimits};
-use fen_customers::backup::{BackupDirs, back_up, restore};
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerReply, CustomerRequest, CustomerStore, DetailField,
     EntryEncryptionKey, ErasureGuard, SealedEntry,
@@ -525,16 +524,9 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     wait_until("the standby has the key", async || north.configs.iter().all(|config| has_key(config, &key)))
         .await;
 
-    let dirs = BackupDirs {
-        records_dir: dir.path().join("records"),
-        keys_dir: dir.path().join("keys"),
-        encryption_keys: None,
-    };
-    let backup_dirs = dirs.clone();
     with_customer_file(&primary, 0, move |file| {
         file.erase(2).unwrap();
         file.upsert_customers(customers_with_names([4])).unwrap();
-        assert_eq!(back_up(file, &backup_dirs, 30).unwrap().customers, 3);
     })
     .await;
     north.client.promote("north").await.unwrap();
@@ -564,16 +556,11 @@ async fn standby_and_restored_clusters_have_all_customers_except_erased_ones() {
     .await;
     drop(restored);
     let restored = start_cluster_on_prepared_data(|configs| {
-        backup::restore(backups.as_path(), None, configs, None, &|_| {}).unwrap();
-        restore(&dirs, &CustomerStore::new(configs[1].data_dir.join("customers"), 0)).unwrap();
+        let backups = BackupDirectory::from(&backups).with_log_archive(Some(point.log_archive_path.clone()));
+        backup::restore(backups, None, configs, None, &|_| {}).unwrap();
+        assert!(!configs.iter().any(|config| has_key(config, &key)));
     })
     .await;
-    wait_until("the customer backup is imported", async || {
-        !restored.configs[1].data_dir.join("customers").exists()
-    })
-    .await;
-    wait_until("it supplies the keys", async || {
-        with_customer_file(&restored, 0, searchable_customers).await == [1, 3, 4]
-    })
-    .await;
+    assert_eq!(restored.client.verify(&|_| {}).await.unwrap().faults, Vec::<String>::new());
+    assert_eq!(with_customer_file(&restored, 0, searchable_customers).await, [1, 3]);
 }

@@ -45,11 +45,13 @@ pub enum FindingCode {
     ReplicaBlocked,
     /// Another shard lacks the forwarding record of one of this shard's ids, or the security of one of its loans.
     ReferenceBroken,
+    /// No node has the keys of some customer records.
+    RecordsUnreadable,
     /// The node sent no code, or one that this release does not know.
     Other,
 }
 
-const FINDING_CODE_NAMES: [(FindingCode, &str); 13] = [
+const FINDING_CODE_NAMES: [(FindingCode, &str); 14] = [
     (FindingCode::RejectedByPeer, "rejected_by_peer"),
     (FindingCode::PeerRejectedByThisNode, "peer_rejected"),
     (FindingCode::ReplicaStopped, "replica_stopped"),
@@ -63,6 +65,7 @@ const FINDING_CODE_NAMES: [(FindingCode, &str); 13] = [
     (FindingCode::DiskStalled, "disk_stalled"),
     (FindingCode::ReplicaBlocked, "replica_blocked"),
     (FindingCode::ReferenceBroken, "reference_broken"),
+    (FindingCode::RecordsUnreadable, "records_unreadable"),
 ];
 
 impl FindingCode {

@@ -332,6 +332,12 @@ impl DirectoryBackup {
         Ok(self)
     }
 
+    /// Records the id of the bank's first cluster.
+    pub(crate) fn with_origin(mut self, cluster_id: &str) -> Self {
+        self.0.cluster_directory.origin_cluster_id = Some(cluster_id.to_owned());
+        self
+    }
+
     /// Aborts a split that cannot be continued on other nodes. Returns `false` if it is too late for that.
     pub(crate) fn try_abort_split_for_restore(&mut self) -> bool {
         self.0.cluster_directory.try_abort_split_for_restore()

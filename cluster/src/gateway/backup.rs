@@ -6,10 +6,11 @@ use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
 use crate::join::join_all;
+use crate::node::backup::PersonalDataRequest;
 use crate::node::router::RoutedResponse;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::ErrorCause;
-use fen_api::wire::{self, BackupSnapshotStep};
+use fen_api::wire::{self, BackupSnapshotStep, backup_piece_request::ChunkSelector};
 use fen_net::NodeId;
 use fen_raft::{GroupId, task};
 use std::time::Duration;
@@ -86,6 +87,10 @@ impl Gateway {
         request: wire::BackupChunkRequest,
         call: &CallContext,
     ) -> Result<wire::BackupChunk, ServeError> {
+        if let Some(ChunkSelector::PersonalData(request)) = &request.what {
+            let content = self.read_personal_data(request, call.deadline).await?;
+            return Ok(wire::BackupChunk { size: content.len() as u64, content });
+        }
         let (node, group) = (NodeId(request.node), GroupId(request.group));
         let query = ShardQuery::BackupPiece(request);
         let response =
@@ -97,6 +102,20 @@ impl Gateway {
                 response => response?,
             };
         peer_request::decode_message(response)
+    }
+
+    async fn read_personal_data(&self, request: &str, deadline: Instant) -> Result<Vec<u8>, ServeError> {
+        match serde_json::from_str(request)
+            .map_err(|_| ServeError::invalid_field("personal_data", "malformed request"))?
+        {
+            PersonalDataRequest::Keys(cursor) => {
+                serde_json::to_vec(&self.node_context.export_keys(cursor, deadline).await?)
+                    .map_err(ServeError::internal)
+            }
+            PersonalDataRequest::Files(node, request) => {
+                Ok(self.node_context.request_node_files(node, &request).await?.into())
+            }
+        }
     }
 
     /// Takes a snapshot and checks that its shards reconcile. If it has exactly the same imbalance as the

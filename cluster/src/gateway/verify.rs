@@ -74,6 +74,9 @@ impl Gateway {
             let group = GroupId(shard.group);
             let (replicas, errors) = self.verify_shard(group, &shard.replica_nodes, deadline).await;
             reply.members.extend(replicas);
+            if errors.is_empty() {
+                findings.extend(self.verify_customer_records(group, call.deadline).await);
+            }
             findings.extend(errors);
         }
         let registry = self.verify_payment_file_registry(call.deadline).await?;
@@ -87,6 +90,21 @@ impl Gateway {
         }
         reply.faults = findings.iter().map(|finding| finding.message.clone()).collect();
         Ok((reply, findings))
+    }
+
+    /// Checks that each of a shard's customer records has its key.
+    async fn verify_customer_records(&self, group: GroupId, deadline: Instant) -> Option<Finding> {
+        let (code, problem) = match self.node_context.count_unreadable_records(group, deadline).await {
+            Ok(0) => return None,
+            Ok(count) => (
+                FindingCode::RecordsUnreadable,
+                format!("customer records that cannot be read, because no node has their keys: {count}"),
+            ),
+            Err(error) => {
+                (FindingCode::ComparisonIncomplete, format!("cannot check the customer records: {error}"))
+            }
+        };
+        Some(Finding::new(code, format!("shard {}: {problem}", group.0)).in_shard(group.0))
     }
 
     /// Verifies a batch of loans on one replica.

@@ -5,6 +5,7 @@
 //! contents/<hash>                          the directory, and the listing of each shard's snapshot
 //! pages/<2 hex>/<hash>                     64 KiB pages of checkpoints
 //! segments/<number>-<hash>.seg             sealed journal segments, as stored on the nodes
+//! personal/<day>/<hash>                    keys, texts and audit trails: `personal_data.rs`
 //! DAMAGED                                  lists corrupt files, while there are any: `scrub.rs`
 //! ```
 //! **Invariants.** Every file is named by the hash of its contents and is written atomically. A second backup
@@ -14,15 +15,17 @@
 //! With the archived logs, a backup can be rolled forward to any later point in time; see `point_in_time.rs`.
 //!
 //! `shard/snapshot.rs` explains why a backup is consistent across all shards. Deliberately not implemented:
-//! pruning old backups (a file that no `.json` references can be deleted) and copying them off site; see
+//! pruning the ledger data of old backups and copying backups off site; see
 //! `ops/runbooks/Backup.md`. With a key, everything except the `.json` is encrypted; see `keys.rs`. The tests
 //! are in `tests/backup.rs` and `tests/backup/restore.rs`.
 
 mod fetch;
+mod personal_data;
 mod point_in_time;
 mod restore;
 mod scrub;
 mod shard_recovery;
+mod source;
 mod span;
 mod splits;
 mod storage;
@@ -31,19 +34,22 @@ mod tests;
 
 pub use fen_encryption::Keys;
 use fen_encryption::keys;
-pub use fetch::{BackupOutcome, SnapshotSource, take_and_verify_backup, take_backup};
+pub use fetch::{BackupOutcome, take_and_verify_backup, take_backup};
+pub(crate) use personal_data::PersonalDataRequest;
 pub use point_in_time::{InvalidTimestamp, RestorePoint, are_other_groups_archived};
 pub(crate) use restore::read_restore_origin;
 pub use restore::{
     RestoreOutcome, is_partially_restored, restore, restore_standby, restore_to_point_in_time,
 };
 pub use shard_recovery::{RecoveredShard, RecoveredTransfer, ShardRecoveryRequest, recover_shard};
+pub use source::SnapshotSource;
 pub use span::{RestorableSpan, find_restorable_span};
 
 use crate::config::Config;
 use crate::shard::snapshot::SnapshotContents;
 use data_encoding::HEXLOWER;
 use fen_api::ClientError;
+use fen_store::disk::Disk;
 use scrub::VerificationScope;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -54,7 +60,7 @@ use storage::BackupStorage;
 use thiserror::Error;
 
 /// The format version of the manifest.
-const MANIFEST_FORMAT_VERSION: u32 = 1;
+const MANIFEST_FORMAT_VERSION: u32 = 2;
 
 /// An error in taking or restoring a backup.
 #[derive(Debug, Error)]
@@ -102,6 +108,18 @@ struct Manifest {
     #[serde(rename = "directory")]
     cluster_directory_hash: String,
     shards: Vec<ManifestShardEntry>,
+    /// The bank's first cluster, if that is another one.
+    #[serde(default, rename = "origin", skip_serializing_if = "Option::is_none")]
+    origin_cluster_id: Option<String>,
+    /// The listing of the data outside the logs. Format version 1 has none.
+    #[serde(default, rename = "personal")]
+    personal_data: Option<personal_data::Chunk>,
+}
+
+impl Manifest {
+    fn origin_cluster_id(&self) -> &str {
+        self.origin_cluster_id.as_deref().unwrap_or(&self.source_cluster_id)
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
@@ -147,17 +165,28 @@ fn sha256_hex(bytes: &[u8]) -> String {
     HEXLOWER.encode(&Sha256::digest(bytes))
 }
 
+/// Returns whether a name ends with a timestamp and a hash.
+fn is_manifest_name(name: &str) -> bool {
+    name.rsplit_once("Z-").is_some_and(|(_, end)| end.len() == 16 + ".json".len())
+}
+
 /// A backup directory and its encryption keys, if any.
 #[derive(Clone, Debug)]
 pub struct BackupDirectory {
     path: PathBuf,
     storage: BackupStorage,
     encryption_keys: Option<Arc<Keys>>,
+    log_archive_path: Option<PathBuf>,
 }
 
 impl From<&Path> for BackupDirectory {
     fn from(path: &Path) -> Self {
-        Self { path: path.to_owned(), storage: BackupStorage::from_root(path), encryption_keys: None }
+        Self {
+            path: path.to_owned(),
+            storage: BackupStorage::from_root(path),
+            encryption_keys: None,
+            log_archive_path: None,
+        }
     }
 }
 
@@ -172,6 +201,22 @@ impl BackupDirectory {
     #[must_use]
     pub fn with_encryption_keys(self, keys: Option<Keys>) -> Self {
         Self { encryption_keys: keys.map(Arc::new), ..self }
+    }
+
+    /// Sets the log archive in which a restore looks for later erasures, instead of the one that the new nodes are
+    /// configured with.
+    #[must_use]
+    pub fn with_log_archive(self, log_archive_path: Option<PathBuf>) -> Self {
+        Self { log_archive_path, ..self }
+    }
+
+    /// Opens a log archive, which has the same key as the backups. A missing directory is treated as not mounted, rather
+    /// than as an empty archive.
+    fn open_archive(&self, path: &Path) -> Result<Arc<dyn Disk>, BackupError> {
+        let disk = fen_objects::open_archive(path, self.encryption_keys.as_deref().cloned())
+            .map_err(file_error(path))?;
+        disk.list(Path::new("")).map_err(file_error(path))?;
+        Ok(disk)
     }
 
     /// Returns a file's name. Encryption binds a file's contents to this name.
@@ -200,7 +245,12 @@ impl BackupDirectory {
         let keys = self
             .encryption_keys
             .as_ref()
-            .ok_or_else(|| rejected("the file is encrypted: specify the key with --key".to_owned()))?;
+            .ok_or_else(|| rejected("the file is encrypted: specify the backup key with --key".to_owned()))?;
+        if keys.lacks_key_for(&bytes) {
+            return Err(rejected(
+                "the file is encrypted with a different key: specify its backup key with --key".to_owned(),
+            ));
+        }
         keys.open(&Self::name(path), bytes).map_err(|error| rejected(error.to_string()))
     }
 

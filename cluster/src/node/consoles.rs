@@ -62,7 +62,8 @@ impl NodeContext {
     ) -> Result<Vec<AuditEntry>, ServeError> {
         let context = self.clone();
         let reading = task::spawn_blocking(move || {
-            context.access_control.audit().map_or(Ok(Vec::new()), |audit| audit.read(&query))
+            let Some(audit) = context.access_control.audit() else { return Ok(Vec::new()) };
+            context.files.merge_restored_audit_lines(audit.read(&query)?, &query)
         });
         let read_error =
             |error: &dyn std::fmt::Display| ServeError::storage_failure(format!("audit stream: {error}"));

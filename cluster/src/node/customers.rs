@@ -16,6 +16,7 @@
 //! | `key_ring`, `key_exchange` | this node's keys; storing and fetching keys on other nodes |
 //! | `key_sync` | makes this node's keys match its replicas' records |
 //! | `key_archive` | the copy of the live keys from which a standby or a restored cluster obtains them |
+//! | `key_backup` | the keys and erasures that a backup stores and a restore installs |
 //! | `key_archive_schedule` | when a leader updates that copy |
 //! | `local_file`, `migration` | the per-node file of earlier behaviour versions, and its import into the logs |
 //!
@@ -25,6 +26,7 @@
 mod changes;
 pub(crate) mod key_archive;
 mod key_archive_schedule;
+pub(crate) mod key_backup;
 mod key_exchange;
 mod key_ring;
 mod key_sync;
@@ -64,6 +66,8 @@ use tokio::time::Instant;
 
 /// The directory of the keys, within a node's data directory.
 const CUSTOMER_KEYS_DIR: &str = "customer-keys";
+/// The directory of the local customer file, within a node's data directory.
+const LOCAL_FILE_DIR: &str = "customers";
 /// The maximum number of concurrent reads of the archive that this cluster continues. A hung archive blocks a thread
 /// for each.
 const SOURCE_ARCHIVE_READS_MAX: usize = 8;
@@ -77,7 +81,8 @@ pub(crate) struct NodeCustomerRecordState {
     keys_changed: Notify,
     local_customer_file: Arc<LocalCustomerFile>,
     /// This site's log archive, if it has one.
-    log_archive_disk: Option<Arc<dyn Disk>>,
+    pub(super) log_archive_disk: Option<Arc<dyn Disk>>,
+    pub(super) backup_key_path: Option<PathBuf>,
     source_archive_read_permits: Arc<Semaphore>,
     leader_state_by_shard: Mutex<HashMap<GroupId, Arc<CustomerLeaderState>>>,
     /// The errors that keep this node from archiving keys, for its health report.
@@ -101,10 +106,12 @@ impl NodeCustomerRecordState {
             key_ring: Arc::default(),
             keys_changed: Notify::new(),
             local_customer_file: Arc::new(LocalCustomerFile::new(
-                config.data_dir.join("customers"),
+                config.data_dir.join(LOCAL_FILE_DIR),
                 config.node_id,
+                environment.executor.clone(),
             )),
             log_archive_disk: environment.log_archive_disk.clone(),
+            backup_key_path: config.backup_key_path(),
             source_archive_read_permits: Arc::new(Semaphore::new(SOURCE_ARCHIVE_READS_MAX)),
             leader_state_by_shard: Mutex::default(),
             key_archive_errors: Mutex::default(),
@@ -157,17 +164,22 @@ fn replicates_customer_records(directory: &Directory) -> bool {
 async fn run_blocking<T: Send + 'static>(
     operation: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, ServeError> {
-    let result = task::spawn_blocking(operation).await;
-    result.map_err(io::Error::other).flatten().map_err(|error| {
-        let kind = error.kind();
-        if kind == io::ErrorKind::InvalidInput {
-            ServeError::invalid_input(error)
-        } else if kind == io::ErrorKind::StorageFull {
-            ServeError::DiskFull(ErrorDetail::new(ErrorCause::StorageFailure, error))
-        } else {
-            ServeError::storage_failure(format!("customer file: {kind}: {error}"))
-        }
-    })
+    task::spawn_blocking(operation)
+        .await
+        .map_err(io::Error::other)
+        .flatten()
+        .map_err(|error| file_error(&error))
+}
+
+fn file_error(error: &io::Error) -> ServeError {
+    let kind = error.kind();
+    if kind == io::ErrorKind::InvalidInput {
+        ServeError::invalid_input(error)
+    } else if kind == io::ErrorKind::StorageFull {
+        ServeError::DiskFull(ErrorDetail::new(ErrorCause::StorageFailure, error))
+    } else {
+        ServeError::storage_failure(format!("customer file: {kind}: {error}"))
+    }
 }
 
 impl NodeContext {

@@ -1,7 +1,8 @@
 //! Per-node storage of the payers' texts from payment files: names, accounts and remittance information.
 //!
-//! This is personal data, so it is kept out of logs, history and backups. A file's sender uploads its texts
-//! to all nodes, and each node stores them in a separate file that can be erased. The history only has a
+//! This is personal data, so it is kept out of logs and history. A file's sender uploads its texts
+//! to all nodes, and each node stores them in a separate file that can be erased. Backups and the archive have copies of
+//! these files (`payer_texts/copies.rs`). The history only has a
 //! payment's id, a hash that reveals nothing once the text is erased. `fen-payments` defines the meaning of
 //! the bytes.
 //!
@@ -17,7 +18,9 @@
 //!
 //! **Limits.** Chunks of up to [`CHUNK_BYTES_MAX`].
 
+pub(crate) mod archive;
 pub(crate) mod catch_up;
+pub(crate) mod copies;
 mod routing;
 
 use crate::error::{ErrorDetail, ServeError};
@@ -36,7 +39,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// The subdirectory of the node's data directory that holds the texts.
-const REMITTANCE_TEXTS_DIR: &str = "texts";
+pub(crate) const REMITTANCE_TEXTS_DIR: &str = "texts";
 
 /// The maximum chunk size.
 const CHUNK_BYTES_MAX: usize = 256 << 10;
@@ -96,6 +99,14 @@ fn path(key: u128, kind: &str) -> PathBuf {
 fn parse_file_name(name: &str) -> Option<(u128, &str)> {
     let (key, kind) = name.split_once('.')?;
     Some((u128::from_str_radix(key, 16).ok()?, kind))
+}
+
+/// Returns whether a file name is that of complete texts or of a tombstone.
+pub(crate) fn is_stored_name(name: &str) -> bool {
+    parse_file_name(name).is_some_and(|(_, kind)| {
+        [PLAIN_TEXTS_FILE_EXTENSION, LOAN_TEXTS_FILE_EXTENSION, ERASED_EXTENSION].contains(&kind)
+            || parse_erased_range(kind).is_some()
+    })
 }
 
 /// Returns the tombstone extension of an erased range.

@@ -35,6 +35,7 @@ use super::router::ShardRouter;
 use crate::environment::NodeEnvironment;
 use fence::SiteFencePoller;
 use follower::StandbyReplicator;
+use std::path::PathBuf;
 
 /// Checks whether this site is fenced, then returns the node's two-site background task, which runs until the
 /// node stops.
@@ -42,12 +43,14 @@ pub(crate) async fn start(
     router: ShardRouter,
     environment: &NodeEnvironment,
     cluster: u128,
+    backup_key_path: Option<PathBuf>,
 ) -> impl Future<Output = ()> + Send + use<> {
     let (executor, archive) = (environment.executor.clone(), environment.log_archive_disk.clone());
     let reports = progress::poll_standby_reports(router.clone(), executor.clone(), cluster, archive.clone());
     let fence = SiteFencePoller::new(router.clone(), executor.clone(), (cluster, archive));
     fence.check_at_startup().await;
-    let follower = StandbyReplicator::new(router, executor, environment.primary_site_archive.clone());
+    let follower =
+        StandbyReplicator::new(router, executor, environment.primary_site_archive.clone(), backup_key_path);
     async move {
         tokio::join!(fence.run(), follower.run(), reports);
     }

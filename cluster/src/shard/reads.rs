@@ -110,6 +110,7 @@ impl Proposer {
             | PeerRequest::RemittanceTexts(_)
             | PeerRequest::Console(_)
             | PeerRequest::CustomerRecords(_)
+            | PeerRequest::NodeFiles(_)
             | PeerRequest::PaymentFileCommand(_)
             | PeerRequest::ListPaymentFiles(_)
             | PeerRequest::ListStandingInstructions(_) => {

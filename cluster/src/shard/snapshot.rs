@@ -204,6 +204,9 @@ impl ShardSnapshot {
                 let (bytes, start) = (length(*offset, size)?, usize::try_from(*offset).map_err(|_| eof())?);
                 (contents[start..start + bytes].to_vec(), size)
             }
+            ChunkSelector::PersonalData(_) => {
+                return Err(io::Error::other("a snapshot has no personal data"));
+            }
             ChunkSelector::Pages(request) => {
                 if request.ids.len() > CHUNK_BYTES_MAX / PAGE_BYTES {
                     return Err(io::Error::other("too many pages requested for one chunk"));

@@ -364,6 +364,7 @@ fn certificates(directory: &Path, node: u64, ca: &CertificateAuthority) -> Secur
         certificate: write(format!("{node}.pem"), &certificate),
         private_key_path: write(format!("{node}.key"), &key),
         revocation_list_path: None,
+        backup_key: None,
         tokens: None,
     }
 }

@@ -22,6 +22,8 @@ mod split;
 mod status;
 mod status_tables;
 
+pub(crate) use backup::backup_key_notice;
+
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::{Args, Subcommand};

@@ -69,6 +69,11 @@ impl ClusterArgs {
         Self { endpoint, certificates }
     }
 
+    /// Returns the directory with the client's certificate. A plaintext connection has none.
+    pub(crate) fn certificates(&self) -> Option<&Path> {
+        self.certificates.as_deref()
+    }
+
     /// Returns options for another cluster with the same credentials. Comma-separated addresses are tried in
     /// turn.
     pub(crate) fn with_endpoints(&self, addresses: &str) -> Self {

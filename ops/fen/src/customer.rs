@@ -4,6 +4,8 @@
 
 mod file;
 
+pub(crate) use file::CUSTOMER_FILE_DIR;
+
 use crate::books::LedgerArguments;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
@@ -62,7 +64,6 @@ pub(crate) struct Arguments {
 
 #[derive(Subcommand, Debug)]
 enum CustomerCommand {
-    Backup(file::CustomerBackupArguments),
     Erase(file::EraseCustomerArguments),
     Find(file::FindCustomerArguments),
     Import(file::ImportCustomersArguments),
@@ -226,7 +227,6 @@ fn store_record(
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        Some(CustomerCommand::Backup(options)) => return file::back_up_customer_file(options, json),
         Some(CustomerCommand::Erase(options)) => return file::run_erase_customer(options, json),
         Some(CustomerCommand::Find(options)) => return file::find_customers(options, json),
         Some(CustomerCommand::Import(options)) => return file::import_customers(options, json),

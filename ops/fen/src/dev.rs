@@ -98,6 +98,10 @@ pub(crate) fn run(arguments: &Arguments) -> Result<Exit, Failure> {
                 process.unwrap_or_default()
             ))?;
         }
+        if !is_plaintext {
+            let backup_key = arguments.data.join(fen_cluster::config::BACKUP_KEY_FILE_NAME);
+            print_stdout(&(crate::cluster::backup_key_notice(&backup_key) + "\n"))?;
+        }
         let directory = (!is_plaintext).then_some(arguments.data.as_path());
         // After `fen access close`, the cluster's own certificate has no role.
         let console =

@@ -1,13 +1,15 @@
 //! `fen verify`: recalculates all balances, checks every invariant and reports each violation.
 //!
 //! Opening the ledger already verifies every checksum that recovery reads. The audit then reads the whole
-//! journal, recalculates and compares every balance, and checks the history against every signed digest.
+//! journal, recalculates and compares every balance, and checks the history against every signed digest. Every
+//! customer record must be readable.
 
 mod cluster;
 
 pub(crate) use cluster::audit_cluster as found_in_cluster;
 
 use crate::books::{LedgerArguments, LedgerLocation};
+use crate::customer::CUSTOMER_FILE_DIR;
 use crate::errors::{ledger_stopped_failure, open_existing};
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::print::{self, Column, count};
@@ -15,6 +17,7 @@ use crate::proof::check_stored_digests;
 use clap::Args;
 use data_encoding::HEXLOWER;
 use fen_api::findings::Finding;
+use fen_customers::CustomerStore;
 use fen_ledger::{Audit, MalformedEntry, SkippedCommand, Total};
 use serde::Serialize;
 use std::path::PathBuf;
@@ -58,6 +61,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let ledger = open_existing(data)?;
     let mut audit = ledger.audit().map_err(|error| ledger_stopped_failure(&error))?;
     audit.faults.extend(check_stored_digests(&ledger, data)?);
+    audit.faults.extend(CustomerStore::new(data.join(CUSTOMER_FILE_DIR), 0).verify());
     let digest = HEXLOWER.encode(&ledger.digest().map_err(|error| ledger_stopped_failure(&error))?);
     let mut notes: Vec<String> = ledger.unreadable_entries().iter().map(describe_invalid_entry).collect();
     notes.extend(

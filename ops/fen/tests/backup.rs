@@ -2,6 +2,8 @@
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 
+mod whole_bank;
+
 use crate::nodes;
 
 use fen_api::{Client, ClientOptions};

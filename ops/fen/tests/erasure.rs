@@ -81,7 +81,7 @@ fn erased_details_are_in_no_file() {
     run("li", "customer 1002 --name Xanthippe --identity XANTHIPPE77 --email xanthippe@example.com");
     assert!(run("li", "customer find xanthippe").contains("1002"));
     assert!(search_in_console(&console, &run("li", "console"), "Xanthippe").contains("customers/1002"));
-    run("li", "customer backup names --keys keys");
+    run("li", "cluster backup names --key authority/backup.key");
     // These are rejected or find nothing, but their text is personal too.
     for command in ["customer 1002 --email xanthippe", "audit --about Xanthippe", "batch status Xanthippe"] {
         nodes.run(&line("li", command).split(' ').collect::<Vec<_>>());

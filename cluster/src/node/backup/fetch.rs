@@ -1,14 +1,16 @@
 //! Fetches a snapshot of all shards into the backup directory, skipping the files that are already there.
 
+use super::personal_data::fetch_personal_data;
 use super::{
     BackupDirectory, BackupError, BackupProgress, MANIFEST_FORMAT_VERSION, Manifest, ManifestShardEntry,
-    ProgressCallback, VerificationScope,
+    ProgressCallback, SnapshotSource, VerificationScope, rejection_error,
 };
+use crate::directory::DirectoryBackup;
 use crate::join::try_join_all;
 use crate::shard::snapshot::{SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, pack_page_id};
 use bytes::Bytes;
+use fen_api::ClientError;
 use fen_api::wire::{self, backup_piece_request::ChunkSelector};
-use fen_api::{Client, ClientError};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::segment::{SegmentHash, file_name};
 use sha2::{Digest, Sha256};
@@ -37,30 +39,8 @@ pub struct BackupOutcome {
     pub corrupt_files: Vec<String>,
     /// A message for each shard of an earlier backup that omits history. Such a backup cannot be restored.
     pub incomplete_backups: Vec<String>,
-}
-
-/// The source of a backup: a cluster client or, within a node's process, its gateway.
-pub trait SnapshotSource: Sync {
-    /// Makes all shards retain a snapshot of the same point in time.
-    fn begin_backup(&self) -> impl Future<Output = Result<wire::BackupReply, ClientError>> + Send;
-    /// Reads a chunk of the snapshot.
-    fn read_backup(
-        &self,
-        request: &wire::BackupChunkRequest,
-    ) -> impl Future<Output = Result<wire::BackupChunk, ClientError>> + Send;
-}
-
-impl SnapshotSource for Client {
-    async fn begin_backup(&self) -> Result<wire::BackupReply, ClientError> {
-        Self::begin_backup(self).await
-    }
-
-    async fn read_backup(
-        &self,
-        request: &wire::BackupChunkRequest,
-    ) -> Result<wire::BackupChunk, ClientError> {
-        Self::read_backup(self, request).await
-    }
+    /// What this backup lacks, because the cluster could not supply it.
+    pub lacks: Vec<String>,
 }
 
 /// Like [`take_and_verify_backup`], but returns only the backup's name and its byte counts.
@@ -86,10 +66,9 @@ pub async fn take_and_verify_backup(
     backup_directory.storage.prepare_for_writing(backup_directory.encryption_keys.is_some())?;
     backup_directory.reject_mixed_encryption()?;
     let mut snapshots = 0;
-    let (manifest, snapshot_time, outcome) = loop {
+    loop {
         snapshots += 1;
         let started = client.begin_backup().await?;
-        let snapshot_time = jiff::Timestamp::now();
         let fetch = BackupFetcher {
             client,
             backup_directory: &backup_directory,
@@ -103,41 +82,13 @@ pub async fn take_and_verify_backup(
             on_progress,
             progress: Mutex::default(),
         };
-        let shards = try_join_all(started.parts.iter().map(|part| fetch.fetch_shard(part))).await;
-        match shards {
-            Ok(shards) => {
-                let cluster_directory_hash =
-                    backup_directory.store_by_hash(&started.directory, fetch.verification_scope)?;
-                let manifest = Manifest {
-                    format_version: MANIFEST_FORMAT_VERSION,
-                    source_cluster_id: started.cluster_id,
-                    cluster_directory_hash,
-                    shards,
-                };
-                let progress = *fetch.progress.lock().unwrap_or_else(PoisonError::into_inner);
-                let (is_cross_shard_checked, shard_inconsistencies) = (started.is_checked, started.faults);
-                let defects = backup_directory.find_defects(fetch.verification_scope)?;
-                let corrupt = defects.corrupt_files.iter().map(|path| path.display().to_string()).collect();
-                break (
-                    manifest,
-                    snapshot_time,
-                    BackupOutcome {
-                        manifest_name: String::new(),
-                        progress,
-                        is_cross_shard_checked,
-                        shard_inconsistencies,
-                        corrupt_files: corrupt,
-                        incomplete_backups: defects.incomplete_backups,
-                    },
-                );
-            }
+        match fetch.complete_backup(started).await {
             // The node that held the snapshot is no longer the leader, or is unreachable.
             Err(BackupError::Client(ClientError::Refused(_) | ClientError::Unreachable { .. }))
                 if snapshots < SNAPSHOT_ATTEMPTS_MAX => {}
-            Err(error) => return Err(error),
+            result => return result,
         }
-    };
-    Ok(BackupOutcome { manifest_name: backup_directory.write_manifest(&manifest, snapshot_time)?, ..outcome })
+    }
 }
 
 struct BackupFetcher<'a, S> {
@@ -151,6 +102,37 @@ struct BackupFetcher<'a, S> {
 }
 
 impl<S: SnapshotSource> BackupFetcher<'_, S> {
+    /// Fetches a snapshot that has just been taken and the data outside the logs, and writes the manifest.
+    async fn complete_backup(&self, started: wire::BackupReply) -> Result<BackupOutcome, BackupError> {
+        let (backup_directory, snapshot_time) = (self.backup_directory, jiff::Timestamp::now());
+        let shards = try_join_all(started.parts.iter().map(|part| self.fetch_shard(part))).await?;
+        let stored = DirectoryBackup::read(&started.directory).map_err(rejection_error)?;
+        let nodes: Vec<u64> = stored.directory().nodes.keys().copied().collect();
+        let scope = self.verification_scope;
+        let (personal_data, lacks) =
+            fetch_personal_data(self.client, backup_directory, &started.cluster_id, &nodes, scope).await?;
+        let manifest = Manifest {
+            format_version: MANIFEST_FORMAT_VERSION,
+            source_cluster_id: started.cluster_id,
+            cluster_directory_hash: backup_directory.store_by_hash(&started.directory, scope)?,
+            shards,
+            origin_cluster_id: stored.directory().origin_cluster_id.clone(),
+            personal_data: Some(personal_data),
+        };
+        let defects = backup_directory.find_defects(scope)?;
+        let manifest_name = backup_directory.write_manifest(&manifest, snapshot_time)?;
+        backup_directory.remove_unreferenced_personal_data()?;
+        Ok(BackupOutcome {
+            manifest_name,
+            progress: *self.progress.lock().unwrap_or_else(PoisonError::into_inner),
+            is_cross_shard_checked: started.is_checked,
+            shard_inconsistencies: started.faults,
+            corrupt_files: defects.corrupt_files.iter().map(|path| path.display().to_string()).collect(),
+            incomplete_backups: defects.incomplete_backups,
+            lacks,
+        })
+    }
+
     fn update_progress(&self, change: impl FnOnce(&mut BackupProgress)) {
         let mut progress = self.progress.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut progress);

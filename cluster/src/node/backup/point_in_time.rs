@@ -11,7 +11,7 @@
 //! behaviour version 6.
 
 use super::splits::read_logged_splits;
-use super::{BackupDirectory, BackupError, Manifest, file_error, rejection_error};
+use super::{BackupDirectory, BackupError, Manifest, rejection_error};
 use crate::directory::{DirectoryBackup, SHARD_COPY_LOG_INDEX, SplitCopyOrigin};
 use crate::log_time::{self, LogPrefixScanner};
 use crate::node::log_archive::{self, ArchivePosition, LogArchiveCatalogue, VerifiedLogChain, log_time_of};
@@ -28,7 +28,7 @@ use fen_store::disk_space::DiskSpace;
 use fen_store::log_archive::{ArchiveError, LogOwner, LogRange};
 use std::collections::BTreeMap;
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use thiserror::Error;
@@ -125,14 +125,6 @@ pub(super) fn log_starts_after_backup(
             .insert(part.group, LogReplayStart { last_backed_up_log_index: position.index, latest_log_time });
     }
     Ok(Some(starts))
-}
-
-/// Opens the archive directory. A missing directory is treated as not mounted, rather than as an empty
-/// archive.
-pub(super) fn open_archive_disk(path: &Path) -> Result<Arc<dyn Disk>, BackupError> {
-    let disk = fen_objects::open_archive(path).map_err(file_error(path))?;
-    disk.list(Path::new("")).map_err(file_error(path))?;
-    Ok(disk)
 }
 
 /// Returns the latest complete backup taken before the target time. If all of those omit history, returns the latest
@@ -272,7 +264,7 @@ impl ArchivedLogs {
         }
         let cluster = u128::from_str_radix(&manifest.source_cluster_id, 16)
             .map_err(|error| rejection_error(error.to_string()))?;
-        let disk = open_archive_disk(&target.log_archive_path)?;
+        let disk = backup_dir.open_archive(&target.log_archive_path)?;
         let mut logs = Self {
             disk,
             cluster,
@@ -545,7 +537,7 @@ pub fn are_other_groups_archived(
     let cluster = u128::from_str_radix(&manifest.source_cluster_id, 16)
         .map_err(|error| rejection_error(error.to_string()))?;
     let mut starts = log_starts_after_backup(backup_dir, &manifest)?.unwrap_or_default();
-    let disk = open_archive_disk(&target.log_archive_path)?;
+    let disk = backup_dir.open_archive(&target.log_archive_path)?;
     let mut logs = ArchivedLogs {
         disk,
         cluster,

@@ -10,6 +10,7 @@
 //! the last one is written. Every page and segment is verified against its hash. Each directory records what was
 //! restored into it, and nodes whose records differ reject each other (`fen_net`'s `restore_origin.rs`).
 
+use super::personal_data::{PersonalDataRestore, restored_directories};
 use super::point_in_time::{self, ArchivedLogs, RestorePoint};
 use super::{
     BackupDirectory, BackupError, BackupProgress, Manifest, ProgressCallback, file_error,
@@ -17,7 +18,8 @@ use super::{
 };
 use crate::config::Config;
 use crate::directory::{DirectoryBackup, NodeEntry, Standby};
-use crate::node::customers::key_archive::ArchiveSource;
+use crate::environment::open_archive_with_key_file;
+use crate::node::log_archive::read_file;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::FailedCommand;
 use crate::shard::snapshot::SnapshotContents;
@@ -28,6 +30,7 @@ use fen_ledger::checkpoint;
 use fen_raft::{GroupId, SnapshotMetadata};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::disk::{Disk, RealDisk};
+use fen_store::log_archive::ArchiveError;
 use fen_store::segment::file_name;
 use sha2::{Digest, Sha256};
 use std::collections::BTreeMap;
@@ -52,6 +55,8 @@ pub struct RestoreOutcome {
     pub shard_count: usize,
     /// The nodes whose data was written.
     pub restored_nodes: Vec<u64>,
+    /// What the backup lacks.
+    pub lacks: Vec<String>,
 }
 
 /// Returns whether a node's data directory contains an incomplete restore.
@@ -136,7 +141,6 @@ fn initial_standby_state(
     (site, archive): (&str, &Path),
 ) -> Result<Standby, BackupError> {
     fen_objects::reject_mounted_bucket(archive).map_err(rejection_error)?;
-    fen_objects::open_archive(archive).map_err(file_error(archive))?;
     let starts = point_in_time::log_starts_after_backup(backup_dir, manifest)?.ok_or_else(|| {
         let reason = "this backup cannot be rolled forward: take a new one after `fen cluster upgrade`";
         BackupError::InvalidRequest(reason.to_owned())
@@ -145,6 +149,43 @@ fn initial_standby_state(
     let positions =
         starts.into_iter().map(|(group, start)| (group, start.last_backed_up_log_index)).collect();
     Ok(Standby::from_backup((site, &manifest.source_cluster_id), archive.to_owned(), (positions, reached)))
+}
+
+/// Checks that a standby's node can read the primary's archive with its own backup key.
+fn check_node_reads_archive(config: &Config, archive: &Path, cluster: &str) -> Result<(), BackupError> {
+    let rejected = |error: &dyn std::fmt::Display| {
+        rejection_error(format!("node {} needs the primary site's backup key: {error}", config.node_id))
+    };
+    let disk = open_archive_with_key_file(archive, config.backup_key_path().as_deref())
+        .map_err(|error| rejected(&error))?;
+    match read_file(&*disk, &Path::new(cluster).join("0/reached")) {
+        Err(ArchiveError::Io { source, .. }) if source.kind() == io::ErrorKind::InvalidInput => {
+            Err(rejected(&source))
+        }
+        // The running standby reports an archive that is unavailable.
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+/// Plans the restore of the data outside the logs. `replayed` is the archive whose logs continue the backup.
+fn plan_personal_data<'a>(
+    backup_dir: &'a BackupDirectory,
+    (name, manifest): (&str, &'a Manifest),
+    replayed: Option<&Path>,
+    configs: &[Config],
+) -> Result<PersonalDataRestore<'a>, BackupError> {
+    let mut personal_data = PersonalDataRestore::plan(backup_dir, name, manifest)?;
+    let configured = configs.iter().find_map(|config| Some(config.archive.as_ref()?.directory.as_path()));
+    let explicit = backup_dir.log_archive_path.as_deref();
+    if let Some(archive) = replayed.or(explicit).or(configured) {
+        match personal_data.add_archive(archive, replayed.is_some()) {
+            // A new cluster's archive, or a standby's copy of the primary's, need not exist yet.
+            Err(BackupError::File { source, .. })
+                if source.kind() == io::ErrorKind::NotFound && explicit.is_none() => {}
+            added => added?,
+        }
+    }
+    Ok(personal_data)
 }
 
 fn restore_all_nodes(
@@ -181,9 +222,18 @@ fn restore_all_nodes(
     if selected.is_empty() {
         return Err(BackupError::InvalidRequest("no configuration matches the specified node".to_owned()));
     }
+    let followed = standby_source.map(|(_, archive)| archive);
+    if let Some(archive) = followed {
+        selected
+            .iter()
+            .try_for_each(|config| check_node_reads_archive(config, archive, &manifest.source_cluster_id))?;
+    }
+    let replayed = followed.or(target.map(|target| target.log_archive_path.as_path()));
+    let personal_data = plan_personal_data(backup_dir, (&backup_name, &manifest), replayed, node_configs)?;
     let skipped = |group| (group, stored.directory().skipped_commands_of_shard(group));
     let skipped_commands = stored.directory().all_shard_entries().map(|shard| skipped(shard.group)).collect();
-    let directory = stored.bootstrap_on_nodes(nodes).map_err(rejection_error)?;
+    let directory =
+        stored.bootstrap_on_nodes(nodes).map_err(rejection_error)?.with_origin(manifest.origin_cluster_id());
     let standby_start_log_indexes =
         standby.as_ref().map(|standby| standby.primary_log_indexes.clone()).unwrap_or_default();
     let directory = standby.into_iter().fold(directory, DirectoryBackup::into_standby);
@@ -218,13 +268,7 @@ fn restore_all_nodes(
     }
     for (config, disk) in selected.iter().zip(&disks) {
         job.restore_node(config, disk, &directory, &contents)?;
-        if let Some(target) = target {
-            // The node may run in another working directory.
-            let log_archive_path = fen_objects::absolute_location(&target.log_archive_path)
-                .map_err(file_error(&target.log_archive_path))?;
-            let source = ArchiveSource { log_archive_path, cluster: manifest.source_cluster_id.clone() };
-            source.write_to_data_directory(&config.data_dir).map_err(file_error(&config.data_dir))?;
-        }
+        personal_data.write(config, &**disk, directory.directory())?;
     }
     for (config, disk) in selected.iter().zip(&disks) {
         finish_restore(&**disk).map_err(file_error(&config.data_dir))?;
@@ -234,6 +278,7 @@ fn restore_all_nodes(
         source_cluster_id: manifest.source_cluster_id.clone(),
         shard_count: contents.len(),
         restored_nodes: selected.iter().map(|config| config.node_id).collect(),
+        lacks: personal_data.lacks,
     })
 }
 
@@ -252,21 +297,24 @@ fn open_unused_data_directory(config: &Config) -> Result<Arc<dyn Disk>, BackupEr
     Ok(Arc::new(disk))
 }
 
-/// Marks a data directory as partially restored, and removes the shards and the key source of an earlier attempt. It may have
+/// Marks a data directory as partially restored, and removes the shards and the personal data of an earlier attempt. It may have
 /// used another backup or target time, and a journal would take its segments for part of the restored history.
 /// Also records the `origin` of this attempt.
 fn begin_restore(disk: &dyn Disk, data: &Path, origin: &str) -> io::Result<()> {
-    if !is_partially_restored(disk) {
+    let is_repeated = is_partially_restored(disk);
+    if !is_repeated {
         disk.create(Path::new(RESTORE_MARKER_FILE))?.sync()?;
     }
     let mut origin_file = fs::File::create(data.join(RESTORE_ORIGIN_FILE))?;
     writeln!(origin_file, "{origin}")?;
     origin_file.sync_all()?;
-    ArchiveSource::remove_from_data_directory(data)?;
-    match fs::remove_dir_all(data.join("shards")) {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
-        Ok(()) | Err(_) => disk.sync_dir(Path::new("")),
+    for directory in restored_directories().filter(|_| is_repeated).chain(["shards"]) {
+        match fs::remove_dir_all(data.join(directory)) {
+            Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+            Ok(()) | Err(_) => {}
+        }
     }
+    disk.sync_dir(Path::new(""))
 }
 
 /// Marks a data directory as completely restored.

@@ -4,7 +4,7 @@
 //! again on every run until it is repaired or no backup needs it, so the nightly job keeps failing until
 //! then.
 
-use super::{BackupDirectory, BackupError, sha256_hex};
+use super::{BackupDirectory, BackupError, is_manifest_name, sha256_hex};
 use fen_store::segment::{self, SegmentHash};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -98,6 +98,13 @@ impl BackupDirectory {
                 }
             };
             referenced_files.insert(self.contents_list_path(&manifest.cluster_directory_hash));
+            if let Some(listing) = &manifest.personal_data {
+                referenced_files.insert(self.chunk_path(listing));
+                // A corrupt listing is reported itself.
+                if let Ok(listing) = self.read_listing(listing) {
+                    referenced_files.extend(listing.chunks().map(|chunk| self.chunk_path(chunk)));
+                }
+            }
             for shard in manifest.shards {
                 if complete_lists.contains(&shard.table_of_contents_hash) {
                     continue;
@@ -135,9 +142,4 @@ impl BackupDirectory {
             None => sha256_hex(&bytes).starts_with(&name),
         }
     }
-}
-
-/// Returns whether a name ends with a timestamp and a hash.
-fn is_manifest_name(name: &str) -> bool {
-    name.rsplit_once("Z-").is_some_and(|(_, end)| end.len() == 16 + ".json".len())
 }

@@ -151,7 +151,7 @@ pub fn recover_shard(
     }
     let archived_logs =
         ArchivedLogs::open_with_lost_shard(&backup_dir, &manifest, &target, Some(request.group))?;
-    let disk = fen_objects::with_remote_history(Arc::new(disk));
+    let disk = fen_objects::with_remote_history(Arc::new(disk), config.backup_key_path());
     let mut job = ShardRecoveryJob {
         request,
         backup_dir: &backup_dir,

@@ -2,8 +2,7 @@
 //! files no backup needs.
 
 use super::point_in_time::{
-    ArchivedLog, LogReplayStart, LogReplayStarts, RestorePoint, log_starts_after_backup, open_archive_disk,
-    verify_file,
+    ArchivedLog, LogReplayStart, LogReplayStarts, RestorePoint, log_starts_after_backup, verify_file,
 };
 use super::splits::{LoggedSplit, read_logged_splits};
 use super::{BackupDirectory, BackupError};
@@ -141,7 +140,7 @@ pub fn find_restorable_span(
     let id = u128::from_str_radix(&cluster, 16).map_err(|_none| {
         BackupError::InvalidRequest(format!("{}: no completed backup found", backup_dir.path.display()))
     })?;
-    let disk = open_archive_disk(archive)?;
+    let disk = backup_dir.open_archive(archive)?;
     let mut span = RestorableSpan::default();
     let mut verifier = ArchivedLogVerifier::default();
     // The first entry of each group's log that some backup needs. A backup also needs the last entry that it

@@ -72,6 +72,8 @@ fn snapshot_and_backup_bytes_are_stable_per_format_version() {
         source_cluster_id: "0000000000000000000000000c0ffee0".to_owned(),
         cluster_directory_hash: super::sha256_hex(b"directory"),
         shards: vec![ManifestShardEntry { group: 1, table_of_contents_hash: super::sha256_hex(b"contents") }],
+        origin_cluster_id: Some("0000000000000000000000000000feed".to_owned()),
+        personal_data: serde_json::from_str(r#"{"day": "2026-12-17", "hash": "ab", "size": 1}"#).unwrap(),
     };
     let text = serde_json::to_vec_pretty(&manifest).unwrap();
     fen_kept::formats::assert_unchanged(&format!("backup {MANIFEST_FORMAT_VERSION}"), &[&text]);

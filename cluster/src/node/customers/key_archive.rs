@@ -1,5 +1,5 @@
-//! The copy of the live customer keys next to the log archive. A standby, and a cluster that was restored to a
-//! point in time, obtain their keys from it.
+//! The copy of the live customer keys next to the log archive. A standby, a recovered shard and a restore obtain
+//! keys from it. It also records the erasures, so that a restore of an earlier state repeats them.
 //!
 //! ```text
 //! <archive>/<cluster>/customer-keys/<shard>/<0 to 63>   key rows as in `key_ring.rs`, partitioned by slot
@@ -11,6 +11,7 @@
 
 use super::CUSTOMER_KEYS_DIR;
 use super::key_ring::{KEY_ROW_BYTES, KeyRef, StoredKey};
+use crate::environment::open_archive_with_key_file;
 use crate::node::log_archive;
 use fen_book::home::Slot;
 use fen_raft::GroupId;
@@ -33,7 +34,7 @@ pub(super) fn key_file_number(slot: Slot) -> u16 {
     slot.number() % KEY_FILES_PER_SHARD
 }
 
-/// The archive of the cluster that this one was restored from or follows.
+/// The archive of the cluster that this one follows or recovers a shard of.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct ArchiveSource {
     #[serde(rename = "archive")]
@@ -52,16 +53,6 @@ impl ArchiveSource {
         self.write(&data.join(CUSTOMER_KEYS_DIR))
     }
 
-    /// Removes the archive location from a node's data directory, if it has one.
-    pub(crate) fn remove_from_data_directory(data: &Path) -> io::Result<()> {
-        let keys_dir = data.join(CUSTOMER_KEYS_DIR);
-        match std::fs::remove_file(keys_dir.join(ARCHIVE_SOURCE_FILE_NAME)) {
-            Ok(()) => File::open(keys_dir)?.sync_all(),
-            Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
-            Err(error) => Err(error),
-        }
-    }
-
     pub(super) fn write(&self, keys_dir: &Path) -> io::Result<()> {
         if Self::read(keys_dir).as_ref() == Some(self) {
             return Ok(());
@@ -74,16 +65,40 @@ impl ArchiveSource {
     }
 }
 
-fn decode_key_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
+pub(super) fn decode_key_rows(bytes: &[u8]) -> impl Iterator<Item = StoredKey> {
     bytes.chunks(KEY_ROW_BYTES).filter_map(StoredKey::decode)
 }
 
-/// Reads the `wanted` keys from the archive of the cluster that this one was restored from or follows. Keys that
+/// Calls `visit` with the rows of each of a cluster's key files in an archive.
+pub(crate) fn for_each_archived_file(
+    disk: &dyn Disk,
+    cluster: &str,
+    visit: &mut dyn FnMut(&[u8]) -> io::Result<()>,
+) -> io::Result<()> {
+    let list = |dir: &Path| log_archive::list_directory(disk, dir).map_err(io::Error::other);
+    let root = Path::new(cluster).join(CUSTOMER_KEYS_DIR);
+    for dir in list(&root)?.into_iter().map(|shard| root.join(shard)) {
+        for name in list(&dir)?.into_iter().filter(|name| name.parse::<u16>().is_ok()) {
+            visit(
+                &log_archive::read_file(disk, &dir.join(name)).map_err(io::Error::other)?.unwrap_or_default(),
+            )?;
+        }
+    }
+    Ok(())
+}
+
+/// Reads the `wanted` keys from the archive of the cluster that this one follows or recovers a shard of. Keys that
 /// are missing or unreadable are omitted.
-pub(super) fn read_from_source(keys_dir: &Path, wanted: &BTreeSet<KeyRef>) -> Vec<StoredKey> {
+pub(super) fn read_from_source(
+    keys_dir: &Path,
+    backup_key: Option<&Path>,
+    wanted: &BTreeSet<KeyRef>,
+) -> Vec<StoredKey> {
     let Some(source) = ArchiveSource::read(keys_dir) else { return Vec::new() };
     let Ok(cluster) = u128::from_str_radix(&source.cluster, 16) else { return Vec::new() };
-    let Ok(disk) = fen_objects::open_archive(&source.log_archive_path) else { return Vec::new() };
+    let Ok(disk) = open_archive_with_key_file(&source.log_archive_path, backup_key) else {
+        return Vec::new();
+    };
     let root = Path::new(&format!("{cluster:032x}")).join(CUSTOMER_KEYS_DIR);
     let files: BTreeSet<u16> = wanted.iter().map(|key| key_file_number(key.record.slot())).collect();
     let mut found = Vec::new();
@@ -125,7 +140,7 @@ impl ArchivedKeys {
         Ok(())
     }
 
-    /// Writes every file again, so that all are encrypted with the node's current archive key.
+    /// Writes every file again, so that all are encrypted with the node's current backup key.
     pub(super) fn reencrypt_files(&self) -> io::Result<()> {
         for name in self.disk.list(&self.dir)? {
             let path = self.dir.join(name);
@@ -136,18 +151,20 @@ impl ArchivedKeys {
         Ok(())
     }
 
-    /// Adds keys to a file, and removes those that are no longer needed.
+    /// Adds keys to a file, removes those that are no longer needed, and replaces its erasures.
     pub(super) fn update(
         &self,
         file: u16,
         keys: Vec<StoredKey>,
+        erasures: Vec<StoredKey>,
         is_needed: impl Fn(&StoredKey) -> bool,
     ) -> io::Result<()> {
         let path = self.dir.join(file.to_string());
         let before =
             log_archive::read_file(&*self.disk, &path).map_err(io::Error::other)?.unwrap_or_default();
+        let keys = decode_key_rows(&before).chain(keys).filter(|key| !key.is_erasure() && is_needed(key));
         let merged: BTreeMap<KeyRef, StoredKey> =
-            decode_key_rows(&before).chain(keys).filter(is_needed).map(|key| (key.key_ref(), key)).collect();
+            keys.chain(erasures).map(|key| (key.key_ref(), key)).collect();
         let after: Vec<u8> = merged.values().flat_map(StoredKey::encode).collect();
         if after == before {
             return Ok(());

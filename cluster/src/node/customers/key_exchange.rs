@@ -242,7 +242,9 @@ impl NodeContext {
     ) -> Result<Vec<StoredKey>, ServeError> {
         let permits = self.customer_record_state.source_archive_read_permits.clone();
         let dir = self.customer_record_state.encryption_keys_dir.clone();
-        read_with_permit(permits, move || key_archive::read_from_source(&dir, &wanted)).await
+        let backup_key = self.customer_record_state.backup_key_path.clone();
+        read_with_permit(permits, move || key_archive::read_from_source(&dir, backup_key.as_deref(), &wanted))
+            .await
     }
 
     async fn fetch_keys_from_node(

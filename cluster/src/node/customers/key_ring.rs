@@ -71,7 +71,26 @@ pub(super) fn entry_kind_and_number(id: CustomerRecordId) -> (EntryKind, u64) {
         .map_or((EntryKind::Customer, id.customer_id), |payment| (EntryKind::Payment, payment))
 }
 
+/// Returns a row for each of a slot's customers who was ever erased.
+pub(super) fn erasure_rows(records: &CustomerRecords, slot: Slot) -> impl Iterator<Item = StoredKey> {
+    records.records_in_slot(slot).filter_map(|(id, record)| StoredKey::for_erasure(id, record))
+}
+
 impl StoredKey {
+    /// Returns the row by which the archive and a backup record a customer's latest erasure, if there was one. It has the
+    /// erasure's version and no key.
+    pub(super) fn for_erasure(record: CustomerRecordId, header: RecordHeader) -> Option<Self> {
+        (record.payment_id_low_bits.is_none() && header.last_erasure_version != 0).then_some(Self {
+            record,
+            first_record_version: header.last_erasure_version,
+            key: [0; 32],
+        })
+    }
+
+    pub(super) fn is_erasure(&self) -> bool {
+        self.key == [0; 32]
+    }
+
     /// Returns the fingerprint by which a record names this key.
     pub(super) fn id(&self) -> u64 {
         Sha256::digest(self.key).first_chunk().map_or(0, |bytes| u64::from_le_bytes(*bytes))

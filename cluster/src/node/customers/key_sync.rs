@@ -8,7 +8,7 @@
 use super::key_archive::{ArchiveSource, ArchivedKeys, KEY_FILES_PER_SHARD, key_file_number};
 use super::key_archive_schedule::{KeyArchiveSchedule, KeyArchiveUpdate};
 use super::key_exchange::needs_keys_of_slot;
-use super::key_ring::{KeyRef, KeyRing, StoredKey};
+use super::key_ring::{KeyRef, KeyRing, StoredKey, erasure_rows};
 use super::protocol::CustomerLeaderRequest;
 use super::{replicates_customer_records, run_blocking};
 use crate::directory::Directory;
@@ -182,12 +182,13 @@ async fn write_key_files(
 ) -> Result<(), ServeError> {
     let KeyArchiveUpdate { files, is_full_check, is_first_check, .. } = update;
     let (cluster, node) = (context.cluster_id.clone(), context.node_id.0);
+    let is_encrypted = context.customer_record_state.backup_key_path.is_some();
     let opening = run_blocking(move || {
         let archive = ArchivedKeys::open(disk, &cluster, group, node)?;
         if is_full_check {
             archive.remove_temporary_files()?;
         }
-        if is_first_check && fen_objects::archive_keys()?.is_some() {
+        if is_first_check && is_encrypted {
             archive.reencrypt_files()?;
         }
         Ok(archive)
@@ -203,10 +204,16 @@ async fn write_key_files(
         });
         let keys: Vec<StoredKey> = listing.await?;
         let (archive, directory, records) = (archive.clone(), directory.clone(), records.clone());
-        let is_needed = move |key: &StoredKey| {
-            directory.shard_of_slot(key.record.slot()) == Some(group) && !key.is_obsolete(&records)
-        };
-        run_blocking(move || archive.update(file, keys, is_needed)).await?;
+        let updating = run_blocking(move || {
+            let is_served = |slot: Slot| directory.shard_of_slot(slot) == Some(group);
+            let slots =
+                records.occupied_slots().filter(|slot| key_file_number(*slot) == file && is_served(*slot));
+            let erasures = slots.flat_map(|slot| erasure_rows(&records, slot)).collect();
+            archive.update(file, keys, erasures, |key| {
+                is_served(key.record.slot()) && !key.is_obsolete(&records)
+            })
+        });
+        updating.await?;
     }
     Ok(())
 }

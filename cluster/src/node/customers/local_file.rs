@@ -5,7 +5,7 @@
 //! **Limits.** The files are only eventually consistent. A change takes effect once this node has stored it, and a
 //! node that was down receives it within one sync round.
 
-use super::{replicates_customer_records, run_blocking};
+use super::{file_error, replicates_customer_records, run_blocking};
 use crate::error::ServeError;
 use crate::join::join_all;
 use crate::node::NodeContext;
@@ -14,6 +14,7 @@ use crate::peer_request::PeerRequest;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_customers::{CustomerStore, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use fen_net::NodeId;
+use fen_raft::Executor;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};
@@ -124,19 +125,20 @@ fn handle_request(store: &CustomerStore, request: &CustomerSyncRequest) -> io::R
 pub(super) struct LocalCustomerFile {
     dir: PathBuf,
     node: u64,
+    executor: Executor,
     /// Locked exclusively only to reload or destroy the file.
     store: RwLock<CustomerStore>,
 }
 
 impl LocalCustomerFile {
-    pub(super) fn new(dir: PathBuf, node: u64) -> Self {
-        Self { store: RwLock::new(CustomerStore::new(&dir, node)), dir, node }
+    pub(super) fn new(dir: PathBuf, node: u64, executor: Executor) -> Self {
+        Self { store: RwLock::new(CustomerStore::new(&dir, node)), dir, node, executor }
     }
 
     /// Returns whether the file exists. It is assumed to if the node stops before the check has run.
     pub(super) async fn exists(&self) -> bool {
         let dir = self.dir.clone();
-        run_blocking(move || Ok(dir.exists())).await.unwrap_or(true)
+        self.executor.run_blocking(move || dir.exists()).await.unwrap_or(true)
     }
 
     /// Reads the file again, because `fen customer restore` may have written it, and returns its digests.
@@ -182,7 +184,9 @@ impl NodeContext {
         operation: impl FnOnce(&CustomerStore) -> io::Result<T> + Send + 'static,
     ) -> Result<T, ServeError> {
         let file = self.customer_record_state.local_customer_file.clone();
-        run_blocking(move || operation(&file.store.read().unwrap_or_else(PoisonError::into_inner))).await
+        let executor = file.executor.clone();
+        let run = move || operation(&file.store.read().unwrap_or_else(PoisonError::into_inner));
+        executor.run_blocking(run).await.flatten().map_err(|error| file_error(&error))
     }
 
     /// Reads this node's customer file again, and returns its digests.

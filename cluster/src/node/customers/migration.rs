@@ -1,5 +1,6 @@
 //! Imports a node's local customer file into the shards' logs. The file holds the records of a cluster that was
-//! upgraded to behaviour version 6, or those that `fen customer restore` has written.
+//! upgraded to behaviour version 6, those that `fen customer restore` has written, or the erasures that
+//! `fen cluster restore` has learned of.
 //!
 //! Before its first change, a shard's leader merges all reachable nodes' files into its own, imports the shard's
 //! customers and logs that the migration is complete. Until then, it serves reads from its file. Independently,

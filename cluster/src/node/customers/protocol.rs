@@ -3,7 +3,7 @@
 
 use super::key_ring::{KeyRef, StoredKey};
 use crate::error::ServeError;
-use crate::shard::customer_records::Rejection;
+use crate::shard::customer_records::{CustomerRecordId, Rejection};
 use bytes::Bytes;
 use data_encoding::BASE64;
 use fen_api::request_id::RequestId;
@@ -27,6 +27,8 @@ pub(super) enum CustomerLeaderRequest {
     Change(ChangePart),
     /// Returns an `EntryPage` with the records of the first slots in this range. Its cursor is the next slot.
     Export { from: usize, to: usize },
+    /// Returns the `KeyPage` that follows a record. Without `has_rows`, it only counts.
+    Keys { after: Option<CustomerRecordId>, has_rows: bool },
     /// Imports entries of a local file, in base64. Returns nothing.
     Import(String),
     /// Schedules a check of the shard's archived keys, which a deposed leader may have overwritten. Returns nothing.

@@ -43,6 +43,9 @@ impl NodeContext {
             CustomerLeaderRequest::Export { from, to } => {
                 protocol::encode(&self.export_slots(group, from, to).await?)
             }
+            CustomerLeaderRequest::Keys { after, has_rows } => {
+                protocol::encode(&self.read_key_page(group, after, has_rows).await?)
+            }
             CustomerLeaderRequest::Import(entries) => {
                 self.ensure_migrated(group).await?;
                 let state = self.customer_record_state.leader_state(group);

@@ -119,10 +119,26 @@ impl NodeContext {
         protocol::decode(&self.shard_router.request_from_leader(group, &request, deadline).await?.bytes)
     }
 
+    /// Like [`Self::request_customer_shard`], but retries while the shard is busy.
+    pub(super) async fn request_customer_shard_when_free<T: DeserializeOwned>(
+        &self,
+        group: GroupId,
+        request: &CustomerLeaderRequest,
+        deadline: Instant,
+    ) -> Result<T, ServeError> {
+        let backoff = RetryBackoff::start_with_minimum(RETRY_DELAY_MIN);
+        loop {
+            let result = self.request_customer_shard(group, request, deadline).await;
+            if !wait_if_retryable(is_busy(&result), &backoff, deadline).await {
+                return result;
+            }
+        }
+    }
+
     /// Returns whether customer records are stored in the shards rather than in local files. A negative result is
     /// confirmed with a linearizable read: a node that has just started may not know of the upgrade yet, and its
     /// local file may still have customers who were erased since.
-    async fn are_customers_stored_in_shards(&self, deadline: Instant) -> Result<bool, ServeError> {
+    pub(super) async fn are_customers_stored_in_shards(&self, deadline: Instant) -> Result<bool, ServeError> {
         if replicates_customer_records(&self.shard_router.directory()) {
             return Ok(true);
         }
@@ -504,7 +520,7 @@ impl NodeContext {
         Ok(changes)
     }
 
-    /// Returns one page of all records with their keys, for a backup. The first cursor is 0.
+    /// Returns one page of all records with their keys. The first cursor is 0.
     pub(crate) async fn export_customers(
         &self,
         cursor: usize,

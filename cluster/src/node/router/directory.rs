@@ -267,6 +267,7 @@ impl ShardRouter {
             | PeerRequest::RemittanceTexts(_)
             | PeerRequest::Console(_)
             | PeerRequest::CustomerRecords(_)
+            | PeerRequest::NodeFiles(_)
             | PeerRequest::HostsShard
             | PeerRequest::Read(_)
             | PeerRequest::StaleRead(_)

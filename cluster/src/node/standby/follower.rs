@@ -22,6 +22,7 @@ use crate::directory::{
     Directory, DirectoryChange, IDLE_ENTRY_TAG, PrimarySiteEntry, SiteChange, SplitCopyOrigin, Standby,
 };
 use crate::entry_batch::to_standby_entry;
+use crate::environment::open_archive_with_key_file;
 use crate::join::try_join_all;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
@@ -32,6 +33,7 @@ use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner};
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -62,6 +64,7 @@ pub(crate) struct StandbyReplicator {
     executor: Executor,
     /// See [`crate::NodeEnvironment::primary_site_archive`].
     primary_site_archive: Option<Arc<dyn Disk>>,
+    backup_key_path: Option<PathBuf>,
     /// The readers of the primary's logs. If the map is empty, their positions are reloaded.
     primary_log_readers: PrimarySiteLogs,
     /// The time at which new entries last arrived.
@@ -99,11 +102,13 @@ impl StandbyReplicator {
         router: ShardRouter,
         executor: Executor,
         primary_site_archive: Option<Arc<dyn Disk>>,
+        backup_key_path: Option<PathBuf>,
     ) -> Self {
         Self {
             router,
             executor,
             primary_site_archive,
+            backup_key_path,
             primary_log_readers: PrimarySiteLogs::new(),
             last_progress_at: Instant::now(),
             fence_attempted_at: None,
@@ -169,8 +174,9 @@ impl StandbyReplicator {
         if let Some(disk) = &self.primary_site_archive {
             return Ok((disk.clone(), cluster));
         }
-        let path = standby.primary_archive_path.clone();
-        let opened = self.executor.run_blocking(move || fen_objects::open_archive(&path)).await.flatten();
+        let (path, key_file) = (standby.primary_archive_path.clone(), self.backup_key_path.clone());
+        let open = move || open_archive_with_key_file(&path, key_file.as_deref());
+        let opened = self.executor.run_blocking(open).await.flatten();
         let opened = opened.map_err(|source| StandbyError::OpenArchive {
             archive: standby.primary_archive_path.clone(),
             source,

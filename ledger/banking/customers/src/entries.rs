@@ -59,6 +59,22 @@ impl EncryptedEntryStore {
         encrypted.filter(|encrypted| !encrypted.is_erased()).map(SealedEntry::open).transpose()
     }
 
+    /// Checks that every entry can be decrypted.
+    pub(crate) fn verify(&self) -> io::Result<()> {
+        self.with_loaded_table(|table| {
+            let has_records = self.dir.join("records").metadata().is_ok_and(|records| records.len() > 0);
+            let keys = self.dir.join("keys");
+            if table.corrupt_row_count > 0 || has_records && !keys.exists() {
+                return Err(io::Error::other(format!("{} is missing or corrupt", keys.display())));
+            }
+            let mut numbers =
+                table.entry_versions.iter().map(|(number, _)| *number).filter(|number| *number != 0);
+            numbers.try_for_each(|number| {
+                table.encrypted_entry(self.kind, number)?.map(SealedEntry::open).transpose().map(drop)
+            })
+        })
+    }
+
     /// Returns a limited number of entries whose names contain the words of `text`, or whose identity or
     /// telephone number equals it.
     pub(crate) fn find_matching_entries(

@@ -125,6 +125,8 @@ pub(crate) struct EntryFileIndex {
     pub(crate) bucket_digests: Vec<u64>,
     /// The offset in `records` at which the next content is written.
     records_end_offset: u64,
+    /// The number of rows that were neither valid nor empty when the file was loaded.
+    pub(crate) corrupt_row_count: usize,
 }
 
 /// Hashes a number so that similar numbers are spread apart, using the splitmix64 finaliser.
@@ -149,7 +151,14 @@ fn open_file(path: &Path, is_new: bool) -> io::Result<File> {
 impl Default for EntryFileIndex {
     fn default() -> Self {
         let (buckets, bucket_digests) = (vec![Vec::new(); BUCKET_COUNT], vec![0; BUCKET_COUNT]);
-        Self { files: None, entry_versions: Vec::new(), buckets, bucket_digests, records_end_offset: 0 }
+        Self {
+            files: None,
+            entry_versions: Vec::new(),
+            buckets,
+            bucket_digests,
+            records_end_offset: 0,
+            corrupt_row_count: 0,
+        }
     }
 }
 
@@ -182,7 +191,9 @@ impl EntryFileIndex {
         let mut reader = ReadAheadReader::new(&keys);
         for row in 0..count {
             // A partially written entry belongs to no customer. Other nodes still have that customer.
-            let entry = KeyFileEntry::decode(reader.read(key_offset(row), KEY_ENTRY_BYTES)?);
+            let bytes = reader.read(key_offset(row), KEY_ENTRY_BYTES)?;
+            let entry = KeyFileEntry::decode(bytes);
+            table.corrupt_row_count += usize::from(entry.is_none() && bytes.iter().any(|byte| *byte != 0));
             let entry_version = entry.map_or((0, 0), |entry| (entry.entry_number, entry.version));
             table.entry_versions.push(entry_version);
             if entry_version.0 != 0 {

@@ -16,7 +16,7 @@
 //! | `names`, `bigram_filter`, `search` | the name index, in memory only |
 //! | `request` | the requests, which are the same for a local directory and a cluster |
 //! | `import` | CSV import of customers |
-//! | `backup` | backups, with keys stored separately and retained for a configured period |
+//! | `backup` | restores the separate customer backups of earlier releases |
 //!
 //! **Invariants.** A later version of a customer replaces an earlier one regardless of arrival order, so
 //! nodes that exchange their entries converge. An erased customer stays erased until created again.

@@ -185,6 +185,13 @@ impl CustomerStore {
         self.sealed_entries(Self::entry_kind_of_bucket(bucket), &numbers)
     }
 
+    /// Decrypts every entry, and describes what cannot be read.
+    pub fn verify(&self) -> Vec<String> {
+        let errors =
+            [&self.customers, &self.payment_purposes].into_iter().filter_map(|store| store.verify().err());
+        errors.map(|error| format!("customer records cannot be read: {error}")).collect()
+    }
+
     fn lock_changes(&self) -> MutexGuard<'_, ()> {
         self.change_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }

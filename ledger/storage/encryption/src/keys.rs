@@ -31,12 +31,14 @@ const KEY_BYTES: usize = 32;
 /// Number of bytes that sealing adds to a file.
 pub const ENCRYPTION_OVERHEAD_BYTES: u64 = (HEADER_BYTES + AUTH_TAG_BYTES) as u64;
 
+#[derive(Clone)]
 struct MasterKey {
     id: [u8; KEY_ID_BYTES],
     secret: [u8; KEY_BYTES],
 }
 
 /// A key ring: the first key encrypts, and all keys decrypt. See the module documentation.
+#[derive(Clone)]
 pub struct Keys(Vec<MasterKey>);
 
 impl std::fmt::Debug for Keys {
@@ -51,6 +53,23 @@ pub fn has_encryption_header(bytes: &[u8]) -> bool {
 }
 
 impl Keys {
+    /// Returns the text of a key file with one new key.
+    ///
+    /// # Errors
+    /// Returns an error if the system's random number generator fails.
+    pub fn generate_text() -> Result<String, CipherError> {
+        let mut secret = [0; KEY_BYTES];
+        SystemRandom::new().fill(&mut secret).map_err(|_| CipherError::Encryption)?;
+        Ok(HEXLOWER_PERMISSIVE.encode(&secret) + "\n")
+    }
+
+    /// Appends keys that only decrypt.
+    #[must_use]
+    pub fn followed_by(mut self, others: Self) -> Self {
+        self.0.extend(others.0);
+        self
+    }
+
     /// Parses one key per line, each 64 hexadecimal digits. Lines that start with `#` are comments.
     ///
     /// # Errors

@@ -12,7 +12,7 @@
 use crate::bucket::Bucket;
 use crate::memory_file::{BufferedFile, TemporaryFiles, read_all};
 use crate::url::open_bucket;
-use crate::{KEY_FILE_VARIABLE, archive_keys, invalid_input, is_url, required_archive_keys};
+use crate::{invalid_input, is_url, missing_key_error};
 use fen_encryption::Keys;
 use fen_encryption::keys::{ENCRYPTION_OVERHEAD_BYTES, has_encryption_header};
 use fen_store::disk::{Disk, File, RealDisk};
@@ -22,12 +22,14 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Opens the log archive at a location, with the keys that the environment names. Does not access the location.
-pub fn open_archive(location: &Path) -> io::Result<Arc<dyn Disk>> {
-    let (backend, keys) = if is_url(location) {
-        (ArchiveBackend::Bucket(open_bucket(location)?), Some(required_archive_keys()?))
+/// Opens the log archive at a location, with the backup key. Does not access the location.
+pub fn open_archive(location: &Path, keys: Option<Keys>) -> io::Result<Arc<dyn Disk>> {
+    let backend = if is_url(location) {
+        let bucket = open_bucket(location)?;
+        keys.as_ref().ok_or_else(missing_key_error)?;
+        ArchiveBackend::Bucket(bucket)
     } else {
-        (ArchiveBackend::Directory(Arc::new(RealDisk::for_shared_directory(location))), archive_keys()?)
+        ArchiveBackend::Directory(Arc::new(RealDisk::for_shared_directory(location)))
     };
     Ok(Arc::new(ArchiveDisk::new(backend, keys)))
 }
@@ -93,11 +95,11 @@ impl ArchiveDisk {
         if !has_encryption_header(&stored) {
             return Ok(Vec::new());
         }
-        let keys = self.keys.as_ref().filter(|keys| !keys.lacks_key_for(&stored)).ok_or_else(|| {
-            invalid_input(format!(
-                "the file is encrypted with a key that is not in the file that {KEY_FILE_VARIABLE} names"
-            ))
-        })?;
+        let keys = self
+            .keys
+            .as_ref()
+            .filter(|keys| !keys.lacks_key_for(&stored))
+            .ok_or_else(|| invalid_input("the file is encrypted with a backup key that was not given"))?;
         Ok(keys.open(&path.to_string_lossy(), stored).unwrap_or_default())
     }
 }

@@ -16,7 +16,7 @@ use crate::bucket::Bucket;
 use crate::memory_file::{TemporaryFiles, read_all};
 use crate::outage::CircuitBreaker;
 use crate::url::open_bucket_with_read_timeout;
-use crate::{invalid_input, required_archive_keys};
+use crate::{invalid_input, load_backup_key, missing_key_error};
 use fen_encryption::Keys;
 use fen_encryption::keys::ENCRYPTION_OVERHEAD_BYTES;
 use fen_store::disk::{Disk, File};
@@ -39,10 +39,10 @@ const READ_TIMEOUT: Duration = Duration::from_secs(10);
 const PROBE_OBJECT_NAME: &str = "probe";
 
 /// Wraps a node's data directory, so that it follows the URLs that [`set_history_url`] records.
-pub fn with_remote_history(disk: Arc<dyn Disk>) -> Arc<dyn Disk> {
+pub fn with_remote_history(disk: Arc<dyn Disk>, backup_key_file: Option<PathBuf>) -> Arc<dyn Disk> {
     // All shards use the same server, and a node starts them one after the other.
     let breaker = CircuitBreaker::default();
-    let connect = move |url: &Path| HistoryBucket::open(url, breaker.clone());
+    let connect = move |url: &Path| HistoryBucket::open(url, backup_key_file.as_deref(), breaker.clone());
     Arc::new(HistoryDisk::new(disk, Box::new(connect)))
 }
 
@@ -53,7 +53,7 @@ pub fn has_history_url(archive: &Path) -> bool {
 
 /// Makes a journal's `archive` directory continue in a bucket. The URL cannot be changed afterwards.
 pub fn set_history_url(archive: &Path, url: &Path) -> io::Result<()> {
-    HistoryBucket::open(url, CircuitBreaker::default())?.bucket.list(Path::new(""))?;
+    open_bucket_with_read_timeout(url, READ_TIMEOUT)?.list(Path::new(""))?;
     let (path, url) = (archive.with_extension(URL_EXTENSION), url.to_string_lossy());
     match fs::read_to_string(&path) {
         Ok(recorded) if recorded == url => return Ok(()),
@@ -74,7 +74,8 @@ pub fn set_history_url(archive: &Path, url: &Path) -> io::Result<()> {
 /// The bucket of one journal, and its keys.
 pub(crate) struct HistoryBucket {
     pub(crate) bucket: Arc<dyn Bucket>,
-    pub(crate) keys: Keys,
+    /// Without them, the files that are still on the disk stay readable.
+    pub(crate) keys: Option<Keys>,
     pub(crate) breaker: CircuitBreaker,
 }
 
@@ -83,9 +84,13 @@ fn block_associated_data(name: &Path, block: u64, size: u64) -> String {
 }
 
 impl HistoryBucket {
-    fn open(url: &Path, breaker: CircuitBreaker) -> io::Result<Self> {
+    fn open(url: &Path, backup_key_file: Option<&Path>, breaker: CircuitBreaker) -> io::Result<Self> {
         let bucket = open_bucket_with_read_timeout(url, READ_TIMEOUT)?;
-        Ok(Self { bucket, keys: required_archive_keys()?, breaker })
+        Ok(Self { bucket, keys: load_backup_key(backup_key_file).ok().flatten(), breaker })
+    }
+
+    fn keys(&self) -> io::Result<&Keys> {
+        self.keys.as_ref().ok_or_else(missing_key_error)
     }
 
     /// Runs a read of the bucket, unless its server has an outage.
@@ -110,7 +115,7 @@ impl HistoryBucket {
             (0..).zip(bytes.chunks(usize::try_from(BLOCK_BYTES).map_err(io::Error::other)?))
         {
             let name = block_associated_data(name, number, bytes.len() as u64);
-            sealed.extend(self.keys.seal(&name, block).map_err(io::Error::other)?);
+            sealed.extend(self.keys()?.seal(&name, block).map_err(io::Error::other)?);
         }
         self.bucket.put(name, &sealed)?;
         if download()? != bytes {
@@ -144,7 +149,7 @@ impl File for RemoteFile {
         let mut plain = Vec::new();
         for (number, block) in (first..).zip(sealed.chunks(to_index(ENCRYPTED_BLOCK_BYTES)?)) {
             let opened =
-                self.bucket.keys.open(&block_associated_data(&self.name, number, size), block.to_vec());
+                self.bucket.keys()?.open(&block_associated_data(&self.name, number, size), block.to_vec());
             plain.extend(opened.map_err(|reason| io::Error::new(io::ErrorKind::InvalidData, reason))?);
         }
         let start = to_index(offset % BLOCK_BYTES)?;

@@ -36,9 +36,6 @@ use fen_encryption::Keys;
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// The environment variable that names the file with the keys of the log archive and of old history.
-pub const KEY_FILE_VARIABLE: &str = "FEN_ARCHIVE_KEY_FILE";
-
 const S3_URL_PREFIX: &str = "s3://";
 
 /// Returns whether a location is in a bucket.
@@ -56,22 +53,18 @@ pub fn absolute_location(location: &Path) -> io::Result<PathBuf> {
     if is_url(location) { Ok(location.to_owned()) } else { std::path::absolute(location) }
 }
 
-/// Loads the keys that [`KEY_FILE_VARIABLE`] names, if it is set.
-pub fn archive_keys() -> io::Result<Option<Keys>> {
-    let Some(file) = std::env::var_os(KEY_FILE_VARIABLE).filter(|file| !file.is_empty()) else {
-        return Ok(None);
-    };
-    let keys = Keys::from_file(Path::new(&file));
-    keys.map(Some).map_err(|reason| invalid_input(format!("{KEY_FILE_VARIABLE}: {reason}")))
-}
-
-/// Loads the keys for a bucket, which requires them.
-pub fn required_archive_keys() -> io::Result<Keys> {
-    archive_keys()?.ok_or_else(|| {
+/// Loads the backup key from its file, if the cluster has one.
+pub fn load_backup_key(file: Option<&Path>) -> io::Result<Option<Keys>> {
+    file.map(Keys::from_file).transpose().map_err(|reason| {
         invalid_input(format!(
-            "data in a bucket must be encrypted: set {KEY_FILE_VARIABLE} to a file with the output of `openssl rand -hex 32`"
+            "cannot read the backup key: {reason}; copy backup.key there from the CA's directory, where `fen cluster issue` \
+             creates it"
         ))
     })
+}
+
+fn missing_key_error() -> io::Error {
+    invalid_input("data in a bucket must be encrypted, but the backup key is missing")
 }
 
 fn invalid_input(reason: impl Into<String>) -> io::Error {

@@ -68,7 +68,7 @@ fn test_keys(digit: &str) -> Keys {
 }
 
 fn history_bucket(bucket: Arc<MemoryBucket>) -> HistoryBucket {
-    HistoryBucket { bucket, keys: test_keys("1"), breaker: CircuitBreaker::default() }
+    HistoryBucket { bucket, keys: Some(test_keys("1")), breaker: CircuitBreaker::default() }
 }
 
 #[test]
@@ -86,7 +86,7 @@ fn archive_files_are_encrypted_and_bound_to_their_path() {
         assert_eq!(read(&disk, other).unwrap(), b"");
     }
     let stranger = ArchiveDisk::new(ArchiveBackend::Bucket(bucket), Some(test_keys("2")));
-    assert!(read(&stranger, path).unwrap_err().to_string().contains("FEN_ARCHIVE_KEY_FILE"));
+    assert!(read(&stranger, path).unwrap_err().to_string().contains("backup key that was not given"));
 }
 
 #[test]

@@ -13,8 +13,8 @@ use std::path::PathBuf;
 /// Show to which points in time a cluster can be restored, and which archived logs are no longer needed.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
-  fen cluster archive /backup/fen --archive /mnt/archive/fen
-  fen cluster archive /backup/fen --archive /mnt/archive/fen --remove
+  fen cluster archive /backup/fen --archive /mnt/archive/fen --key backup.key
+  fen cluster archive /backup/fen --archive /mnt/archive/fen --key backup.key --remove
 
 The cluster need not run. Logs are kept back to the oldest backup, so delete old backups first (ops/runbooks/Backup.md).")]
 pub(super) struct LogArchiveArguments {
@@ -34,7 +34,7 @@ pub(super) struct LogArchiveArguments {
 /// Runs the command.
 pub(super) fn show_restorable_time_range(options: &LogArchiveArguments, json: bool) -> Result<(), Failure> {
     let span = backup::find_restorable_span(
-        options.keys.backup_dir(&options.folder)?,
+        options.keys.backup_dir(&options.folder, &[])?,
         &options.logs,
         options.remove,
     )

@@ -9,6 +9,7 @@ use clap::Args;
 use fen_cluster::backup::{
     self, BackupDirectory, BackupError, BackupOutcome, BackupProgress, Keys, RestorePoint,
 };
+use fen_cluster::config::{BACKUP_KEY_FILE_NAME, backup_key_path_from_environment};
 use futures_util::future::join_all;
 use serde_json::json;
 use std::path::{Path, PathBuf};
@@ -17,7 +18,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// The keys of encrypted backups.
 #[derive(Args, Debug)]
 pub(super) struct BackupKeyArguments {
-    /// Encrypt or decrypt the backup with the key in this file: 64 hexadecimal digits. Older keys can follow on further lines.
+    /// The file with the backup key [default: backup.key next to the certificates]. Older keys can follow on further lines.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
     /// Get the key from the output of this command, such as a key store's client.
@@ -26,31 +27,69 @@ pub(super) struct BackupKeyArguments {
 }
 
 impl BackupKeyArguments {
-    /// Returns the backup directory with the specified encryption keys.
-    pub(super) fn backup_dir(&self, path: &Path) -> Result<BackupDirectory, Failure> {
-        let keys = match (&self.key, &self.key_command) {
-            (Some(file), _) => Some(Keys::from_file(file)),
-            (None, Some(command)) => Some(Keys::from_command(command)),
-            (None, None) if fen_objects::is_url(path) => {
-                let keys =
-                    fen_objects::open_bucket(path).and_then(|_bucket| fen_objects::required_archive_keys());
-                Some(Ok(keys.map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?))
-            }
-            (None, None) => None,
-        };
-        let keys = keys.transpose().map_err(|reason| Failure::usage(format!("key: {reason}")))?;
+    /// Loads the keys that were specified and those that the environment names, or else those in `default_file`.
+    fn load(&self, default_file: Option<&Path>) -> Result<Option<Keys>, Failure> {
+        let specified = self.key.as_deref().map(Keys::from_file);
+        let specified = specified.or_else(|| self.key_command.as_deref().map(Keys::from_command));
+        let environment = backup_key_path_from_environment().map(|file| Keys::from_file(&file));
+        let mut keys: Vec<_> = specified.into_iter().chain(environment).collect();
+        if keys.is_empty() {
+            keys.extend(default_file.filter(|file| file.exists()).map(Keys::from_file));
+        }
+        let keys = keys.into_iter().collect::<Result<Vec<_>, _>>();
+        Ok(keys
+            .map_err(|reason| Failure::usage(format!("key: {reason}")))?
+            .into_iter()
+            .reduce(Keys::followed_by))
+    }
+
+    /// Opens backups for reading, by default with the backup key of one of these nodes.
+    pub(super) fn backup_dir(&self, path: &Path, nodes: &[Config]) -> Result<BackupDirectory, Failure> {
+        let default_file = nodes.iter().filter_map(Config::backup_key_path).find(|file| file.exists());
+        Ok(BackupDirectory::from(path).with_encryption_keys(self.load(default_file.as_deref())?))
+    }
+
+    /// Opens a directory for a new backup, by default with the key next to the client's certificate. Only a plaintext cluster
+    /// needs none.
+    fn writable_backup_dir(&self, path: &Path, reach: &ClusterArgs) -> Result<BackupDirectory, Failure> {
+        let default_file = reach.certificates().map(|dir| dir.join(BACKUP_KEY_FILE_NAME));
+        let keys = self.load(default_file.as_deref())?;
+        if let (None, Some(file)) = (&keys, &default_file) {
+            let reason =
+                format!("a backup must be encrypted, but the backup key {} does not exist", file.display());
+            return Err(Failure::usage(reason).with_help(
+                "specify the cluster's key with --key: it is backup.key in the CA's directory, where `fen cluster issue` creates it",
+            ));
+        }
+        let files =
+            [self.key.clone(), backup_key_path_from_environment(), default_file].into_iter().flatten();
+        let mut files = files.filter_map(|file| file.canonicalize().ok());
+        if let Some(file) =
+            path.canonicalize().ok().and_then(|folder| files.find(|file| file.starts_with(&folder)))
+        {
+            return Err(Failure::usage(format!(
+                "the backup key {} is inside the backup directory",
+                file.display()
+            ))
+            .with_help("back up to another directory, or move the key"));
+        }
         Ok(BackupDirectory::from(path).with_encryption_keys(keys))
     }
 }
 
-/// Back up a running cluster: all shards as of one point in time. Only what changed since the last backup is copied.
+/// Returns the line by which set-up tells the operator to keep the backup key.
+pub(crate) fn backup_key_notice(file: &Path) -> String {
+    format!("keep a copy of {} apart from the backups: without it they cannot be restored", file.display())
+}
+
+/// Back up a running cluster: the ledger as of one point in time, names, texts, roles and the audit trail. Only what changed since the last backup is copied.
 #[derive(Args, Debug)]
 #[command(after_help = "Examples:
   fen cluster backup /backup/fen --endpoint 127.0.0.1:7001 --certificates fen-dev
-  fen cluster backup /backup/fen --key backup.key --endpoint 127.0.0.1:7001 --certificates fen-dev    (encrypted)
+  fen cluster backup /backup/fen --key backup.key --endpoint 127.0.0.1:7001 --certificates auditor
 
 The shards are reconciled: all money that left one shard must have arrived on another. Rerun the same command to resume an interrupted backup.
-Without --key, anyone with access to the directory can read the backup. ops/runbooks/Backup.md explains what else to back up and how to test a restore.")]
+The backup is encrypted with the cluster's backup key; only a plaintext cluster needs none. ops/runbooks/Backup.md explains how to test a restore.")]
 pub(super) struct ClusterBackupArguments {
     /// The directory or s3:// URL for the backup; it may have earlier ones.
     #[arg(value_name = "FOLDER")]
@@ -90,8 +129,8 @@ pub(super) struct ClusterRestoreArguments {
     /// Restore to this point in time, from the latest complete backup before it and the archived logs.
     #[arg(long, value_name = "TIME")]
     until: Option<String>,
-    /// The directory or s3:// URL with the log archive [default: from the configuration].
-    #[arg(long, value_name = "DIR", requires = "until")]
+    /// The directory or s3:// URL with the log archive, whose erasures are repeated [default: from the configuration].
+    #[arg(long, value_name = "DIR")]
     archive: Option<PathBuf>,
     /// Write only this node's data.
     #[arg(long, value_name = "ID")]
@@ -143,7 +182,7 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
         bar.set_length(progress.bytes_total);
         bar.set_position(progress.bytes_done);
     };
-    let backup_dir = options.keys.backup_dir(&options.folder)?;
+    let backup_dir = options.keys.writable_backup_dir(&options.folder, &options.reach)?;
     let result = block_on(async {
         let client = options.reach.create_client()?;
         backup::take_and_verify_backup(&client, backup_dir, options.check, &on_progress)
@@ -157,67 +196,81 @@ pub(super) fn back_up(options: &ClusterBackupArguments, json: bool) -> Result<()
     if let Err(error) = notified {
         eprintln!("fen: the backup is complete, but no node could be notified: {error}");
     }
-    let BackupOutcome {
-        manifest_name,
-        progress,
-        is_cross_shard_checked,
-        shard_inconsistencies,
-        corrupt_files: corrupt,
-        incomplete_backups,
-    } = result;
-    print_stdout(&if json {
-        let is_consistent = is_cross_shard_checked && shard_inconsistencies.is_empty();
-        format!(
-            "{}\n",
-            json!({
-                "backup": manifest_name, "bytes": progress.bytes_total, "bytes_fetched": progress.bytes_fetched,
-                "checked": is_consistent, "faults": shard_inconsistencies, "damaged": corrupt,
-                "incomplete": incomplete_backups,
-            })
+    print_stdout(&format_outcome(&result, json))?;
+    check_outcome(&result)
+}
+
+fn format_outcome(outcome: &BackupOutcome, json: bool) -> String {
+    let BackupOutcome { manifest_name, progress, is_cross_shard_checked, shard_inconsistencies, .. } =
+        outcome;
+    if json {
+        let output = json!({
+            "backup": manifest_name, "bytes": progress.bytes_total, "bytes_fetched": progress.bytes_fetched,
+            "checked": *is_cross_shard_checked && shard_inconsistencies.is_empty(), "faults": shard_inconsistencies,
+            "damaged": outcome.corrupt_files, "incomplete": outcome.incomplete_backups, "lacks": outcome.lacks,
+        });
+        return format!("{output}\n");
+    }
+    let [total, fetched] =
+        [progress.bytes_total, progress.bytes_fetched].map(|bytes| bytes.div_ceil(1 << 20));
+    let checked = if *is_cross_shard_checked {
+        ""
+    } else {
+        "; NOT CHECKED: a node of an earlier release leads a shard"
+    };
+    format!("{manifest_name}: {total} MiB, of which {fetched} MiB were new{checked}\n")
+}
+
+/// Fails unless the new backup and the earlier ones restore the whole bank.
+fn check_outcome(outcome: &BackupOutcome) -> Result<(), Failure> {
+    let BackupOutcome { shard_inconsistencies, corrupt_files: corrupt, incomplete_backups, lacks, .. } =
+        outcome;
+    let (reason, help) = if !shard_inconsistencies.is_empty() {
+        (
+            format!(
+                "the backup is complete, but the ledger is inconsistent: {}",
+                shard_inconsistencies.join("; ")
+            ),
+            "fen verify --endpoint lists the transfers and the remedy; keep the earlier backups until then",
+        )
+    } else if !lacks.is_empty() {
+        (
+            format!("this backup can be restored, but it lacks:\n  {}", lacks.join("\n  ")),
+            "fix what fen cluster status and fen verify report, and back up again; keep the earlier backups until then",
+        )
+    } else if let Some(first) = corrupt.first() {
+        let count = corrupt.len() as u64;
+        let (files, are) = (plural(count, "file", "files"), plural(count, "is", "are"));
+        (
+            format!(
+                "this backup is complete, but {count} {files} of earlier backups {are} corrupt or missing; the first is {first}"
+            ),
+            "restore the files from a second copy of the backup directory, or delete the backups that need them; also check the disk",
+        )
+    } else if !incomplete_backups.is_empty() {
+        (
+            format!(
+                "this backup is complete, but earlier backups omit history:\n  {}",
+                incomplete_backups.join("\n  ")
+            ),
+            "delete those .json files, and keep the other backups",
         )
     } else {
-        let mib = |bytes: u64| bytes.div_ceil(1 << 20);
-        let checked = if is_cross_shard_checked {
-            ""
-        } else {
-            "; NOT CHECKED: a node of an earlier release leads a shard"
-        };
-        format!(
-            "{manifest_name}: {} MiB, of which {} MiB were new{checked}\n",
-            mib(progress.bytes_total),
-            mib(progress.bytes_fetched)
-        )
-    })?;
-    if shard_inconsistencies.is_empty() && !corrupt.is_empty() {
-        return Err(Failure::rejected(format!(
-            "this backup is complete, but {} {} of earlier backups {} corrupt or missing; the first is {}",
-            corrupt.len(),
-            plural(corrupt.len() as u64, "file", "files"),
-            plural(corrupt.len() as u64, "is", "are"),
-            corrupt[0]
-        ))
-        .with_help(
-            "restore the files from a second copy of the backup directory, or delete the backups that \
-             need them; also check the disk",
-        ));
-    }
-    if shard_inconsistencies.is_empty() && !incomplete_backups.is_empty() {
-        return Err(Failure::rejected(format!(
-            "this backup is complete, but earlier backups omit history:\n  {}",
-            incomplete_backups.join("\n  ")
-        ))
-        .with_help("delete those .json files, and keep the other backups"));
-    }
-    if shard_inconsistencies.is_empty() {
         return Ok(());
+    };
+    Err(Failure::rejected(reason).with_help(help))
+}
+
+/// Tells the operator what a restored backup lacks.
+pub(super) fn report_lacks(lacks: &[String]) {
+    for lack in lacks {
+        eprintln!("fen: the backup lacks {lack}");
     }
-    Err(Failure::rejected(format!(
-        "the backup is complete, but the ledger is inconsistent: {}",
-        shard_inconsistencies.join("; ")
-    ))
-    .with_help(
-        "fen verify --endpoint lists the transfers and the remedy; keep the earlier backups until then",
-    ))
+    if !lacks.is_empty() {
+        eprintln!(
+            "fen: fen verify shows whether any customer records cannot be read; see ops/runbooks/Backup.md"
+        );
+    }
 }
 
 /// Runs `fen cluster restore`.
@@ -232,7 +285,9 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
     let target =
         options.until.as_deref().map(|until| restore_target(until, options.archive.as_deref(), &configs));
     let target = target.transpose()?;
-    let (backup_dir, name) = (options.keys.backup_dir(&options.folder)?, options.backup.as_deref());
+    let backup_dir =
+        options.keys.backup_dir(&options.folder, &configs)?.with_log_archive(options.archive.clone());
+    let name = options.backup.as_deref();
     let restored = match &target {
         Some(target) => {
             backup::restore_to_point_in_time(backup_dir, (name, target), &configs, options.node, &on_progress)
@@ -242,14 +297,14 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
     let restored = restored.map_err(backup_error)?;
     let until = target.map(|target| RestorePoint::format_time(target.target_time_ns));
     bar.finish_and_clear();
-    if until.is_none() && !json {
-        eprintln!("fen: a backup has no keys to customers' names: restore them with fen customer restore");
-        if restored.restored_nodes.len() < configs.len() {
-            eprintln!(
-                "fen: all nodes must be restored from the same backup: restore the others with --backup {}",
-                restored.backup_name
-            );
-        }
+    if !json {
+        report_lacks(&restored.lacks);
+    }
+    if until.is_none() && !json && restored.restored_nodes.len() < configs.len() {
+        eprintln!(
+            "fen: all nodes must be restored from the same backup: restore the others with --backup {}",
+            restored.backup_name
+        );
     }
     print_stdout(&if json {
         let (backup, from) = (restored.backup_name, restored.source_cluster_id);
@@ -257,6 +312,7 @@ pub(super) fn restore(options: &ClusterRestoreArguments, json: bool) -> Result<(
             "{}\n",
             json!({
                 "backup": backup, "from": from, "shards": restored.shard_count, "nodes": restored.restored_nodes, "until": until,
+                "lacks": restored.lacks,
             })
         )
     } else {

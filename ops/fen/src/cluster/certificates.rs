@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 #[derive(Args, Debug)]
 #[command(after_help = "Example, on a machine where no node runs:
   fen cluster issue --authority authority node-1.toml node-2.toml node-3.toml --client operator
-  scp node-1.toml authority.pem node-1.pem node-1.key node-1.bank.example:/etc/fen/
+  scp node-1.toml authority.pem node-1.pem node-1.key backup.key node-1.bank.example:/etc/fen/
   fen cluster status --endpoint node-1.bank.example:7001 --certificates operator
 
 Run it again to renew certificates, and copy the new files over the old ones: nodes reload them without a restart. Keep authority/authority.key
@@ -95,6 +95,9 @@ pub(super) fn run_issue(options: &IssueCertificateArguments, json: bool) -> Resu
     }
     let nodes: Vec<u64> =
         configs.iter().map(|config| config.node_id).chain(options.nodes.iter().copied()).collect();
+    if !nodes.is_empty() {
+        lines.push(super::backup_key_notice(&authority.backup_key_path()));
+    }
     print_stdout(&if json {
         format!(
             "{}\n",

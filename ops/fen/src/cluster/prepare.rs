@@ -6,6 +6,7 @@ use crate::exit::{Failure, print_stdout};
 use clap::Args;
 use fen_cluster::Config;
 use fen_cluster::certificates::CaDirectory;
+use fen_cluster::config::BACKUP_KEY_FILE_NAME;
 use serde_json::json;
 use std::net::IpAddr;
 use std::path::{Path, PathBuf};
@@ -82,8 +83,13 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
     authority
         .issue_client_certificate("operator", &operator, fen_net::CERTIFICATE_VALIDITY_DAYS)
         .map_err(ca_failure)?;
+    authority.provide_backup_key(&operator.join(BACKUP_KEY_FILE_NAME)).map_err(ca_failure)?;
+    let backup_key = authority.backup_key_path();
     print_stdout(&if json {
-        format!("{}\n", json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir}))
+        format!(
+            "{}\n",
+            json!({"cluster": cluster, "nodes": options.hosts.len(), "folder": dir, "backup_key": backup_key})
+        )
     } else {
         format!(
             "the files of {} nodes are in {}/node-*: copy the files in each directory to /etc/fen on \
@@ -91,7 +97,8 @@ pub(super) fn prepare_cluster(options: &PrepareClusterArguments, json: bool) -> 
             options.hosts.len(),
             dir.display(),
             dir.display()
-        )
+        ) + &super::backup_key_notice(&backup_key)
+            + "\n"
     })
 }
 

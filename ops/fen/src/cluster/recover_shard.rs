@@ -52,7 +52,7 @@ pub(super) struct RecoverShardArguments {
 /// Runs `fen cluster recover-shard`.
 pub(super) fn run(options: &RecoverShardArguments, json: bool) -> Result<(), Failure> {
     let config = Config::read(&options.config).map_err(Failure::usage)?;
-    let backup_dir = options.keys.backup_dir(&options.folder)?;
+    let backup_dir = options.keys.backup_dir(&options.folder, std::slice::from_ref(&config))?;
     let archive = config.archive.as_ref().ok_or_else(|| {
         Failure::rejected("the node has no log archive, so the shard cannot be reconciled with the others")
             .with_help("restore the whole cluster from a backup: ops/runbooks/Backup.md")

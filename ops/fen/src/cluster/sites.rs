@@ -7,7 +7,7 @@ pub(super) mod promote;
 pub(super) mod switchover;
 
 use super::Config;
-use super::backup::{BackupKeyArguments, backup_error};
+use super::backup::{BackupKeyArguments, backup_error, report_lacks};
 use crate::confirm;
 use crate::connect::{ClusterArgs, client_failure};
 use crate::exit::{Failure, print_stdout};
@@ -92,11 +92,14 @@ pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool)
         bar.set_length(progress.bytes_total);
         bar.set_position(progress.bytes_done);
     };
-    let dir = options.keys.backup_dir(&site.backup)?;
+    let dir = options.keys.backup_dir(&site.backup, &configs)?;
     let source = (options.backup.as_deref(), site.site.as_str(), site.archive.as_path());
     let restored = backup::restore_standby(dir, source, &configs, options.node, &on_progress);
     let restored = restored.map_err(backup_error)?;
     bar.finish_and_clear();
+    if !json {
+        report_lacks(&restored.lacks);
+    }
     if !json && restored.restored_nodes.len() < configs.len() {
         eprintln!(
             "fen: all nodes must start from the same backup: create the others with --backup {}",
@@ -107,7 +110,7 @@ pub(super) fn restore_standby_site(options: &FollowPrimaryArguments, json: bool)
         let (site, backup, from) = (site.site, restored.backup_name, restored.source_cluster_id);
         format!(
             "{}\n",
-            json!({"site": site, "backup": backup, "from": from, "nodes": restored.restored_nodes})
+            json!({"site": site, "backup": backup, "from": from, "nodes": restored.restored_nodes, "lacks": restored.lacks})
         )
     } else {
         format!(

@@ -1,4 +1,4 @@
-//! `fen customer find`, `import`, `erase`, `backup`, `restore`: the customer file, which stores the names
+//! `fen customer find`, `import`, `erase`, `restore`: the customer file, which stores the names
 //! that the ledger does not.
 
 use crate::batch::LedgerWithPaymentFiles;
@@ -10,7 +10,7 @@ use crate::ids::parse_id_or_iban;
 use crate::print::{self, Column};
 use clap::Args;
 use fen_connection::ConnectionError;
-use fen_customers::backup::{BackupDirs, KEY_BACKUP_RETENTION_DAYS, Keys, back_up, restore as put_back};
+use fen_customers::backup::{BackupDirs, Keys, restore as put_back};
 use fen_customers::{
     CustomerDetails, CustomerFile, CustomerImport, CustomerMatches, CustomerStore, DetailField, ImportedRow,
 };
@@ -25,7 +25,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The customer file's subdirectory within a data directory.
-const CUSTOMER_FILE_DIR: &str = "customers";
+pub(crate) const CUSTOMER_FILE_DIR: &str = "customers";
 
 /// Number of customers imported per batch.
 const IMPORT_BATCH_SIZE: usize = 500;
@@ -257,8 +257,8 @@ pub(super) fn import_customers(options: &ImportCustomersArguments, json: bool) -
 #[command(after_help = "Example:
   fen customer erase 1001 --data ./books
 
-The customer must have no money and no loan left. Accounts and payments stay in the ledger, under the customer's number. In backups the name
-can be read until the copies of the keys expire. On a terminal, fen asks for confirmation.
+The customer must have no money and no loan left. Accounts and payments stay in the ledger, under the customer's number. Earlier backups keep the name
+until they are deleted. On a terminal, fen asks for confirmation.
 Exit codes: 0 erased, 1 rejected.")]
 pub(super) struct EraseCustomerArguments {
     /// The customer's number, or one of the customer's accounts.
@@ -323,10 +323,10 @@ struct BackupDirectories {
     /// The directory for names and contacts, encrypted under each customer's key.
     #[arg(value_name = "FOLDER")]
     records: PathBuf,
-    /// The directory for the customers' keys: elsewhere, in other hands.
+    /// The directory with the customers' keys.
     #[arg(long, value_name = "FOLDER")]
     keys: PathBuf,
-    /// Encrypt the copy of the keys under the key in this file: 64 hexadecimal digits.
+    /// Decrypt the copy of the keys with the key in this file: 64 hexadecimal digits.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
 }
@@ -341,45 +341,7 @@ impl BackupDirectories {
     }
 }
 
-/// Copy the customer file: names into one directory, their encryption keys into another, where they expire.
-#[derive(Args, Debug)]
-#[command(after_help = "Example:
-  fen customer backup /backup/customers --keys /safe/customers --data ./books
-
-Copies of keys older than --key-days are deleted. After that, customers who were erased earlier cannot be read from any backup.")]
-pub(super) struct CustomerBackupArguments {
-    #[command(flatten)]
-    directories: BackupDirectories,
-    /// The retention period of key copies, in days.
-    #[arg(long, value_name = "DAYS", default_value_t = KEY_BACKUP_RETENTION_DAYS)]
-    key_days: u32,
-    #[command(flatten)]
-    books: LedgerArguments,
-}
-
-/// Runs the [`CustomerBackupArguments`] command.
-pub(super) fn back_up_customer_file(options: &CustomerBackupArguments, json: bool) -> Result<Exit, Failure> {
-    let _books = options.books.open()?;
-    let summary = back_up(
-        open_customer_file(&options.books)?.as_ref(),
-        &options.directories.open()?,
-        options.key_days,
-    )?;
-    print_stdout(&if json {
-        json!({"customers": summary.customers, "expired": summary.deleted_key_backups}).to_string() + "\n"
-    } else {
-        let (copied, expired) = (format_customer_count(summary.customers), summary.deleted_key_backups);
-        translate_line!(
-            "cli-customer-copied-deleted-copies-of-keys-that-were",
-            copied,
-            expired,
-            key_days = options.key_days
-        )
-    })?;
-    Ok(Exit::Success)
-}
-
-/// Restore the newest copies of the customer file to a data directory.
+/// Restore a backup of the customer file that an earlier release wrote with `fen customer backup`.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen customer restore /backup/customers --keys /safe/customers --data ./books

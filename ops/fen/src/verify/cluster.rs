@@ -37,6 +37,10 @@ const BROKEN_REFERENCE_ADVICE: &str = "A SHARD LACKS LENDING DATA THAT ANOTHER S
      shard was recovered, follow \"Settle what was lost\" in the runbook LostShard. Otherwise keep all nodes' disks as they \
      are and report the problem.";
 
+/// The advice printed if customer records have no keys.
+const UNREADABLE_RECORDS_ADVICE: &str = "CUSTOMER RECORDS CANNOT BE READ. Replacing a node does not repair this. Follow \"If customer records \
+     cannot be read\" in the runbook Backup.";
+
 /// The advice printed if replicas could not be compared while a disk hangs.
 const STALLED_DISK_ADVICE: &str = "VERIFICATION IS INCOMPLETE. A replica whose disk hangs falls behind and cannot be compared with the \
      others. Follow the runbook FenLogWritesSlow, then verify again.";
@@ -53,6 +57,8 @@ fn advice_for_findings(findings: &[Finding], error_count: usize) -> &'static str
         ONE_SIDED_TRANSFER_ADVICE
     } else if count(FindingCode::ReferenceBroken) > 0 {
         BROKEN_REFERENCE_ADVICE
+    } else if count(FindingCode::RecordsUnreadable) > 0 {
+        UNREADABLE_RECORDS_ADVICE
     } else if count(FindingCode::DiskStalled) > 0 && incomplete_count == error_count {
         STALLED_DISK_ADVICE
     } else {

@@ -651,27 +651,13 @@ help-fen-customer = 查看客户的姓名、账户、存款、贷款和限额；
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-customer-backup = 备份客户档案：姓名存入一个文件夹，密钥存入另一个，密钥会过期
-    .after-help =
-        示例：
-          fen customer backup /backup/customers --keys /safe/customers --data ./books
-
-        早于 --key-days 的密钥副本会被删除：此后任何备份中都无法再读取已删除客户的姓名。
-    .arg-FOLDER = 存放姓名和联系方式的文件夹，以各客户的密钥加密
-    .arg-keys = 存放客户密钥的文件夹：应在别处，由他人保管
-    .arg-key = 用此文件中的密钥加密密钥副本：64 位十六进制数字
-    .arg-key-days = 密钥副本保留多少天
-    .arg-data = { -data }
-    .arg-endpoint = { -account-endpoint }
-    .arg-certificates = { -account-certificates }
-
 help-fen-customer-erase = 销毁密钥，永久删除客户的姓名、地址和联系方式
     .after-help =
         示例：
           fen customer erase 1001 --data ./books
 
         客户须没有余额和贷款。账户和付款仍以客户号保留在账务中。
-        备份中的姓名在密钥副本过期前仍可读取。在终端上执行时会先询问。
+        较早的备份在被删除前仍保留该姓名。在终端上执行时会先询问。
         退出码：0 已删除，1 被拒绝。
     .arg-CUSTOMER = 客户号，或客户的任一账号
     .arg-data = { -data }
@@ -706,15 +692,15 @@ help-fen-customer-import = 从 CSV 录入或更新客户资料
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-customer-restore = 把最新的客户档案备份恢复到数据目录
+help-fen-customer-restore = 恢复早期版本用 `fen customer backup` 写出的客户档案备份
     .after-help =
         示例：
           fen customer restore /backup/customers --keys /safe/customers --data ./books
 
         备份之后的更改会保留。对于集群，请指定一个已停止的节点的数据目录：它恢复运行后会告知其他节点。
     .arg-FOLDER = 存放姓名和联系方式的文件夹，以各客户的密钥加密
-    .arg-keys = 存放客户密钥的文件夹：应在别处，由他人保管
-    .arg-key = 用此文件中的密钥加密密钥副本：64 位十六进制数字
+    .arg-keys = 存放客户密钥的文件夹
+    .arg-key = 用此文件中的密钥解密密钥副本：64 位十六进制数字
     .arg-data = 数据目录
 
 help-fen-day-end = 日结营业日期，或查看当前营业日期

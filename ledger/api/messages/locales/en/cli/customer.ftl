@@ -22,7 +22,6 @@ cli-customer-fen-search-accounts-lists-accounts = `fen search accounts` lists ac
 cli-customer-specify-currency-of-limits-with-currency = specify the currency of the limits with --currency
 cli-customer-customer-accounts-are-in-several-currencies = the customer's accounts are in several currencies
 cli-customer-restored-restored = Restored { $restored }.
-cli-customer-copied-deleted-copies-of-keys-that-were = Copied { $copied }. Deleted { $expired } copies of keys that were older than { $key_days } days.
 cli-customer-key-reason = key: { $reason }
 cli-customer-loan-is-not-repaid = loan { $loan } is not repaid
 cli-customer-account-is-not-settled = account { $account } is not settled

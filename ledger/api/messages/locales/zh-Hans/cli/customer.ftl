@@ -22,7 +22,6 @@ cli-customer-fen-search-accounts-lists-accounts = `fen search accounts` 列出�
 cli-customer-specify-currency-of-limits-with-currency = 请用 --currency 指定限额的币种
 cli-customer-customer-accounts-are-in-several-currencies = 客户的账户有多个币种
 cli-customer-restored-restored = 已恢复 { $restored }。
-cli-customer-copied-deleted-copies-of-keys-that-were = 已备份 { $copied }。已删除 { $expired } 份早于 { $key_days } 天的密钥副本。
 cli-customer-key-reason = 密钥：{ $reason }
 cli-customer-loan-is-not-repaid = 贷款 { $loan } 尚未还清
 cli-customer-account-is-not-settled = 账户 { $account } 尚未结清
