@@ -36,7 +36,7 @@ GAP_SECONDS_MAX = 1.0
 REPLACED = ["--is-upgrade", "--set", "nodes={1,4,3},change.add=4,change.lost=2"]
 ADDED = ["--is-upgrade", "--set", "nodes={1,2,3,4},change.add=4"]
 STORED = [
-    *("--set", "backup.enabled=true,backup.claim=backups,backup.secret=key,certificates.backup=fen-backup"),
+    *("--set", "backup.enabled=true,backup.claim=backups,certificates.backup=fen-backup"),
     *("--set", "backup.test.schedule=@weekly,archive.claim=archive,archive.everySeconds=1"),
 ]
 # Configuration sections that the chart also writes, and one that it does not.
@@ -63,11 +63,11 @@ suspense = 9003
 inbox = "/var/lib/fen-interbank/in"
 outbox = "/var/lib/fen-interbank/out"
 """
-STORE = ["--set", "objectStorage.endpoint=https://s3.example,objectStorage.secret=s3,objectStorage.keySecret=s3-key"]
+STORE = ["--set", "objectStorage.endpoint=https://s3.example,objectStorage.secret=s3"]
 OBJECT_STORAGE = [
     *STORE,
     *("--set", "archive.url=s3://bank/archive,backup.enabled=true,backup.url=s3://bank/backup"),
-    *("--set", "backup.secret=key,backup.test.schedule=@weekly,zones.enabled=true"),
+    *("--set", "backup.test.schedule=@weekly,zones.enabled=true"),
     *("--set", "relay.enabled=true,relay.secret=hooks", "--set-string", f"relay.config={RELAY}"),
     *("--set", "interbank.enabled=true", "--set-string", f"interbank.config={INTERBANK}"),
     *("--set", "documents.fontsClaim=fonts", "--set-string", 'documents.config=bank = "Small Bank"'),
@@ -145,7 +145,9 @@ def check_rules(texts: list[str]) -> None:
     for pod in (pod_template(stored)["spec"], backup["spec"]["jobTemplate"]["spec"]["template"]["spec"]):
         container = pod["containers"][0]
         expect({"secretRef": {"name": "s3"}} in container["envFrom"], "s3:// URLs come with credentials")
-        expect("/etc/fen/object-key" in json.dumps(container["volumeMounts"]), "s3:// URLs come with a key")
+        expect("/etc/fen/backup-key" in json.dumps(container["volumeMounts"]), "nodes and backups have the backup key")
+        volume = next(one for one in pod["volumes"] if one["name"] == "backup-key")
+        expect([item["key"] for item in volume["secret"]["items"]] == ["backup.key"], "its volume has no node's key")
     for text, command in ((restored, "restore"), (standby, "follow")):
         expect(not documents(text, "Job"), "a restored cluster is not initialised")
         expect(pod_template(text)["spec"]["initContainers"][0]["args"][5] == command, f"the pods run `{command}` first")
@@ -231,11 +233,10 @@ class Release:
         self.fen, self.folder, self.net = fen, folder, Net(folder)
         (folder / "resolv.conf").write_text("nameserver 10.88.0.1\n")
         self.issue("--nodes", "1,2,3", "--host", HOSTS, "--client", "operator")
-        (folder / "key").mkdir()
-        (folder / "key/backup.key").write_text("5a" * 32)
-        self.secrets = {"fen-nodes": folder / "pods", "fen-operator": folder / "operator", "key": folder / "key"}
+        self.secrets = {"fen-nodes": folder / "pods", "fen-operator": folder / "operator"}
         (folder / "pods").mkdir()
-        shutil.copy(folder / "nodes/authority.pem", folder / "pods")
+        for name in ("authority.pem", "backup.key"):
+            shutil.copy(folder / "nodes" / name, folder / "pods")
         for place in range(3):
             self.install_certificate(place, place + 1)
         self.text = rendered(STORED)

@@ -23,7 +23,7 @@ image:
 
 # Secrets that hold certificates. README.md shows how to create them.
 certificates:
-  nodes: fen-nodes            # authority.pem, and each node's certificate under its pod's name: fen-0.pem, fen-0.key, ...
+  nodes: fen-nodes            # authority.pem, backup.key, and each node's certificate under its pod's name: fen-0.pem, fen-0.key, ...
   operator: fen-operator      # authority.pem, client.pem and client.key for a principal with the role operator
   backup: ""                  # the same for the role auditor; defaults to the operator's secret, which works until grants are enforced
 
@@ -62,11 +62,10 @@ documents:
   config: ""                  # the contents of paper.toml
   fontsClaim: ""              # a volume with fonts that all pods can mount; it appears as /usr/share/fen/fonts
 
-# The store behind every s3:// URL below. Such a URL requires all three values.
+# The store behind every s3:// URL below. Such a URL requires both values.
 objectStorage:
   endpoint: ""                # for example https://s3.bank.example
   secret: ""                  # a secret whose keys become environment variables: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, ...
-  keySecret: ""               # a secret with the key `archive.key`, used to encrypt the objects
 
 # The log archive. Together with a backup, it allows point-in-time recovery.
 archive:
@@ -79,7 +78,6 @@ backup:
   schedule: "30 1 * * *"
   claim: ""                   # the backup volume, preferably at another site
   url: ""                     # alternatively, s3://BUCKET/PREFIX
-  secret: ""                  # a secret with the key `backup.key`, used to encrypt backups
   # Restores the latest backup in a separate pod and verifies the ledger. Requires Kubernetes 1.29.
   test:
     schedule: ""              # for example "30 4 * * 0"; empty disables the test
@@ -90,11 +88,11 @@ backup:
 restore:
   claim: ""                   # the volume with the backups, which all pods must be able to mount
   url: ""                     # alternatively, s3://BUCKET/PREFIX
-  secret: ""                  # a secret with the key `backup.key`, if the backups are encrypted
+  secret: ""                  # a secret with the key `backup.key`, if the other cluster's key is not this one's
   name: ""                    # the backup to restore, or to start a standby from: NAME.json
   until: ""                   # the point in time to restore: 2026-12-20T14:30:05+08:00
   standby: ""                 # this site's name, to keep following the other cluster
-  archive:                    # the other cluster's log archive, for until and standby
+  archive:                    # the other cluster's log archive: for until and standby, and to repeat its erasures
     claim: ""
     url: ""
 

@@ -49,17 +49,14 @@ envFrom:
 {{- end }}
 {{- end }}
 
-{{/* The volume with the key that encrypts objects, and its mount. */}}
-{{- define "fen.objectKeyVolume" -}}
-{{- with (.Values.objectStorage).keySecret -}}
-- { name: object-key, secret: { secretName: {{ . }}, defaultMode: 0440 } }
-{{- end }}
+{{/* The volume with the backup key alone, and its mount. A node needs the key only to archive, and says so if it is missing. */}}
+{{- define "fen.backupKeyVolume" -}}
+- name: backup-key
+  secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440, optional: true, items: [{ key: backup.key, path: backup.key }] }
 {{- end }}
 
-{{- define "fen.objectKeyMount" -}}
-{{- if (.Values.objectStorage).keySecret -}}
-- { name: object-key, mountPath: /etc/fen/object-key, readOnly: true }
-{{- end }}
+{{- define "fen.backupKeyMount" -}}
+- { name: backup-key, mountPath: /etc/fen/backup-key, readOnly: true }
 {{- end }}
 
 {{/* The location of the chart's own backups. */}}

@@ -6,9 +6,12 @@
 {{- range $key, $location := $locations }}
   {{- if and $location.claim $location.url }}{{ fail (printf "%s: set claim or url, not both" $key) }}{{ end }}
   {{- $store := $.Values.objectStorage | default dict }}
-  {{- if and $location.url (not (and $store.endpoint $store.secret $store.keySecret)) }}
-    {{- fail (printf "%s.url needs objectStorage.endpoint, objectStorage.secret and objectStorage.keySecret" $key) }}
+  {{- if and $location.url (not (and $store.endpoint $store.secret)) }}
+    {{- fail (printf "%s.url needs objectStorage.endpoint and objectStorage.secret" $key) }}
   {{- end }}
+{{- end }}
+{{- if or .Values.backup.secret (.Values.objectStorage).keySecret }}
+  {{- fail "backup.secret, objectStorage.keySecret: add their keys as lines of backup.key to the secret certificates.nodes, and set these values to \"\"" }}
 {{- end }}
 {{- if and .Values.backup.enabled (not (or .Values.backup.claim .Values.backup.url)) }}
   {{- fail "backup.enabled needs backup.claim or backup.url" }}

@@ -25,7 +25,8 @@ data:
     "security" (list
       `authority = "/etc/fen/certificates/authority.pem"`
       `certificate = "/etc/fen/certificates/node.pem"`
-      `key = "/etc/fen/certificates/node.key"`)
+      `key = "/etc/fen/certificates/node.key"`
+      `backup_key = "/etc/fen/backup-key/backup.key"`)
     "clients" (list (printf `hosts = %s` (toJson $hosts))) }}
   {{- if or $.Values.archive.claim $.Values.archive.url }}
   {{- $_ := set $sections "archive" (list (printf `directory = %q` ($.Values.archive.url | default "/mnt/archive/fen")) (printf `every_seconds = %d` (int64 $.Values.archive.everySeconds))) }}
@@ -49,7 +50,6 @@ metadata:
   labels: {{- include "fen.labels" . | nindent 4 }}
 data:
   AWS_ENDPOINT_URL: {{ .Values.objectStorage.endpoint | quote }}
-  FEN_ARCHIVE_KEY_FILE: /etc/fen/object-key/archive.key
 {{- end }}
 {{- with (.Values.documents).config }}
 ---

@@ -54,7 +54,8 @@ spec:
       {{- if not $restore.standby }}
         {{- $arguments = list "restore" $sourceBackups }}
         {{- range $place, $_ := .Values.nodes }}{{ $arguments = append $arguments (printf "/etc/fen/nodes/%s-%d.toml" $name $place) }}{{ end }}
-        {{- $target := ternary (list "--backup" $restore.name) (list "--until" $restore.until "--archive" (include "fen.sourceArchive" .)) (empty $restore.until) }}
+        {{- $target := ternary (list "--backup" $restore.name) (list "--until" $restore.until) (empty $restore.until) }}
+        {{- with include "fen.sourceArchive" . }}{{ $target = concat $target (list "--archive" .) }}{{ end }}
         {{- $arguments = concat $arguments $target }}
       {{- else if $restore.name }}
         {{- $arguments = concat $arguments (list "--backup" $restore.name) }}
@@ -73,7 +74,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/fen }
             - { name: temporary, mountPath: /tmp }
-            {{- include "fen.objectKeyMount" . | nindent 12 }}
+            {{- include "fen.backupKeyMount" . | nindent 12 }}
             - { name: configuration, mountPath: /etc/fen/nodes }
             {{- if $restore.claim }}
             - { name: source-backup, mountPath: /mnt/source-backup, readOnly: true }
@@ -127,7 +128,7 @@ spec:
           volumeMounts:
             - { name: data, mountPath: /var/lib/fen }
             - { name: temporary, mountPath: /tmp }
-            {{- include "fen.objectKeyMount" . | nindent 12 }}
+            {{- include "fen.backupKeyMount" . | nindent 12 }}
             - { name: configuration, mountPath: /etc/fen/node.toml, subPathExpr: $(POD).toml }
             # Each pod sees only its own node's key, regardless of what else the secret contains.
             - { name: certificates, mountPath: /etc/fen/certificates/authority.pem, subPath: authority.pem, readOnly: true }
@@ -148,7 +149,7 @@ spec:
             {{- end }}
       volumes:
         - { name: temporary, emptyDir: {} }
-        {{- include "fen.objectKeyVolume" . | nindent 8 }}
+        {{- include "fen.backupKeyVolume" . | nindent 8 }}
         - { name: configuration, configMap: { name: {{ $name }} } }
         - { name: certificates, secret: { secretName: {{ .Values.certificates.nodes }}, defaultMode: 0440 } }
         {{- if .Values.archive.claim }}

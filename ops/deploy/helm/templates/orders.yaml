@@ -80,19 +80,13 @@ spec:
         spec:
           {{- $arguments := concat (list "fen" "cluster" "backup" (include "fen.backups" .)) $reach }}
           {{- $mounts := ternary (dict) (dict "backups" "/backup") (empty .Values.backup.claim) }}
-          {{- if .Values.backup.secret }}
-          {{- $arguments = concat $arguments (list "--key" "/etc/fen/backup/backup.key") }}
-          {{- $_ := set $mounts "key" "/etc/fen/backup" }}
-          {{- end }}
-          {{- if (.Values.objectStorage).keySecret }}{{ $_ := set $mounts "object-key" "/etc/fen/object-key" }}{{ end }}
+          {{- $arguments = concat $arguments (list "--key" "/etc/fen/backup-key/backup.key") }}
+          {{- $_ := set $mounts "backup-key" "/etc/fen/backup-key" }}
           {{- $secret := .Values.certificates.backup | default .Values.certificates.operator }}
           {{- $order := dict "context" . "arguments" $arguments "secret" $secret "mounts" $mounts "usesObjectStorage" true }}
           {{- include "fen.order" $order | nindent 10 }}
-            {{- include "fen.objectKeyVolume" . | nindent 12 }}
+            {{- include "fen.backupKeyVolume" . | nindent 12 }}
             {{- with .Values.backup.claim }}
             - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
-            {{- end }}
-            {{- with .Values.backup.secret }}
-            - { name: key, secret: { secretName: {{ . }}, defaultMode: 0440 } }
             {{- end }}
 {{- end }}

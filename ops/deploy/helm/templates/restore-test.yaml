@@ -4,7 +4,6 @@
 {{- end }}
 {{- $name := printf "%s-backup-test" (include "fen.name" .) }}
 {{- $config := "/etc/fen/test/node.toml" }}
-{{- $key := ternary (list "--key" "/etc/fen/backup/backup.key") (list) (ne .Values.backup.secret "") }}
 # A single node that is unreachable from outside its pod. A restored cluster needs a new cluster id.
 apiVersion: v1
 kind: ConfigMap
@@ -51,13 +50,10 @@ spec:
               volumeMounts: &mounts
                 - { name: data, mountPath: /var/lib/fen }
                 - { name: temporary, mountPath: /tmp }
-                {{- include "fen.objectKeyMount" . | nindent 16 }}
+                {{- include "fen.backupKeyMount" . | nindent 16 }}
                 - { name: configuration, mountPath: /etc/fen/test }
                 {{- if .Values.backup.claim }}
                 - { name: backups, mountPath: /backup, readOnly: true }
-                {{- end }}
-                {{- if $key }}
-                - { name: key, mountPath: /etc/fen/backup }
                 {{- end }}
             - name: auditor
               {{- include "fen.container" . | nindent 14 }}
@@ -65,7 +61,7 @@ spec:
               volumeMounts: *mounts
             - name: restore
               {{- include "fen.container" . | nindent 14 }}
-              args: {{ concat (list "fen" "cluster" "restore" (include "fen.backups" .) $config) $key | toJson }}
+              args: {{ list "fen" "cluster" "restore" (include "fen.backups" .) $config "--key" "/etc/fen/backup-key/backup.key" | toJson }}
               {{- include "fen.objectStorage" . | nindent 14 }}
               volumeMounts: *mounts
             - name: node
@@ -95,12 +91,9 @@ spec:
                     {{- end }}
                     resources: { requests: { storage: {{ .Values.backup.test.size | default .Values.storage.size }} } }
             - { name: temporary, emptyDir: {} }
-            {{- include "fen.objectKeyVolume" . | nindent 12 }}
+            {{- include "fen.backupKeyVolume" . | nindent 12 }}
             - { name: configuration, configMap: { name: {{ $name }} } }
             {{- with .Values.backup.claim }}
             - { name: backups, persistentVolumeClaim: { claimName: {{ . }} } }
-            {{- end }}
-            {{- with .Values.backup.secret }}
-            - { name: key, secret: { secretName: {{ . }}, defaultMode: 0440 } }
             {{- end }}
 {{- end }}
