@@ -4,7 +4,7 @@
 Each drill gets a cluster with TLS in private namespaces. It fails if its page lacks a command, if a command exits with another
 code than the page says, or if the balances differ from the payments that should have survived.
 
-The drill `upgrade` starts from the program that `--previous` names. The others need nothing but FEN. Requires openssl.
+The drill `upgrade` starts from the program that `--previous` names. The others need nothing but FEN.
 """
 
 from __future__ import annotations
@@ -74,6 +74,9 @@ class Site:
         files = " ".join(f"node-{node}.toml" for node in nodes)
         must(f"fen cluster issue --authority {self.root}/authority {files}", self.folder)
         must("fen cluster issue --authority authority --client operator", self.root)
+        # As `fen cluster prepare` does. The previous release creates no key.
+        for key in self.root.glob("authority/backup.key"):
+            shutil.copy(key, self.root / "operator")
         self.start(*nodes)
         must(f"fen cluster init --shards {shards} {files}", self.folder)
         self.await_health()
@@ -217,12 +220,13 @@ def archive_section(directory: Path) -> str:
     return f'[archive]\ndirectory = "{directory}"\nevery_seconds = 1\n'
 
 
-def await_archive(root: Path, more: str = "") -> None:
+def await_archive(root: Path) -> None:
     """Waits until everything up to now is restorable."""
     now = datetime.now(timezone.utc)
 
     def is_archived() -> bool:
-        ranges = json.loads(must(f"fen cluster archive backup --archive archive --json {more}", root))["moments"]
+        command = "fen cluster archive backup --archive archive --key authority/backup.key --json"
+        ranges = json.loads(must(command, root))["moments"]
         return bool(ranges) and datetime.fromisoformat(ranges[-1]["until"]) > now
 
     until("the logs are archived", is_archived)
@@ -230,7 +234,7 @@ def await_archive(root: Path, more: str = "") -> None:
 
 def backup(root: Path, _previous: Path | None) -> None:
     """Backup.md: enables the archive, takes an encrypted backup, and restores both it and a later point in time."""
-    page, bank, key = Runbook("Backup", root), Site(root, "bank", 1), f"--key {root}/bank/backup.key"
+    page, bank = Runbook("Backup", root), Site(root, "bank", 1)
     bank.create(range(1, 4), shards=2)
     (root / "archive").mkdir()
     for node in (1, 2, 3):
@@ -240,31 +244,31 @@ def backup(root: Path, _previous: Path | None) -> None:
     page.run(bank, "fen cluster restart")
     early, late, wrong = business(), business(), business()
     bank.pay(early)
-    page.run(bank, "openssl rand")
-    page.run(bank, "chmod 600")
-    require('"checked":true' in page.run(bank, "fen cluster backup /backup", more=f"{key} --json"), "the backup is checked")
+    bank.fen(f"customer {CUSTOMERS[0]} --name Ada")
+    require('"checked":true' in page.run(bank, "fen cluster backup /backup", more="--json"), "the backup is checked")
     bank.fen("cluster add-shard --nodes 1,2,3")
     bank.pay(late)
     time.sleep(0.5)
     before = datetime.now(timezone.utc).isoformat()
     time.sleep(0.5)
     bank.pay(wrong)
-    await_archive(root, key)
-    page.run(bank, "fen cluster archive /backup/fen --archive /mnt/archive/fen$", more=key)
+    await_archive(root)
+    page.run(bank, "fen cluster archive /backup/fen --archive /mnt/archive/fen --key backup.key$")
     bank.stop()
     for network, pattern, survivors in ((2, "node-1", early), (3, "--until", early + late)):
         copy = Site(root, f"restored-{network}", network)
         copy.configure((1, 2, 3))
         page.run(copy, "fen cluster issue")
         page.places["2026-12-20T14:30:05+08:00"] = before
-        page.run(copy, f"fen cluster restore /backup/fen {pattern}", more=key)
+        page.run(copy, f"fen cluster restore /backup/fen {pattern}")
         copy.start(1, 2, 3)
         page.run(copy, "fen verify --endpoint")
         copy.expect_balances(survivors)
+        require("Ada" in copy.fen(f"customer {CUSTOMERS[0]}"), "the name is restored")
         copy.pay(early + late)
         copy.expect_balances(early + late)
         copy.stop()
-    page.run(bank, "fen cluster archive .* --remove", more=key)
+    page.run(bank, "fen cluster archive .* --remove")
 
 
 def lose_shard(root: Path, last_replica: str) -> None:

@@ -267,7 +267,7 @@ class Trial:
     def follow(self, site: Site) -> None:
         """Makes a site the standby of the other one, starting from a backup."""
         first, backup = self.other(site), self.folder / f"backup-{site.name}"
-        first.must("cluster", "backup", backup, by="night")
+        first.must("cluster", "backup", backup, "--key", self.folder / "authority/backup.key", by="night")
         files = site.configure()
         about = self.folder / f"{site.name}.toml"
         nodes = json.dumps([str(file) for file in files])
