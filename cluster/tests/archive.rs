@@ -338,7 +338,7 @@ async fn point_in_time_restore_skips_a_backup_that_omits_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn point_in_time_restore_is_partial_until_the_source_of_customer_keys_is_recorded() {
+async fn point_in_time_restore_is_partial_until_the_customer_keys_are_written() {
     let (backups, archive) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let (backups, archive) = (backups.path(), archive.path());
     let test_cluster = bootstrap(archive).await;
@@ -353,14 +353,14 @@ async fn point_in_time_restore_is_partial_until_the_source_of_customer_keys_is_r
         backup::restore_to_point_in_time(backups, (None, &restore_point), &configs, None, &ignore_progress)
     };
 
-    // A file in place of the directory makes the last write fail.
+    // A file in place of the directory makes writing the keys fail.
     let keys = target.path().join("customer-keys");
     fs::write(&keys, "").unwrap();
     restore().unwrap_err();
     assert!(target.path().join("RESTORING").exists());
     fs::remove_file(&keys).unwrap();
     restore().unwrap();
-    assert!(keys.join("source").exists());
+    assert!(!target.path().join("RESTORING").exists());
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -13,7 +13,6 @@ use crate::config::TokensConfig;
 use crate::directory::command_content::{CommandContent, GatewayAuthorisationFacts};
 use crate::directory::{Directory, DirectoryChange, LEAVING_SINCE};
 use crate::error::ServeError;
-use crate::node::files::AUDIT_DIRECTORY;
 use crate::peer_request::{CallerContext, PeerRequest};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::caller::{AuditDetails, Caller};
@@ -35,6 +34,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{SystemTime, UNIX_EPOCH};
 use tokio::sync::OwnedMutexGuard;
+
+/// The subdirectory of a node's data directory that holds the audit stream.
+pub(crate) const AUDIT_DIRECTORY: &str = "audit";
 
 /// The audit log's reason for a call that ended without a response.
 const CANCELLED_CALL_REASON: &str = "the call was cancelled and may have taken effect";

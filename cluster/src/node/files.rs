@@ -8,6 +8,7 @@
 //! **Invariants.** No other file can be listed or read.
 
 use super::NodeContext;
+use super::access::AUDIT_DIRECTORY;
 use super::log_archive::list_directory;
 use super::payer_texts::{REMITTANCE_TEXTS_DIR, is_stored_name};
 use super::router::ShardRouter;
@@ -27,8 +28,6 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// The subdirectory of a node's data directory that holds the audit trail.
-pub(crate) const AUDIT_DIRECTORY: &str = "audit";
 /// The size of each part of a file except the last.
 pub(crate) const FILE_CHUNK_BYTES: u64 = 1 << 20;
 const FILES_PER_PAGE: usize = 2_000;

@@ -273,14 +273,16 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     let bank =
         LedgerWithPaymentFiles::with_default_directory(options.books.open()?, options.books.data_directory());
     let (connection, number) = (&bank.ledger, customer::customer_number(options.customer));
+    let file = open_customer_file(&options.books)?;
     match customer::first_unsettled_obligation(
         connection.as_ref(),
         &customer::customer_accounts(connection.as_ref(), number)?,
     )? {
-        None => {}
-        Some(item) => {
+        // A record whose key is lost must be erased before the customer can be entered again.
+        Some(item) if file.lookup_details(number)?.is_some() => {
             return Err(unsettled_obligation_failure(&item).with_help(text!("cli-customer-settle-it-first")));
         }
+        Some(_) | None => {}
     }
     if confirm::is_interactive()
         && !confirm::prompt_yes_no(&translate!(
@@ -290,7 +292,6 @@ pub(super) fn run_erase_customer(options: &EraseCustomerArguments, json: bool) -
     {
         return Err(Failure::rejected(text!("cli-customer-nothing-was-erased")));
     }
-    let file = open_customer_file(&options.books)?;
     report_lagging_nodes(&file.erase(number)?);
     let failure =
         |path: &Path, error: std::io::Error| Failure::unreachable(format!("{}: {error}", path.display()));

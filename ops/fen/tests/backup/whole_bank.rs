@@ -293,9 +293,12 @@ async fn verify_and_backup_fail_if_records_cannot_be_read() {
     nodes.run_ok(&["cluster", "init", "node-1.toml"]);
     let cluster = format!("--endpoint {}", nodes.endpoints(&[1])[0]);
     for books in [cluster.as_str(), "--data books"] {
-        for line in ["account open 1001 --currency CNY", "customer 1001 --name Ada", "verify"] {
+        let accounts =
+            ["account open 1 --currency CNY --bank", "account open 1001 --currency CNY", "pay 1 1001 5.00"];
+        for line in accounts.into_iter().chain(["customer 1001 --name Ada", "verify"]) {
             stdout_of_success(run(&nodes, &format!("{line} {books}")));
         }
+        assert_exits(&run(&nodes, &format!("customer erase 1001 {books}")), 1, "not settled");
     }
     nodes.kill(1);
     fs::remove_file(nodes.directory().join("node-1/customer-keys/keys")).unwrap();
@@ -306,6 +309,9 @@ async fn verify_and_backup_fail_if_records_cannot_be_read() {
     .await;
     assert_exits(&run(&nodes, &format!("verify {cluster} --json")), 1, "records_unreadable");
     assert_exits(&run(&nodes, &format!("cluster backup backup {cluster}")), 1, "keys of customer records");
+    for line in ["customer erase 1001", "customer 1001 --name Ada", "verify", "cluster backup backup"] {
+        stdout_of_success(run(&nodes, &format!("{line} {cluster}")));
+    }
 
     let [keys, records] =
         ["keys", "records"].map(|name| nodes.directory().join("books/customers").join(name));

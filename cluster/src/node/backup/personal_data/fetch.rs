@@ -2,11 +2,12 @@
 //! chunks of the previous backup are reused without being fetched again.
 
 use super::{Chunk, Listing, PersonalDataRequest, today};
+use crate::node::access::AUDIT_DIRECTORY;
 use crate::node::backup::{
     BackupDirectory, BackupError, SnapshotSource, VerificationScope, rejection_error, sha256_hex,
 };
 use crate::node::customers::key_backup::{KeyCursor, KeyPage};
-use crate::node::files::{AUDIT_DIRECTORY, FILE_CHUNK_BYTES, FileRequest};
+use crate::node::files::{FILE_CHUNK_BYTES, FileRequest};
 use crate::node::payer_texts::copies::TextErasures;
 use data_encoding::BASE64;
 use fen_api::ClientError;

@@ -11,10 +11,11 @@
 use super::{Chunk, Listing};
 use crate::config::Config;
 use crate::directory::Directory;
+use crate::node::access::AUDIT_DIRECTORY;
 use crate::node::backup::{BackupDirectory, BackupError, Manifest, file_error};
 use crate::node::customers::key_archive::for_each_archived_file;
 use crate::node::customers::key_backup::{KEY_DIRECTORIES, KeyInstaller, KnownErasures};
-use crate::node::files::{AUDIT_DIRECTORY, is_backed_up_path};
+use crate::node::files::is_backed_up_path;
 use crate::node::payer_texts::REMITTANCE_TEXTS_DIR;
 use crate::node::payer_texts::copies::{TextDirectory, is_tombstone};
 use fen_store::disk::Disk;
