@@ -162,6 +162,8 @@ async fn serve(config: Config, arguments: &Arguments) -> Result<Exit, Failure> {
         if matches!(error, NodeError::StaleDisk(_)) {
             // The error message already includes the remedy.
             failure
+        } else if matches!(error, NodeError::Config { .. }) {
+            Failure::usage(error)
         } else {
             failure.with_help("is another node using this directory or these addresses?")
         }

@@ -133,7 +133,7 @@ impl<S: SnapshotSource> PersonalDataFetcher<'_, S> {
             let request = PersonalDataRequest::Files(node, FileRequest::List { after });
             let page: Vec<(String, u64)> = self.request_json(&request).await?;
             let Some((last, _)) = page.last() else { return Ok(()) };
-            after = last.clone();
+            after = String::from(last);
             for (path, size) in page {
                 let restored_path = match path.rsplit_once('/') {
                     Some((AUDIT_DIRECTORY, name)) => format!("{AUDIT_DIRECTORY}/{cluster}-{node}/{name}"),
