@@ -407,6 +407,10 @@ impl Gateway {
         let person = directory.access_control.resolve_person_alias(principal);
         let is_own_name =
             actor_name.is_empty() || principal.matches_name(actor_name) || person.matches_name(actor_name);
+        // An administrator may be both the maker and the checker. The audit log has the real name.
+        if !is_own_name && directory.access_control.permission_table().acts_alone(Some(principal)) {
+            return Ok(command);
+        }
         if !is_own_name {
             let message =
                 format!("by '{actor_name}': the caller is {principal} and cannot act under another name");

@@ -24,8 +24,8 @@ image:
 # Secrets that hold certificates. README.md shows how to create them.
 certificates:
   nodes: fen-nodes            # authority.pem, backup.key, and each node's certificate under its pod's name: fen-0.pem, fen-0.key, ...
-  operator: fen-operator      # authority.pem, client.pem and client.key for a principal with the role operator
-  backup: ""                  # the same for the role auditor; defaults to the operator's secret, which works until grants are enforced
+  operator: fen-operator      # authority.pem, client.pem and client.key for service/operator, the first administrator; later, for an operator
+  backup: ""                  # the same for the role auditor; defaults to the operator's secret, which works until `fen access close`
 
 # Each pod's volume. Local disks are fastest, and Fen already stores three copies.
 storage:
@@ -81,7 +81,7 @@ backup:
   # Restores the latest backup in a separate pod and verifies the ledger. Requires Kubernetes 1.29.
   test:
     schedule: ""              # for example "30 4 * * 0"; empty disables the test
-    auditor: service/backup   # a principal with the role auditor, used if grants are enforced
+    auditor: ""               # a principal who may verify; service/backup if certificates.backup is set, else service/operator
     size: ""                  # disk space for the data of all shards; defaults to storage.size
 
 # Starts the cluster from another cluster's backup instead of empty. Set either until, or at least one of name and standby.

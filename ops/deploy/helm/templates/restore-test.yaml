@@ -57,7 +57,7 @@ spec:
                 {{- end }}
             - name: auditor
               {{- include "fen.container" . | nindent 14 }}
-              args: [fen, access, issue, {{ .Values.backup.test.auditor | quote }}, --authority, /var/lib/fen/authority, --out, /var/lib/fen/client]
+              args: [fen, access, issue, {{ .Values.backup.test.auditor | default (ternary "service/operator" "service/backup" (empty .Values.certificates.backup)) | quote }}, --authority, /var/lib/fen/authority, --out, /var/lib/fen/client]
               volumeMounts: *mounts
             - name: restore
               {{- include "fen.container" . | nindent 14 }}
