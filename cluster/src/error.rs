@@ -11,6 +11,7 @@ use fen_api::{ErrorCause, ErrorCode};
 use fen_net::{NetError, NodeId};
 use fen_raft::{GroupError, GroupId};
 use fen_store::wal::WalError;
+use std::borrow::Cow;
 use std::io;
 use thiserror::Error;
 
@@ -164,11 +165,11 @@ pub(crate) fn malformed_response() -> ServeError {
     ServeError::malformed("cannot decode a shard's response")
 }
 
-/// Returns the message that a client receives. In a debug build, `FEN_TEST_CODES_AS_MESSAGES` replaces it with
+/// Returns the abbreviated message that a client receives. In a debug build, `FEN_TEST_CODES_AS_MESSAGES` replaces it with
 /// the code, so that tests can show that no client depends on the wording.
-pub(crate) fn client_message(code: ErrorCode, message: &str) -> &str {
+pub(crate) fn client_message(code: ErrorCode, message: &str) -> Cow<'_, str> {
     let is_replaced = cfg!(debug_assertions) && std::env::var_os("FEN_TEST_CODES_AS_MESSAGES").is_some();
-    if is_replaced { code.name() } else { message }
+    fen_json::abbreviate(if is_replaced { code.name() } else { message })
 }
 
 impl From<GroupError> for ServeError {

@@ -79,8 +79,9 @@ use fen_api::{
     ErrorCause, LEADER_ADDRESS_METADATA_KEY, PRIORITY_METADATA_KEY, READ_CONSISTENCY_METADATA_KEY,
     RESPONSE_AGE_METADATA_KEY, RETRY_DELAY_METADATA_KEY,
 };
-use fen_book::AccountId;
 use fen_book::home::{Slot, home};
+use fen_book::{AccountId, BusinessDate};
+use fen_ledger::future_days;
 use fen_net::NodeId;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -116,6 +117,8 @@ pub(crate) struct CallContext {
     wants_consistent_snapshot: bool,
     /// Whether a transfer lookup is to report the ids that rejections have consumed.
     wants_id_states: bool,
+    /// Whether a day-end may close days after today.
+    allows_future_days: bool,
     /// Set if a client's lookup may omit the shards that are down.
     partial_lookup: Option<PartialLookup>,
     lookup_restriction: Option<LookupRestriction>,
@@ -165,6 +168,7 @@ impl CallContext {
             allows_replica_reads,
             wants_consistent_snapshot: false,
             wants_id_states: false,
+            allows_future_days: false,
             partial_lookup: None,
             lookup_restriction: None,
             priority: Priority::Normal,
@@ -186,6 +190,7 @@ impl CallContext {
         Self {
             wants_consistent_snapshot: read == Some("snapshot"),
             wants_id_states: read == Some("id-states"),
+            allows_future_days: header(fen_api::ALLOW_FUTURE_METADATA_KEY) == Some("true"),
             partial_lookup: read.and_then(PartialLookup::from_header),
             lookup_restriction: match read {
                 Some("internal") => Some(LookupRestriction::InternalTransfers),
@@ -214,11 +219,21 @@ impl CallContext {
             allows_replica_reads: false,
             wants_consistent_snapshot: false,
             wants_id_states: false,
+            allows_future_days: false,
             partial_lookup: None,
             lookup_restriction: None,
             replica_staleness_ms: AtomicU64::new(0),
             last_write_leader_id: AtomicU64::new(0),
         }
+    }
+
+    /// Rejects a day-end for a day after this node's today, unless the caller or the node's process allows it.
+    fn check_day_to_close(&self, through: BusinessDate) -> Result<(), ServeError> {
+        if self.allows_future_days {
+            return Ok(());
+        }
+        future_days::check_day_to_close(through)
+            .map_err(|error| ServeError::invalid(ErrorCause::for_field_path("through"), error))
     }
 
     fn record_staleness(&self, age_ms: u64) {

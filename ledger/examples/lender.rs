@@ -7,13 +7,10 @@ use fen_ledger::lending::{
     Amortisation, Day, LoanNumber, LoanRequest, NewLoan, Percent, Period, PeriodUnit, Product, Rate,
     SpecifiedTerms,
 };
-use fen_ledger::{
-    Account, AccountFlags, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, TransferId,
-};
+use fen_ledger::{Amount, Ledger, LedgerCode, NewAccount, TransferId};
 use std::error::Error;
 
 const CNY: LedgerCode = LedgerCode::new(156);
-const ANNA: AccountId = AccountId::new(2);
 const LOAN: LoanNumber = LoanNumber(5);
 
 fn day(text: &str) -> Result<Day, String> {
@@ -23,9 +20,7 @@ fn day(text: &str) -> Result<Day, String> {
 fn main() -> Result<(), Box<dyn Error>> {
     let directory = std::env::args().nth(1).unwrap_or_else(|| "loans".to_owned());
     let ledger = Ledger::open(&directory)?;
-    let flags = AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS;
-    let anna = Account { id: ANNA, ledger: CNY, code: Code::new(1), flags, ..Account::default() };
-    ledger.create_accounts(&[anna])?.all_created()?;
+    let anna = ledger.create_customer(NewAccount::new(1, CNY))?.account_id;
 
     // The terms shared by all loans of the product. Each loan specifies the remaining ones.
     let product = Product {
@@ -45,7 +40,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         SpecifiedTerms { rate: Some(Rate::daily(rate)), periods: Some(5), ..SpecifiedTerms::default() };
     // Each request has its own id, so running the program again lends and collects nothing more.
     let request = |id| LoanRequest::new(TransferId::new(id), LOAN);
-    let loan = NewLoan::new(product, ANNA, Amount::new(1_000_000)).with_terms(terms);
+    let loan = NewLoan::new(product, anna, Amount::new(1_000_000)).with_terms(terms);
     ledger.disburse(request(1).on(day("2026-03-02")?), loan)?;
 
     ledger.close_day(day("2026-04-01")?)?;

@@ -46,7 +46,7 @@ pub const LOCAL_CALLER_NAME: &str = "local";
 /// A handle that attributes every command to a named caller, as later reported by [`Ledger::requested_by`].
 #[derive(Clone, Debug)]
 pub struct Actor<'a> {
-    ledger: &'a Ledger,
+    pub(crate) ledger: &'a Ledger,
     name: Arc<str>,
 }
 

@@ -1,6 +1,7 @@
 //! The owned events of a command, as they pass from the caller through the log to the book.
 
-use crate::error::{LedgerError, LedgerResult};
+use crate::error::{InvalidRequest, LedgerError, LedgerResult};
+use crate::future_days;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::loan::command::LoanCommand;
@@ -58,7 +59,7 @@ impl Body {
         }
     }
 
-    /// Validates the command before it enters the log. This is the only admission check, so anything that
+    /// Validates the command before it enters the log. Anything that
     /// passes must be decodable and applicable by this and every later release.
     pub(crate) fn check(&self) -> LedgerResult<()> {
         let command = self.command();
@@ -93,5 +94,11 @@ impl Body {
             | Body::Pulse => Ok(()),
         };
         decoded.map_err(|reason| LedgerError::Unreadable(Arc::from(reason)))
+    }
+
+    /// Rejects a day-end that would close days after today.
+    pub(crate) fn check_day_to_close(&self) -> Result<(), InvalidRequest> {
+        let Body::Loans(body) = self else { return Ok(()) };
+        LoanCommand::day_end_through(body).map_or(Ok(()), future_days::check_day_to_close)
     }
 }

@@ -1,6 +1,7 @@
 //! Typed wrappers around [`Ledger::submit`], each with its own reply type. An [`Actor`] has the same methods,
 //! and an [`AsyncLedger`] has async versions.
 
+use crate::amounts::require_post_amounts;
 use crate::{Actor, AsyncLedger, Body, Ledger, LedgerResult};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::agreement::status::AgreementStatus;
@@ -77,7 +78,8 @@ macro_rules! commands {
 }
 
 commands! {
-    /// Creates accounts. Returns one outcome per event, in order.
+    /// Creates accounts with the given ids and flags. Returns one outcome per event, in order. For a customer's account,
+    /// use [`Ledger::create_customer`] or [`Ledger::add_account`].
     ///
     /// # Errors
     /// A rejected event is reported as an outcome. A [`LedgerError`](crate::LedgerError) means that the command as a
@@ -89,9 +91,10 @@ commands! {
     /// Posts transfers. Returns one outcome per event, in order.
     ///
     /// # Errors
-    /// See [`Ledger::create_accounts`].
+    /// See [`Ledger::create_accounts`]. A post of a reservation needs an amount, such as `Amount::MAX` for all of it. To
+    /// post exactly zero, pass [`Body::Transfers`] to [`Ledger::submit`].
     create_transfers(events: &[Transfer], now) -> Transfers(Vec<TimestampedStatus<CreateTransferStatus>>) {
-        prepare_command_as_is(Body::Transfers(events.to_vec()), now)
+        { require_post_amounts(events)?; prepare_command_as_is(Body::Transfers(events.to_vec()), now) }
     }
 
     /// Like [`Ledger::create_transfers`], but also returns the balances of both accounts immediately after
@@ -100,7 +103,7 @@ commands! {
     /// # Errors
     /// See [`Ledger::create_accounts`].
     create_transfers_with_balances(events: &[Transfer], now) -> Receipts(Vec<TransferOutcomeWithBalances>) {
-        prepare_command_as_is(Body::TransfersWithBalances(events.to_vec()), now)
+        { require_post_amounts(events)?; prepare_command_as_is(Body::TransfersWithBalances(events.to_vec()), now) }
     }
 
     /// Opens accounts with limits and opening balances.

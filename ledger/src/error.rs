@@ -1,5 +1,7 @@
 //! Ledger errors, such as I/O and storage failures. Rejected events are reported as statuses, not as errors.
 
+use fen_book::CreateAccountStatus;
+use fen_terms::Day;
 use std::sync::Arc;
 
 /// A ledger error. It is cheap to clone, because every caller receives the same one when storage fails.
@@ -47,6 +49,36 @@ pub enum LedgerError {
     /// The clock would exceed the maximum timestamp.
     #[error("the clock cannot move past 2^63 - 1 nanoseconds")]
     ClockAtItsEnd,
+    /// The request was rejected as a whole. Nothing was applied, and the ledger keeps running.
+    #[error(transparent)]
+    Invalid(#[from] InvalidRequest),
+}
+
+/// The reason why a well-formed request was rejected as a whole.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum InvalidRequest {
+    /// Day-end would close days after today. See [`future_days`](crate::future_days).
+    #[error(
+        "{through} is after today, {today}, and a closed day cannot be reopened: check the date and the time zone; \
+         FEN_ALLOW_FUTURE=1 permits it for tests and simulations"
+    )]
+    FutureDay {
+        /// The last day to close.
+        through: Day,
+        /// The local date.
+        today: Day,
+    },
+    /// The transfer at this index posts a reservation with the default amount.
+    #[error(
+        "transfer {0} posts a reservation without an amount: use Amount::MAX to pay in full, or void the reservation"
+    )]
+    PostWithoutAmount(usize),
+    /// No account belongs to the customer with this number.
+    #[error("customer {0} does not exist")]
+    UnknownCustomer(u64),
+    /// The opening of a customer's account was rejected with this status.
+    #[error("the account was not opened: {0}")]
+    AccountRejected(CreateAccountStatus),
 }
 
 /// The recommended response to a [`LedgerError`]. Later releases may add variants.
@@ -73,9 +105,11 @@ impl LedgerError {
             Self::DiskFull(_) => Remedy::SendAgain,
             Self::TooManyEvents { .. } | Self::TooLarge { .. } => Remedy::SendLess,
             Self::Stopped(_) => Remedy::OpenAgain,
-            Self::Cursor(_) | Self::Unreadable(_) | Self::ClockIsNotOurs | Self::ClockAtItsEnd => {
-                Remedy::CorrectTheRequest
-            }
+            Self::Cursor(_)
+            | Self::Unreadable(_)
+            | Self::ClockIsNotOurs
+            | Self::ClockAtItsEnd
+            | Self::Invalid(_) => Remedy::CorrectTheRequest,
             Self::Open(_) | Self::Damaged(_) => Remedy::CallTheOperator,
         }
     }

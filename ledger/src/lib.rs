@@ -4,12 +4,12 @@
 //! use fen_ledger::lending::{
 //!     Amortisation, Day, LoanNumber, LoanRequest, NewLoan, Percent, Period, PeriodUnit, Product, Rate, SpecifiedTerms,
 //! };
-//! use fen_ledger::{Account, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, TransferId};
+//! use fen_ledger::{Amount, Ledger, LedgerCode, NewAccount, TransferId};
 //!
 //! # let directory = tempfile::tempdir()?;
 //! let ledger = Ledger::open(directory.path())?;
-//! let (cny, anna) = (LedgerCode::new(156), AccountId::new(2));
-//! ledger.create_accounts(&[Account { id: anna, ledger: cny, code: Code::new(1), ..Account::default() }])?.all_created()?;
+//! let cny = LedgerCode::new(156);
+//! let anna = ledger.create_customer(NewAccount::new(1, cny))?.account_id;
 //!
 //! // Five monthly instalments at 0.05 % a day.
 //! let terms = SpecifiedTerms {
@@ -36,23 +36,21 @@
 //! A payment between two accounts:
 //!
 //! ```
-//! use fen_ledger::{Account, AccountFlags, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, Transfer, TransferId};
+//! use fen_ledger::{Account, AccountId, AllCreated, Amount, Code, Ledger, LedgerCode, NewAccount, Transfer, TransferId};
 //!
 //! # let directory = tempfile::tempdir()?;
 //! let ledger = Ledger::open(directory.path())?;
 //!
 //! let cny = LedgerCode::new(156);
-//! let account = |id, flags| Account { id: AccountId::new(id), ledger: cny, code: Code::new(1), flags, ..Account::default() };
-//! ledger.create_accounts(&[
-//!     account(1, AccountFlags::NONE),
-//!     account(2, AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS),
-//! ])?.all_created()?;
+//! let cash = Account { id: AccountId::new(1), ledger: cny, code: Code::new(1), ..Account::default() };
+//! ledger.create_accounts(&[cash])?.all_created()?;
+//! let anna = ledger.create_customer(NewAccount::new(1, cny))?.account_id;
 //!
 //! // 100.00 yuan from the bank's cash to Anna. The id is an idempotency key, so a retry posts nothing.
 //! let salary = Transfer {
 //!     id: TransferId::new(7001),
-//!     debit_account_id: AccountId::new(1),
-//!     credit_account_id: AccountId::new(2),
+//!     debit_account_id: cash.id,
+//!     credit_account_id: anna,
 //!     amount: Amount::new(100_00),
 //!     ledger: cny,
 //!     code: Code::new(10),
@@ -61,7 +59,7 @@
 //! assert_eq!(ledger.create_transfers(&[salary])?[0].status.name(), "created");
 //! assert_eq!(ledger.create_transfers(&[salary])?[0].status.name(), "exists");
 //!
-//! let anna = ledger.lookup_accounts(&[AccountId::new(2)])?[0].expect("Anna has an account");
+//! let anna = ledger.lookup_accounts(&[anna])?[0].expect("Anna has an account");
 //! assert_eq!(anna.credits_posted, Amount::new(100_00));
 //! # Ok::<(), Box<dyn std::error::Error>>(())
 //! ```
@@ -77,6 +75,7 @@
 
 pub mod actor;
 pub mod agreements;
+pub mod amounts;
 mod apply;
 pub mod as_of;
 mod async_ledger;
@@ -87,6 +86,7 @@ pub mod checkpoint;
 pub mod clock;
 mod commands;
 mod cursor;
+pub mod customer_accounts;
 mod deposit_postings;
 mod digest;
 mod durable;
@@ -94,6 +94,7 @@ mod error;
 pub mod export;
 pub mod feed;
 mod format;
+pub mod future_days;
 #[doc(hidden)]
 pub mod history;
 mod index_files;
@@ -144,8 +145,9 @@ pub use audit::Audit;
 pub use body::Body;
 pub use clock::{Clock, SystemClock};
 pub use cursor::{Cursor, Direction};
+pub use customer_accounts::{NewAccount, OpenedAccount};
 pub use durable::Options;
-pub use error::{LedgerError, LedgerResult, Remedy};
+pub use error::{InvalidRequest, LedgerError, LedgerResult, Remedy};
 pub use feed::{Change, FeedPage, FeedPosition, FeedRequest};
 pub use fen_book::loan::command::{LoanCommand, LoanReply};
 pub use fen_book::loan::order::LoanId;
@@ -161,6 +163,7 @@ pub use fen_book::{
     TransferFlags, TransferId, TransferOutcomeWithBalances,
 };
 pub use format::LEDGER_FORMAT_VERSION as DATA_FORMAT;
+pub use future_days::allow_future_days;
 pub use loan_postings::{bank_account, control_role, loan_posting};
 pub use outcomes::{AllCreated, RejectedEvents};
 pub use recovery::{MalformedEntry, Recovery};
@@ -259,7 +262,8 @@ impl Ledger {
     }
 
     /// Creates an in-memory ledger that is lost when the process exits. Its clock starts at `start`, advances
-    /// by one with each event, and otherwise only through [`Ledger::tick`].
+    /// by one with each event, and otherwise only through [`Ledger::tick`]. As a simulation, it may close days
+    /// after today.
     pub fn in_memory(start: Timestamp) -> Self {
         Self::with_backend(Backend::Memory(Box::new(Mutex::new(MemoryBackend::new(start)))))
     }
@@ -268,7 +272,8 @@ impl Ledger {
     /// work in parallel.
     ///
     /// # Errors
-    /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::Unreadable`]: nothing was applied, and the ledger keeps running.
+    /// [`LedgerError::TooManyEvents`], [`LedgerError::TooLarge`], [`LedgerError::Unreadable`], [`LedgerError::Invalid`]:
+    /// nothing was applied, and the ledger keeps running.
     /// Returns [`LedgerError::Stopped`] if the ledger has stopped.
     pub fn submit(&self, body: Body) -> LedgerResult<Ticket> {
         self.submit_as_actor(None, body)
@@ -279,6 +284,7 @@ impl Ledger {
         body.check()?;
         match &self.backend {
             Backend::Durable(durable) => {
+                body.check_day_to_close()?;
                 let receiver = durable.submit(body, actor.cloned())?;
                 Ok(Ticket { receiver, stop_reason: durable.stop_reason().clone() })
             }
@@ -310,6 +316,7 @@ impl Ledger {
             return self.submit_as_actor(actor, body).map(Ok);
         };
         body.check()?;
+        body.check_day_to_close()?;
         let submitted = durable.try_submit(body, actor.cloned())?;
         Ok(submitted.map(|receiver| Ticket { receiver, stop_reason: durable.stop_reason().clone() }))
     }

@@ -81,6 +81,7 @@ impl AgingPlan {
 /// Returns an error if a parameter is out of range or a ledger fails. Verification failures are listed in the
 /// report instead.
 pub fn run_aging_benchmark(plan: &AgingPlan, progress: &dyn ProgressObserver) -> LoadResult<AgingReport> {
+    fen_ledger::allow_future_days();
     if !(1..=50).contains(&plan.years) || !(200..=100_000_000).contains(&plan.loans) {
         return Err(LoadError::InvalidParameter(
             "--years must be 1 to 50, and --loans 200 to 100000000".to_owned(),

@@ -44,7 +44,7 @@ async fn execute(client: &Client, operation: &str, argument: &str) -> Result<Vec
     let events = argument.split(';');
     match operation {
         "transfers" => {
-            let outcomes = client.create_transfers(&events.map(transfer).collect::<Vec<_>>()).await?;
+            let outcomes = client.submit_transfers(&events.map(transfer).collect::<Vec<_>>()).await?;
             Ok(outcomes.iter().map(|outcome| outcome.status.name().to_owned()).collect())
         }
         "accounts" => {

@@ -4,7 +4,6 @@
 use crate::client::{Client, call, decode_found_transfers, id_to_wire};
 use crate::error::ClientError;
 use crate::identified_calls::{agreement_command_needs_id, line_needs_id};
-use crate::mapping::MessageField as _;
 use crate::services::{new_cluster_client, new_ledger_client};
 use crate::{records, replies, wire};
 use fen_book::agreement::command::AgreementCommand;
@@ -17,6 +16,7 @@ use fen_book::{
     TransferOutcomeWithBalances,
 };
 use fen_connection::{Report, ReportDocument};
+use fen_ledger::amounts::require_post_amounts;
 
 fn require_one_result_per_event<T>(decoded: Option<Vec<T>>, count: usize) -> Result<Vec<T>, ClientError> {
     let decoded = decoded.ok_or(ClientError::Garbled("status not supported by this release"))?;
@@ -44,7 +44,16 @@ impl Client {
         &self,
         transfers: &[Transfer],
     ) -> Result<Vec<TransferOutcomeWithBalances>, ClientError> {
-        let transfers: Vec<_> = transfers.iter().map(records::encode_transfer).collect();
+        require_post_amounts(transfers)?;
+        self.submit_transfers_with_balances(transfers).await
+    }
+
+    /// Like [`Self::create_transfers_with_balances`], but takes an amount of zero as intended.
+    pub async fn submit_transfers_with_balances(
+        &self,
+        transfers: &[Transfer],
+    ) -> Result<Vec<TransferOutcomeWithBalances>, ClientError> {
+        let transfers: Vec<_> = transfers.iter().map(records::encode_transfer_request).collect();
         let count = transfers.len();
         let message = wire::CreateTransfersRequest { transfers };
         require_one_result_per_event(
@@ -82,8 +91,9 @@ impl Client {
         &self,
         changes: &[LimitChange],
     ) -> Result<Vec<TimestampedStatus<SetLimitStatus>>, ClientError> {
-        let message =
-            wire::SetOverdraftLimitsRequest { changes: changes.iter().map(LimitChange::to_wire).collect() };
+        let message = wire::SetOverdraftLimitsRequest {
+            changes: changes.iter().map(records::encode_limit_change).collect(),
+        };
         let reply = self
             .submit_with_request_id(message, None, |channel, request| async move {
                 new_ledger_client(channel).set_limits(request).await

@@ -411,9 +411,9 @@ async fn send_loan_command(client: &Client, command: &LoanCommand) -> Result<Loa
 async fn send_ledger_command(client: &Client, command: &Body) -> Result<Reply, ClientError> {
     Ok(match command {
         Body::Accounts(events) => Reply::Accounts(client.create_accounts(events).await?),
-        Body::Transfers(events) => Reply::Transfers(client.create_transfers(events).await?),
+        Body::Transfers(events) => Reply::Transfers(client.submit_transfers(events).await?),
         Body::TransfersWithBalances(events) => {
-            Reply::Receipts(client.create_transfers_with_balances(events).await?)
+            Reply::Receipts(client.submit_transfers_with_balances(events).await?)
         }
         Body::Openings(events) => Reply::Openings(client.open_accounts(events).await?),
         Body::Limits(events) => Reply::Limits(client.set_limits(events).await?),

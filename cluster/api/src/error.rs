@@ -41,6 +41,12 @@ pub enum ClientError {
     Garbled(&'static str),
 }
 
+impl From<fen_ledger::InvalidRequest> for ClientError {
+    fn from(invalid: fen_ledger::InvalidRequest) -> Self {
+        Self::Refused(invalid.to_string())
+    }
+}
+
 /// A client error together with its stable code and its cause.
 #[derive(Clone, Debug, Error)]
 #[error("{error}")]

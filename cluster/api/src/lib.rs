@@ -15,6 +15,7 @@ pub mod cluster_status;
 #[doc(hidden)]
 pub mod compat_0_2_0_3;
 mod connection;
+mod customer_accounts;
 mod customers;
 mod deprecated;
 mod diagnostics;
@@ -94,6 +95,7 @@ pub use connection::ClusterConnection;
 pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_error_code};
 pub use feed::Feed;
+pub use fen_ledger::{NewAccount, OpenedAccount, allow_future_days};
 pub use security::{ClientSecurity, ReadFileError};
 pub use sites::{accepts_data_loss, is_switchover, promote_request};
 pub use token::{TOKEN_VARIABLE, Token, TokenFileError};
@@ -127,6 +129,10 @@ pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 /// the request at once if the shard has had no leader for longer than a failover takes and many requests already wait for
 /// it. The caller must wait before it retries. Earlier releases ignore the key.
 pub const FAIL_FAST_METADATA_KEY: &str = "fen-fail-fast";
+
+/// The request metadata key whose value `true` permits a day-end to close days after today, for tests and simulations. The
+/// client sends it after [`allow_future_days`].
+pub const ALLOW_FUTURE_METADATA_KEY: &str = "fen-allow-future";
 
 /// The metadata key with which a setting or a change to customer records is applied at most once, from behaviour version 6. A node
 /// does not execute a request with the value `new`. It returns an error with an id under this key, which the client sends with every

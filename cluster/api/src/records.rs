@@ -1,17 +1,18 @@
 //! Conversions between protocol messages and the ledger records of `fen_book`. Nothing is validated here: the ledger
 //! validates field values and returns a status. A value is rejected only if it cannot be represented in the record's
-//! field at all.
+//! field at all, or if it is an amount that a request must not omit.
 
 pub use crate::mapping::{u128_from_wire, u128_to_wire};
 
-use crate::mapping::{MessageField as _, message_mappings};
+use crate::mapping::message_mappings;
 use crate::wire;
 use bytes::{Bytes, BytesMut};
 use fen_book::{
-    Account, AccountFilter, AccountOpening, AccountWithReservations, Amount, Balances, BalancesAfterEntry,
-    ChainEnd, CreateAccountStatus, CreateTransferStatus, LimitChange, OpenPending, QueryFilter, Timestamp,
-    Transfer, TransferId,
+    Account, AccountFilter, AccountId, AccountOpening, AccountWithReservations, Amount, Balances,
+    BalancesAfterEntry, ChainEnd, CreateAccountStatus, CreateTransferStatus, LimitChange, OpenPending,
+    QueryFilter, Timestamp, Transfer, TransferId,
 };
+use fen_ledger::amounts::omitted_amount;
 use zerocopy::{FromBytes, IntoBytes};
 
 /// Size of an account or transfer in packed (binary) form, in bytes.
@@ -62,7 +63,6 @@ message_mappings! {
     /// Encodes a request to post or void a linked chain of pending transfers.
     encode_chain_resolution: ChainEnd as PendingChainResolution { id, pending_id, flags } ..ChainEnd::default();
 
-    LimitChange as OverdraftLimitChange { account_id, limit };
     Balances as Balances { debits_pending, debits_posted, credits_pending, credits_posted };
 }
 
@@ -131,9 +131,33 @@ pub fn decode_account_position(
     }))
 }
 
+/// Encodes the amount of a request, in which zero differs from an absent amount.
+fn explicit_amount(amount: Amount) -> wire::Uint128 {
+    u128_to_wire(amount.get()).unwrap_or_default()
+}
+
+/// Encodes a request for a transfer.
+pub fn encode_transfer_request(transfer: &Transfer) -> wire::Transfer {
+    wire::Transfer { amount: Some(explicit_amount(transfer.amount)), ..encode_transfer(transfer) }
+}
+
+/// Decodes a request for a transfer. Only a post or a void may omit its amount.
+pub fn decode_transfer_request(message: &wire::Transfer) -> Result<Transfer, String> {
+    let transfer = decode_transfer(message)?;
+    let amount = message.amount.map(|_| transfer.amount).or_else(|| omitted_amount(transfer.flags));
+    Ok(Transfer { amount: amount.ok_or("amount is missing")?, ..transfer })
+}
+
+/// Encodes a change to an account's overdraft limit.
+pub fn encode_limit_change(change: &LimitChange) -> wire::OverdraftLimitChange {
+    let account_id = u128_to_wire(change.account_id.get());
+    wire::OverdraftLimitChange { account_id, limit: Some(explicit_amount(change.limit)) }
+}
+
 /// Decodes a change to an account's overdraft limit.
-pub fn decode_limit_change(message: &wire::OverdraftLimitChange) -> LimitChange {
-    LimitChange::from_wire(message).unwrap_or_default()
+pub fn decode_limit_change(message: &wire::OverdraftLimitChange) -> Result<LimitChange, String> {
+    let limit = Amount::new(u128_from_wire(Some(message.limit.ok_or("limit is missing")?)));
+    Ok(LimitChange { account_id: AccountId::new(u128_from_wire(message.account_id)), limit })
 }
 
 /// Packs accounts into bytes.

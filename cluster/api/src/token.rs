@@ -189,6 +189,9 @@ impl Service<Request<Body>> for AuthChannel {
         if self.has_bulk_priority {
             request.headers_mut().insert(crate::PRIORITY_METADATA_KEY, HeaderValue::from_static("bulk"));
         }
+        if fen_ledger::future_days::are_future_days_allowed() {
+            request.headers_mut().insert(crate::ALLOW_FUTURE_METADATA_KEY, HeaderValue::from_static("true"));
+        }
         request.headers_mut().insert(crate::FAIL_FAST_METADATA_KEY, HeaderValue::from_static("true"));
         if let Some(timeout_ms) =
             self.server_side_timeout.and_then(|timeout| u64::try_from(timeout.as_millis()).ok())

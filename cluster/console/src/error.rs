@@ -8,6 +8,8 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use fen_api::ClientError;
 use fen_connection::{ConnectionError, ErrorCode, RejectedRequest};
+use fen_json::abbreviate;
+use fen_ledger::LedgerError;
 
 /// An error message with a suggested remedy.
 #[derive(Clone, Debug)]
@@ -42,7 +44,7 @@ impl Error {
     fn new(http_status: StatusCode, message: impl Into<String>, remedy_hint: RemedyHint) -> Self {
         Self {
             http_status,
-            message: message.into(),
+            message: abbreviate(&message.into()).into(),
             detail: String::new(),
             remedy_hint,
             pending_proposal_id: None,
@@ -85,9 +87,12 @@ impl Error {
     }
 
     /// Creates an error for a form that the customer's record does not allow, with the node's reason as detail.
-    pub(crate) fn customer_conflict(reason: String) -> Self {
+    pub(crate) fn customer_conflict(reason: &str) -> Self {
         let message = MessageCatalog::current().errors.customer_conflict;
-        Self { detail: reason, ..Self::new(StatusCode::CONFLICT, message, RemedyHint::Reload) }
+        Self {
+            detail: abbreviate(reason).into(),
+            ..Self::new(StatusCode::CONFLICT, message, RemedyHint::Reload)
+        }
     }
 
     /// Creates an error for an operation that the user is not authorised to perform.
@@ -103,7 +108,7 @@ impl Error {
     /// Creates an unavailability error with a message for staff and the client's reason as detail.
     fn unavailable_with_cause(cause: &str) -> Self {
         Self {
-            detail: cause.to_owned(),
+            detail: abbreviate(cause).into(),
             ..Self::service_unavailable(MessageCatalog::current().errors.ledger_unavailable)
         }
     }
@@ -177,6 +182,7 @@ impl From<ConnectionError> for Error {
             | ConnectionError::DiskFull(RejectedRequest { message, .. }) => {
                 Self::unavailable_with_cause(&message)
             }
+            ConnectionError::Ledger(LedgerError::Invalid(error)) => Self::bad_request(error.to_string()),
             ConnectionError::Ledger(error) => Self::unavailable_with_cause(&error.to_string()),
         }
     }

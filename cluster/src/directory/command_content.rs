@@ -185,7 +185,8 @@ pub(crate) fn read_operation_for_command(command: &ExecCommand) -> Option<Operat
         ExecCommand::Report(report) => read_operation_for_report(report),
         ExecCommand::LookupProducts(_) => Operation::ReadProducts,
         ExecCommand::DayEnd(_) => Operation::CloseDay,
-        ExecCommand::CreateAccounts(_)
+        ExecCommand::OpenCustomerAccount(..)
+        | ExecCommand::CreateAccounts(_)
         | ExecCommand::CreateAccountsWithOpening(_)
         | ExecCommand::CreateTransfers(_)
         | ExecCommand::CreateTransfersWithBalances(_)

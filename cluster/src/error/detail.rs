@@ -6,6 +6,7 @@
 use super::ServeError;
 use fen_access::AccessDenial;
 use fen_api::ErrorCause;
+use fen_json::abbreviate;
 use serde_json::Value;
 use std::fmt::{self, Display};
 
@@ -30,9 +31,10 @@ pub struct ErrorDetail {
 }
 
 impl ErrorDetail {
+    /// Creates a detail. The message can quote the request and reaches logs and other nodes, so it is abbreviated.
     pub(crate) fn new(cause: ErrorCause, message: impl Display) -> Self {
         let cause = DetailedCause { reported: cause, needs_new_request_id: false };
-        Self { cause: Some(Box::new(cause)), message: message.to_string() }
+        Self { cause: Some(Box::new(cause)), message: abbreviate(&message.to_string()).into() }
     }
 
     /// Rejects a request id that has expired or belongs to another request. The message must say how to continue.

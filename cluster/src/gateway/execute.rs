@@ -3,9 +3,11 @@
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::command_content::read_operation_for_command;
 use crate::error::ServeError;
+use crate::shard::caller::Caller;
 use crate::shard::kind;
 use bytes::Bytes;
-use fen_api::{records, replies, wire};
+use fen_access::Operation;
+use fen_api::{ErrorCause, records, replies, search, wire};
 use fen_book::loan::command::LOAN_OPERATIONS_MAX;
 use fen_book::{
     Account, AccountWithReservations, CreateAccountStatus, CreateTransferStatus, Timestamp,
@@ -15,9 +17,12 @@ use fen_json::command::{ExecCommand, parse_command};
 use fen_json::loans::LoanEventRequest;
 use fen_json::reply::{JsonResponse, format_response};
 use fen_json::{FieldError, FieldPath, parse_request};
+use fen_ledger::customer_accounts::any_account_of;
+use fen_ledger::{InvalidRequest, NewAccount, OpenedAccount, Period};
 use fen_terms::Day;
 use futures_util::future::BoxFuture;
 use std::fmt::Write as _;
+use std::sync::Arc;
 use zerocopy::{Immutable, IntoBytes};
 
 /// The reason why a command produced no reply.
@@ -121,10 +126,12 @@ impl Gateway {
             }
             let op = command.operation_name();
             Ok(match command {
+                ExecCommand::OpenCustomerAccount(customer, account) => format_response(
+                    op,
+                    &[Box::pin(self.open_customer_account(customer, account, call)).await?],
+                ),
                 ExecCommand::CreateAccounts(events) => {
-                    let (response, _) =
-                        self.submit_records(kind::CREATE_ACCOUNTS, pack_records(&events), call).await?;
-                    format_response(op, &decode_outcomes(&response, CreateAccountStatus::from_number)?)
+                    format_response(op, &self.submit_accounts(&events, call).await?)
                 }
                 ExecCommand::CreateTransfers(events) => {
                     let (response, _) =
@@ -189,6 +196,7 @@ impl Gateway {
                 }
                 ExecCommand::LoanEvents(_, events) => self.submit_loan_events(op, events, call).await?,
                 ExecCommand::DayEnd(through) => {
+                    call.check_day_to_close(through)?;
                     format_response(op, &[DayEndJsonResponse(self.run_day_end(through, call).await?)])
                 }
                 ExecCommand::AdvanceClock(_) => {
@@ -208,6 +216,37 @@ impl Gateway {
                 | ExecCommand::QueryTransfers(_)) => self.execute_read_command(op, query, call).await?,
             })
         })
+    }
+
+    async fn submit_accounts(
+        &self,
+        accounts: &[Account],
+        call: &CallContext,
+    ) -> Result<Vec<TimestampedStatus<CreateAccountStatus>>, ServeError> {
+        let (response, _) = self.submit_records(kind::CREATE_ACCOUNTS, pack_records(accounts), call).await?;
+        decode_outcomes(&response, CreateAccountStatus::from_number)
+    }
+
+    /// Opens an account for an existing customer, or for a new one.
+    async fn open_customer_account(
+        &self,
+        customer: Option<u64>,
+        account: NewAccount,
+        call: &CallContext,
+    ) -> Result<(TimestampedStatus<CreateAccountStatus>, OpenedAccount), ServeError> {
+        if let Some(customer) = customer {
+            // A caller who may open accounts needs no permission to search, and any other must not learn who is a customer.
+            self.authorize_current_caller(Operation::CreateAccounts)?;
+            let (cluster, call) = (Arc::new(Caller::cluster_internal()), call.with_leader_only_reads());
+            let search = search::encode_account_search(&any_account_of(customer), &Period::All, "");
+            if cluster.run_in_scope(Box::pin(self.search_accounts(search, &call))).await?.accounts.is_empty()
+            {
+                let cause = ErrorCause::for_field_path("customer_id");
+                return Err(ServeError::invalid(cause, InvalidRequest::UnknownCustomer(customer)));
+            }
+        }
+        let outcome = self.submit_accounts(&[account.to_account(customer)], call).await?.pop();
+        Ok((outcome.ok_or_else(malformed_response)?, account.ids(customer)))
     }
 
     /// Submits loan events, split into as many commands as needed. Each event is independent.
@@ -269,7 +308,8 @@ impl Gateway {
                 let filter = records::encode_query_filter(&filter);
                 format_response(op, &decode_found_transfers(&self.query_transfers(filter, call).await?)?)
             }
-            ExecCommand::CreateAccounts(_)
+            ExecCommand::OpenCustomerAccount(..)
+            | ExecCommand::CreateAccounts(_)
             | ExecCommand::CreateAccountsWithOpening(_)
             | ExecCommand::CreateTransfers(_)
             | ExecCommand::CreateTransfersWithBalances(_)

@@ -10,7 +10,6 @@ use fen_api::records::{self, PackedResult};
 use fen_api::wire::ledger_server::Ledger;
 use fen_api::{ErrorCause, reports, wire};
 use futures_util::{Stream, stream};
-use std::convert::Infallible;
 use std::fmt::Display;
 use std::pin::Pin;
 use tonic::metadata::AsciiMetadataValue;
@@ -90,7 +89,7 @@ service! {
         request: Request<wire::CreateTransfersRequest>,
     ) -> RpcReply<wire::Results> {
         let call = CallContext::from_metadata(request.metadata());
-        let records = pack_messages(&request.into_inner().transfers, "transfers", records::decode_transfer)?;
+        let records = pack_messages(&request.into_inner().transfers, "transfers", records::decode_transfer_request)?;
         let (reply_bytes, leader) =
             self.submit_records(kind::CREATE_TRANSFERS, records, &call).await.map_err(to_grpc_status)?;
         Ok(self.response_with_leader_hint(records::encode_transfer_results(&decode_packed_results(&reply_bytes)?), leader))
@@ -116,7 +115,7 @@ service! {
         request: Request<wire::CreateTransfersRequest>,
     ) -> RpcReply<wire::TransferReceipts> {
         let call = CallContext::from_metadata(request.metadata());
-        let records = pack_messages(&request.into_inner().transfers, "transfers", records::decode_transfer)?;
+        let records = pack_messages(&request.into_inner().transfers, "transfers", records::decode_transfer_request)?;
         let receipts = self.submit_with_receipts(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(receipts))
     }
@@ -130,8 +129,7 @@ service! {
 
     async fn set_limits(&self, request: Request<wire::SetOverdraftLimitsRequest>) -> RpcReply<wire::Results> {
         let call = CallContext::from_metadata(request.metadata());
-        let change = |change: &wire::OverdraftLimitChange| Ok::<_, Infallible>(records::decode_limit_change(change));
-        let records = pack_messages(&request.into_inner().changes, "changes", change)?;
+        let records = pack_messages(&request.into_inner().changes, "changes", records::decode_limit_change)?;
         let results = self.submit_limit_changes(records, &call).await.map_err(to_grpc_status)?;
         Ok(Response::new(results))
     }

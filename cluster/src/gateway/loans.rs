@@ -54,6 +54,7 @@ impl Gateway {
             }
             LoanCommand::DayEnd { through, loans_max } => {
                 self.authorize_current_caller(Operation::CloseDay)?;
+                call.check_day_to_close(through)?;
                 let day_end = self.day_end_step(through, loans_max, call).await?;
                 Ok(wire::LoanCommandReply { results: Vec::new(), day_end: Some(day_end) })
             }

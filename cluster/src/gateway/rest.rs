@@ -8,6 +8,7 @@
 //! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
 //! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
 //! `Fen-Priority: bulk` lets cross-shard transfers wait for others, and `Fen-Fail-Fast: true` limits waiting for a lost shard.
+//! `Fen-Allow-Future: true` lets day-end close days after today.
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod access;
@@ -42,7 +43,7 @@ use commands::ParsedCommand;
 use fen_api::{ErrorCause, ErrorCode, RESPONSE_AGE_METADATA_KEY, TIMEOUT_METADATA_KEY};
 use fen_book::operations::{OperationArea, WriteOperation};
 use fen_json::report::{Report, ReportParameters, ReportRoute};
-use fen_json::{FieldError, FieldPath as Place, Json, quote_large_numbers, write_json_string};
+use fen_json::{FieldError, FieldPath as Place, Json, abbreviate, quote_large_numbers, write_json_string};
 use futures_util::TryStreamExt as _;
 use futures_util::future::BoxFuture;
 use parameters::RestQueryParameter;
@@ -153,6 +154,8 @@ fn bank_routes() -> Router<Gateway> {
     let files = workflow_get_route(&[], workflows::list_files)
         .merge(workflow_post_route(parameters::SUBMIT_FILE_PARAMETERS, workflows::submit_file));
     Router::new()
+        .route("/v1/customers", command_route("create_customer"))
+        .route("/v1/customers/accounts", command_route("add_account"))
         .route("/v1/customers/{id}", customer)
         .route("/v1/customers/{id}/erase", workflow_post_route(&[], workflows::erase_customer))
         .route("/v1/customers/{id}/contact-notes", notes)
@@ -286,9 +289,9 @@ fn error_response_with_code(
 ) -> Response {
     let field = if let Some(ErrorCause::InvalidField { field }) = cause { field } else { field };
     let mut body = "{\"error\":{\"field\":".to_owned();
-    write_json_string(&mut body, field);
+    write_json_string(&mut body, &abbreviate(field));
     body.push_str(",\"reason\":");
-    write_json_string(&mut body, client_message(code, reason));
+    write_json_string(&mut body, &client_message(code, reason));
     body.push_str(",\"code\":");
     write_json_string(&mut body, code.name());
     if let Some((name, value)) = code.field() {

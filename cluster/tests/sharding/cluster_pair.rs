@@ -123,10 +123,10 @@ impl SingleNodeCluster {
                 status_names(&client.create_accounts(events).await?, |one| one.status.name())
             }
             Request::Transfers(events) => {
-                status_names(&client.create_transfers(events).await?, |one| one.status.name())
+                status_names(&client.submit_transfers(events).await?, |one| one.status.name())
             }
             Request::TransfersWithReceipts(events) => {
-                status_names(&client.create_transfers_with_balances(events).await?, |one| {
+                status_names(&client.submit_transfers_with_balances(events).await?, |one| {
                     one.outcome.status.name()
                 })
             }

@@ -80,8 +80,9 @@ macro_rules! lending_methods {
             /// calls continue meanwhile. Closing a closed day does nothing.
             ///
             /// # Errors
-            /// Returns [`LendingError::Rejected`] if the date is too far ahead. After any other error, a retry
-            /// resumes.
+            /// Returns [`LendingError::Rejected`] if the date is too far ahead of the business date, and
+            /// [`InvalidRequest::FutureDay`](crate::InvalidRequest::FutureDay) if it is after today. After any other
+            /// error, a retry resumes.
             pub $($async)? fn close_day(&self, through: Day) -> Result<Day, LendingError> {
                 let command = day_end_command(through);
                 loop {

@@ -274,6 +274,7 @@ impl PaymentFileBenchmark<'_> {
 
     /// Closes business days up to and including `through`, given in days since 1 March.
     fn close_days_through(&self, through: u64) -> LoadResult<()> {
+        fen_ledger::allow_future_days();
         let through = BusinessDate::new(day_from_march_offset(through).number());
         while self
             .ledger

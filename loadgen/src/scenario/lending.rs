@@ -412,6 +412,7 @@ pub(super) fn with_background_load<T>(
 
 /// Closes business days up to and including `through`.
 pub(crate) fn close_days(target: &dyn Target, through: BusinessDate) -> LoadResult<DayEndStats> {
+    fen_ledger::allow_future_days();
     let command = LoanCommand::DayEnd { through, loans_max: 0 };
     let (started, mut closed) = (Instant::now(), DayEndStats::default());
     loop {

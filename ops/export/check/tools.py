@@ -104,7 +104,7 @@ def check_loans(fen, parquet, product):
     run(fen, "account", "open", "1001", "--currency", "CNY", "--data", "lent")
     terms = ["--product", "102", "--loan", "5", "--annual-rate", "12", "--periods", "12", "--on", "2026-12-01"]
     run(fen, "loan", "disburse", "1001", "30000.00", *terms, "--data", "lent")
-    run(fen, "day-end", "run", "--through", "2027-01-31", "--data", "lent")
+    run(fen, "day-end", "run", "--through", "2027-01-31", "--allow-future", "--data", "lent")
     lines = json.loads(run(fen, "trial-balance", "--data", "lent", "--json"))["lines"]
     principal = next(int(line["debit_balances"]) for line in lines if line["role"] == "principal")
     assert 0 < principal < 3_000_000, lines

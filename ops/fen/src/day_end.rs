@@ -2,8 +2,6 @@
 
 use crate::batch::{self, LedgerWithPaymentFiles, PaymentFilesLocation, execute_due_payment_files};
 use crate::books::LedgerArguments;
-use crate::calendar;
-use crate::confirm;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::parse_day;
@@ -32,7 +30,7 @@ use std::path::PathBuf;
 Day-end first carries out the day's payment files and standing instructions. Then it collects and bills what is due on loans, updates arrears, risk
 classes and provisions, posts deposit interest, and moves the business date on.
 
-It can be interrupted and repeated. A closed day cannot be reopened: on a terminal, fen asks for confirmation before it closes a day that has not ended.
+It can be interrupted and repeated. A closed day cannot be reopened: a day after today, in the local time zone, is rejected.
 Exit codes: 0 closed, 1 cannot be closed (already closed, or too far ahead), 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
@@ -49,6 +47,9 @@ enum DayEndCommand {
         /// The last day to close [default: the business date].
         #[arg(long, value_name = "DATE", value_parser = parse_day)]
         through: Option<Day>,
+        /// Permit days after today, for tests and simulations. `FEN_ALLOW_FUTURE=1` does so for any command or server.
+        #[arg(long)]
+        allow_future: bool,
         #[command(flatten)]
         books: LedgerArguments,
         /// The directory with payment files and their results [default: batches in the data directory; with --endpoint ./batches].
@@ -78,7 +79,10 @@ struct DayEndResultJson<'a> {
 /// Runs the command.
 pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     match &arguments.act {
-        DayEndCommand::Run { through, books, files, rules } => {
+        DayEndCommand::Run { through, allow_future, books, files, rules } => {
+            if *allow_future {
+                fen_ledger::allow_future_days();
+            }
             let rules = batch::load_processing_rules(rules.as_deref())?;
             let location = PaymentFilesLocation::from(books.clone()).with_files_directory(files.clone());
             // With an explicit date, this may be the first command on a new ledger.
@@ -116,13 +120,6 @@ fn close_business_days(
                 .with_help(text!("cli-day-end-specify-day-to-close")));
         }
     };
-    if confirm::is_interactive()
-        && let Some(question) = confirmation_prompt(through, calendar::today())
-        && !confirm::prompt_yes_no(&question)?
-    {
-        return Err(Failure::rejected(text!("cli-day-end-no-day-was-closed"))
-            .with_help(text!("cli-day-end-specify-another-day")));
-    }
     let first = status.business_date.map_or(through.get(), BusinessDate::get);
     let days = |until: BusinessDate| u64::try_from(until.get() - first).unwrap_or(0);
     let progress = progress::items_progress_bar(text!("cli-day-end-day-end"), days(through) + 1);
@@ -160,17 +157,6 @@ fn close_business_days(
 /// Returns whether the day was closed.
 fn is_day_closed(chunk: &DayEndReply) -> bool {
     chunk.outcome.status == LoanStatus::Created
-}
-
-/// Returns the confirmation prompt for closing future days, if one is needed.
-fn confirmation_prompt(through: BusinessDate, today: BusinessDate) -> Option<String> {
-    let ahead = through.get().checked_sub(today.get()).filter(|days| *days > 0)?;
-    Some(translate!(
-        "cli-day-end-is-after-today",
-        through = format_business_date(through),
-        ahead,
-        today = format_business_date(today)
-    ))
 }
 
 /// Returns the error that explains why a day was not closed.
@@ -224,13 +210,9 @@ mod tests {
     use super::*;
 
     #[test]
-    fn closing_future_days_needs_confirmation() {
-        let day = |text: &str| BusinessDate::new(Day::parse(text).unwrap().number());
-        let today = day("2026-12-20");
-        assert_eq!(confirmation_prompt(today, today), None);
+    fn first_day_has_no_closed_day() {
+        let today = BusinessDate::new(Day::parse("2026-12-20").unwrap().number());
         let first = format_status(&DayEndStatus { business_date: Some(today), last_closed: None });
         assert_eq!(first, "The business date is 2026-12-20, the first day of this ledger.\n");
-        let question = confirmation_prompt(day("2035-12-31"), today).unwrap();
-        assert!(question.starts_with("2035-12-31 is 3298 days after today, 2026-12-20."), "{question}");
     }
 }

@@ -5,7 +5,7 @@ use crate::i18n;
 use fen_cluster::certificates::CertificateError;
 use fen_connection::{ConnectionError, ErrorCode};
 use fen_import::{ImportError, ImportErrorCause};
-use fen_ledger::{Ledger, LedgerError};
+use fen_ledger::{InvalidRequest, Ledger, LedgerError};
 use fen_store::disk::{OpenError, RealDisk};
 use fen_workflows::order::CommandError;
 use std::path::Path;
@@ -54,7 +54,11 @@ fn translate_ledger_error(error: &LedgerError) -> String {
         LedgerError::DiskFull(reason) => translate!("cli-common-disk-is-full", reason),
         LedgerError::Damaged(reason) => translate!("cli-common-history-is-corrupt", reason),
         LedgerError::Cursor(reason) => translate!("cli-common-invalid-cursor", reason),
-        LedgerError::Stopped(_)
+        LedgerError::Invalid(InvalidRequest::FutureDay { through, today }) => {
+            translate!("cli-common-day-is-after-today", through, today)
+        }
+        LedgerError::Invalid(_)
+        | LedgerError::Stopped(_)
         | LedgerError::TooManyEvents { .. }
         | LedgerError::TooLarge { .. }
         | LedgerError::Unreadable(_)
@@ -98,7 +102,7 @@ pub(crate) fn ledger_failure(error: &LedgerError) -> Failure {
     match error {
         LedgerError::Cursor(_) => Failure::rejected(translate_ledger_error(error))
             .with_help(text!("cli-common-start-again-without-cursor")),
-        LedgerError::Damaged(_) => Failure::rejected(translate_ledger_error(error)),
+        LedgerError::Damaged(_) | LedgerError::Invalid(_) => Failure::rejected(translate_ledger_error(error)),
         LedgerError::Open(_)
         | LedgerError::Stopped(_)
         | LedgerError::DiskFull(_)

@@ -23,6 +23,7 @@ use fen_export::LedgerAddress;
 use fen_json::command::{ExecCommand, parse_command};
 use fen_json::reply::error_reply;
 use fen_json::{FieldError, FieldPath, Json, parse, quote_large_numbers};
+use fen_ledger::future_days::check_day_to_close;
 use fen_ledger::{Ledger, LedgerError};
 use fen_tabular::TextReader;
 use fen_workflows::credit::case::JsonField;
@@ -169,7 +170,10 @@ fn execute(books: &dyn Connection, line: &str, command: ExecCommand) -> LineResu
         }
         // The line had no effect, and the ledger is still running.
         ConnectionError::Ledger(
-            error @ (LedgerError::DiskFull(_) | LedgerError::TooLarge { .. } | LedgerError::Unreadable(_)),
+            error @ (LedgerError::DiskFull(_)
+            | LedgerError::TooLarge { .. }
+            | LedgerError::Unreadable(_)
+            | LedgerError::Invalid(_)),
         ) => error.to_string(),
         ConnectionError::Ledger(error) => return Err(ledger_stopped_failure(&error)),
         error @ (ConnectionError::InvalidCursor(_)
@@ -309,6 +313,10 @@ fn parse_line(line: &[u8], clock: ClockMode) -> Result<(&str, LineRequest<'_>), 
         return Err(FieldPath::Root
             .field("op")
             .field_error("tick moves the clock of an in-memory ledger only; omit --data and --endpoint"));
+    }
+    // An in-memory ledger may close any day, but a script that is tried on one must fail as it would on real books.
+    if let (ClockMode::Simulated, ExecCommand::DayEnd(through)) = (clock, &command) {
+        check_day_to_close(*through).map_err(|error| FieldPath::Root.field_error(error.to_string()))?;
     }
     Ok((text, LineRequest::Command(command)))
 }

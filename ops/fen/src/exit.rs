@@ -1,6 +1,7 @@
 //! Exit codes of `fen` commands, and the error message written to stderr.
 
 use fen_connection::{ErrorCause, ErrorCode};
+use fen_json::abbreviate;
 use std::fmt;
 use std::process::ExitCode;
 
@@ -78,10 +79,10 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    fn new(exit_code: Exit, message: String) -> Self {
+    fn new(exit_code: Exit, message: &str) -> Self {
         Self {
             exit_code,
-            message,
+            message: abbreviate(message).into(),
             help: None,
             error_code: None,
             error_cause: None,
@@ -92,7 +93,7 @@ impl Failure {
 
     /// Creates a failure for invalid or rejected input.
     pub(crate) fn rejected(message: impl std::fmt::Display) -> Self {
-        Self::new(Exit::Rejected, message.to_string())
+        Self::new(Exit::Rejected, &message.to_string())
     }
 
     /// Creates a failure for a record or node that does not exist. The exit code is that of a rejection.
@@ -102,18 +103,18 @@ impl Failure {
 
     /// Creates a failure for an invalid command line, configuration or mapping.
     pub(crate) fn usage(message: impl std::fmt::Display) -> Self {
-        Self::new(Exit::Usage, message.to_string())
+        Self::new(Exit::Usage, &message.to_string())
     }
 
     /// Creates a failure for a resource that cannot be opened, read, written or reached.
     pub(crate) fn unreachable(message: impl Into<String>) -> Self {
-        Self::new(Exit::Unreachable, message.into())
+        Self::new(Exit::Unreachable, &message.into())
     }
 
     /// Adds a remedy.
     #[must_use]
     pub(crate) fn with_help(self, help: impl Into<String>) -> Self {
-        Self { help: Some(help.into()), ..self }
+        Self { help: Some(abbreviate(&help.into()).into()), ..self }
     }
 
     /// Appends the ledger arguments to each otherwise complete command in the help text, so that it can be

@@ -45,6 +45,7 @@ mod rest;
 mod rest_schemas;
 mod retirement;
 mod rights;
+mod safe_calls;
 mod schedule;
 mod screening;
 mod search;

@@ -17,6 +17,7 @@ use fen_book::{
     OpenPending, TimestampedStatus, Transfer, TransferId,
 };
 use fen_connection::TransferIdState;
+use fen_ledger::amounts::require_post_amounts;
 use futures_util::StreamExt as _;
 use futures_util::stream::FuturesUnordered;
 use std::time::Duration;
@@ -29,7 +30,8 @@ use tonic::metadata::{Ascii, MetadataValue};
 const MERGED_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Client {
-    /// Opens accounts and returns one outcome for each.
+    /// Opens accounts with the given ids and flags, and returns one outcome for each. For a customer's account, use
+    /// [`Self::create_customer`] or [`Self::add_account`].
     pub async fn create_accounts(
         &self,
         accounts: &[Account],
@@ -57,7 +59,19 @@ impl Client {
     /// Posts at most 8,189 transfers and returns one outcome for each. Concurrent small calls share a request
     /// if that cannot change their results. Dropping the future cancels the call; transfers that were already
     /// sent may still be posted.
+    ///
+    /// A post of a reservation needs an amount, such as `Amount::MAX` for all of it. To post exactly zero, use
+    /// [`Self::submit_transfers`].
     pub async fn create_transfers(
+        &self,
+        transfers: &[Transfer],
+    ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ClientError> {
+        require_post_amounts(transfers)?;
+        self.submit_transfers(transfers).await
+    }
+
+    /// Like [`Self::create_transfers`], but takes an amount of zero as intended.
+    pub async fn submit_transfers(
         &self,
         transfers: &[Transfer],
     ) -> Result<Vec<TimestampedStatus<CreateTransferStatus>>, ClientError> {

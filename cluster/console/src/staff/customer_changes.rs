@@ -83,7 +83,7 @@ pub(super) async fn submit_with_guard(
 
 /// Returns the page for a conflict. It advises a reload, because the same form would be rejected again.
 fn conflict_error(conflict: &ConnectionError, is_expired: bool) -> Error {
-    if is_expired { Error::expired_form() } else { Error::customer_conflict(conflict.to_string()) }
+    if is_expired { Error::expired_form() } else { Error::customer_conflict(&conflict.to_string()) }
 }
 
 /// One submission of a form whose command the ledger has accepted.

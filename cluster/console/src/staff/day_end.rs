@@ -14,6 +14,8 @@ use axum::response::IntoResponse;
 use fen_access::role::Permission;
 use fen_book::BusinessDate;
 use fen_book::payment_files::{BatchEntry, BatchState};
+use fen_ledger::InvalidRequest;
+use fen_ledger::future_days::check_day_to_close;
 use fen_terms::shown::count;
 use maud::{Markup, html};
 
@@ -165,6 +167,9 @@ pub(super) async fn start_day_end(
             "/console/day-end",
             &fill!(strings.closed_already, through = show::format_business_date(through)),
         ));
+    }
+    if let Err(InvalidRequest::FutureDay { through, today }) = check_day_to_close(through) {
+        return reject(&FormError::for_field("through", fill!(strings.day_after_today, through, today)));
     }
     let directory = files::files_directory(session)?;
     let rules = files::load_payment_file_rules(&directory, "");

@@ -290,7 +290,7 @@ pub(super) fn render_rejected_form_page(
 ) -> Response {
     let strings = &session.messages().staff_pages;
     let body = html! {
-        (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (error.message) } }))
+        (layout::render_message(MessageSeverity::Error, &html! { p role="alert" { b { (strings.not_done) } " " (fen_json::abbreviate(&error.message)) } }))
         (form)
         p { (show::render_link(back, strings.back)) }
     };

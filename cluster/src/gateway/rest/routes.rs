@@ -138,8 +138,13 @@ const PACKED_RECORDS_DESCRIPTION: &str = "At most 8,189 records of 128 bytes, li
 pub(crate) const ROUTES: &[RestRoute] = &[
     http_post_route("/v1/commands", "executeCommand", Object("Reply"))
         .summary("Executes any `fen exec` command").body(RouteBody::Json("Command", r#"{"op":"lookup_accounts","ids":["1"]}"#)).usage(GeneratedClientUsage::NoTypedMethod),
+    http_post_route("/v1/customers", "createCustomer", SingleCommandResult("OpenedAccount"))
+        .summary("Creates a customer with a first account, which cannot be overdrawn").body(RouteBody::Json("CreateCustomerRequest", r#"{"id":"1","ledger":156}"#)),
+    http_post_route("/v1/customers/accounts", "addAccount", SingleCommandResult("OpenedAccount"))
+        .summary("Opens a further account of an existing customer, which cannot be overdrawn").body(RouteBody::Json("AddAccountRequest", r#"{"id":"2","customer_id":"1","ledger":840}"#)),
     http_post_route("/v1/accounts", "createAccounts", CommandResultList("AccountOutcome"))
-        .summary("Opens accounts, with optional limits and opening balances").body(RouteBody::Json("CreateAccountsRequest", r#"{"events":[{"id":"1","ledger":156,"code":1}]}"#)),
+        .summary("Opens accounts with the given ids and flags, and optional limits and opening balances. This is the \
+         low-level call: without a flag, an account can be overdrawn").body(RouteBody::Json("CreateAccountsRequest", r#"{"events":[{"id":"1","ledger":156,"code":1}]}"#)),
     http_get_route("/v1/accounts/{id}", "lookupAccount", Object("Position"))
         .summary("Returns an account with its limit and reserved amounts, read at one point in time"),
     http_get_route("/v1/accounts/{id}/transfers", "getAccountTransfers", CommandResultList("Transfer"))

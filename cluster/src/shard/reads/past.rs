@@ -88,7 +88,8 @@ impl ShardHistory<'_> {
             | LedgerError::TooLarge { .. }
             | LedgerError::Unreadable(_)
             | LedgerError::ClockIsNotOurs
-            | LedgerError::ClockAtItsEnd => ErrorCause::InvalidInput,
+            | LedgerError::ClockAtItsEnd
+            | LedgerError::Invalid(_) => ErrorCause::InvalidInput,
         };
         read_error.unwrap_or_else(|| ServeError::invalid(cause, error))
     }

@@ -181,6 +181,10 @@ impl ErrorCause {
 
     /// Returns the cause of an invalid request that concerns the field with this path, or no single field if it is empty.
     pub fn for_field_path(path: &str) -> Self {
-        if path.is_empty() { Self::InvalidInput } else { Self::InvalidField { field: path.to_owned() } }
+        if path.is_empty() {
+            Self::InvalidInput
+        } else {
+            Self::InvalidField { field: fen_json::abbreviate(path).into() }
+        }
     }
 }

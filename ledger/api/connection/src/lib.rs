@@ -201,7 +201,7 @@ impl ConnectionError {
         Self::Rejected(RejectedRequest {
             code: ErrorCode::InvalidRequest,
             cause: None,
-            message: message.into(),
+            message: fen_json::abbreviate(&message.into()).into(),
             is_outcome_unknown: false,
         })
     }
@@ -229,7 +229,8 @@ impl ConnectionError {
                 | LedgerError::TooLarge { .. }
                 | LedgerError::Unreadable(_)
                 | LedgerError::ClockIsNotOurs
-                | LedgerError::ClockAtItsEnd,
+                | LedgerError::ClockAtItsEnd
+                | LedgerError::Invalid(_),
             ) => ErrorCode::InvalidRequest,
             Self::Unreachable(_)
             | Self::Ledger(LedgerError::Open(_) | LedgerError::Stopped(_) | LedgerError::Damaged(_)) => {

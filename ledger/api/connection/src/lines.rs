@@ -19,6 +19,11 @@ use fen_ledger::{Body, Ledger, LedgerError};
 pub fn execute_command(ledger: &Ledger, command: ExecCommand) -> Result<String, LedgerError> {
     let op = command.operation_name();
     match command {
+        ExecCommand::OpenCustomerAccount(customer, account) => {
+            customer.map_or(Ok(()), |customer| ledger.require_customer(customer))?;
+            let outcomes = ledger.create_accounts(&[account.to_account(customer)])?;
+            Ok(format_response(op, &[(outcomes[0], account.ids(customer))]))
+        }
         ExecCommand::CreateAccounts(events) => execute_write(ledger, op, Body::Accounts(events)),
         ExecCommand::CreateAccountsWithOpening(events) => execute_write(ledger, op, Body::Openings(events)),
         ExecCommand::CreateTransfers(events) => execute_write(ledger, op, Body::Transfers(events)),

@@ -1,6 +1,7 @@
 //! Parses a line's JSON into an [`ExecCommand`]. An unknown field or a wrong type rejects the entire line.
 
 use super::agreements::{parse_agreement_events, parse_deposit_products};
+use super::customer_accounts::{parse_add_account, parse_create_customer};
 use super::filters::{parse_account_filter, parse_query_filter};
 use super::line::{
     JsonField, field_values, parse_batch_field, parse_batch_records, parse_lookup_ids, sole_operation_field,
@@ -23,10 +24,13 @@ use fen_book::{
     Account, AccountFilter, AccountId, AccountOpening, BusinessDate, CHAIN_ENDS_MAX, ChainEnd, EVENTS_MAX,
     LimitChange, QueryFilter, TIMESTAMP_MAX, Transfer, TransferFlags, TransferId,
 };
+use fen_ledger::NewAccount;
 
 /// A command accepted by `exec`.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ExecCommand {
+    /// `add_account` for the customer with this number, or else `create_customer`
+    OpenCustomerAccount(Option<u64>, NewAccount),
     /// `create_accounts`
     CreateAccounts(Vec<Account>),
     /// `create_accounts`, when an event has a limit or an opening balance
@@ -74,7 +78,9 @@ pub enum ExecCommand {
 }
 
 /// All ops except those of [`WriteOperation`] and [`Report`]. They are listed in the error for an unknown op.
-pub const OPERATION_NAMES: [&str; 17] = [
+pub const OPERATION_NAMES: [&str; 19] = [
+    "create_customer",
+    "add_account",
     "create_accounts",
     "create_transfers",
     "set_limits",
@@ -98,6 +104,8 @@ impl ExecCommand {
     /// Returns the op of the command, which its reply repeats.
     pub fn operation_name(&self) -> &'static str {
         match self {
+            Self::OpenCustomerAccount(None, _) => "create_customer",
+            Self::OpenCustomerAccount(Some(_), _) => "add_account",
             Self::CreateAccounts(_) | Self::CreateAccountsWithOpening(_) => "create_accounts",
             Self::CreateTransfers(_) | Self::CreateTransfersWithBalances(_) => "create_transfers",
             Self::SetLimits(_) => "set_limits",
@@ -128,6 +136,11 @@ pub fn parse_command(json: &Json) -> Result<ExecCommand, FieldError> {
     let op = require_field(fields.iter().find(|(name, _)| name == "op"), &root, "op")?;
     let op_path = root.field("op");
     match parse_string(&op.1, &op_path)? {
+        "create_customer" => Ok(ExecCommand::OpenCustomerAccount(None, parse_create_customer(fields)?)),
+        "add_account" => {
+            let (customer, account) = parse_add_account(fields)?;
+            Ok(ExecCommand::OpenCustomerAccount(Some(customer), account))
+        }
         "create_accounts" => parse_create_accounts(fields),
         "create_transfers" => parse_create_transfers(fields),
         "set_limits" => {
@@ -262,11 +275,13 @@ mod tests {
     fn every_op_parses_and_reports_its_name() {
         for op in OPERATION_NAMES {
             let line = match op {
-                "create_accounts"
-                | "create_transfers"
-                | "set_limits"
-                | "post_pending_chains"
-                | "void_pending_chains" => format!("{{\"op\":\"{op}\",\"events\":[{{}}]}}"),
+                "create_customer" => format!("{{\"op\":\"{op}\",\"id\":1,\"ledger\":156}}"),
+                "add_account" => format!("{{\"op\":\"{op}\",\"customer_id\":2,\"id\":1,\"ledger\":156}}"),
+                "create_transfers" => format!("{{\"op\":\"{op}\",\"events\":[{{\"amount\":1}}]}}"),
+                "set_limits" => format!("{{\"op\":\"{op}\",\"events\":[{{\"limit\":1}}]}}"),
+                "create_accounts" | "post_pending_chains" | "void_pending_chains" => {
+                    format!("{{\"op\":\"{op}\",\"events\":[{{}}]}}")
+                }
                 "put_product" => format!("{{\"op\":\"{op}\"}}"),
                 "put_deposit_product" => format!("{{\"op\":\"{op}\",\"ledger\":156,\"annual_rate\":1}}"),
                 "day_end" => format!("{{\"op\":\"{op}\",\"through\":\"2026-03-31\"}}"),
@@ -346,6 +361,48 @@ mod tests {
                 timestamp: Timestamp::new(10),
             }]
         );
+    }
+
+    #[test]
+    fn omitted_amount_never_means_zero() {
+        let amount = |fields: &str| {
+            let line = format!(r#"{{"op":"create_transfers","events":[{{{fields}}}]}}"#);
+            let ExecCommand::CreateTransfers(transfers) = parse_test_line(&line).map_err(|error| error.0)?
+            else {
+                panic!("unexpected command")
+            };
+            Ok::<_, String>(transfers[0].amount)
+        };
+        assert_eq!(amount(r#""flags":["post_pending_transfer"]"#), Ok(Amount::MAX));
+        assert_eq!(amount(r#""flags":["post_pending_transfer"],"amount":0"#), Ok(Amount::ZERO));
+        assert_eq!(amount(r#""flags":["void_pending_transfer"]"#), Ok(Amount::ZERO));
+        for flags in ["", r#""pending""#, r#""balancing_debit""#, r#""pending","closing_debit""#] {
+            assert_eq!(amount(&format!(r#""flags":[{flags}]"#)), Err("events[0].amount".to_owned()));
+        }
+        for (line, field) in [
+            (r#"{"op":"set_limits","events":[{"account_id":1}]}"#, "events[0].limit"),
+            (r#"{"op":"waive","id":1,"loan_id":2,"kind":"fee"}"#, "amount"),
+            (
+                r#"{"op":"create_accounts","events":[{"opening_balance":{"side":"debit"}}]}"#,
+                "events[0].opening_balance.amount",
+            ),
+        ] {
+            assert_eq!(field_of_parse_error(line), field);
+        }
+    }
+
+    #[test]
+    fn every_write_operation_rejects_an_omitted_amount() {
+        for operation in WriteOperation::ALL {
+            let OperationSpec { name, example, required, .. } = *operation.spec();
+            for field in
+                ["amount", "price", "fee", "value"].into_iter().filter(|field| required.contains(field))
+            {
+                let mut line: serde_json::Value = serde_json::from_str(example).unwrap();
+                line.as_object_mut().unwrap().remove(field);
+                assert_eq!(field_of_parse_error(&line.to_string()), field, "{name}");
+            }
+        }
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! Reads known fields from a JSON object. Each error carries the path of its field: `events[3].flags[0]`.
 
 use super::Json;
+use crate::abbreviate::abbreviate;
 use fen_book::{AccountId, Amount, Code, LedgerCode, TimeoutSeconds, Timestamp, TransferId};
 use std::fmt;
 
@@ -30,9 +31,9 @@ impl<'p> FieldPath<'p> {
         FieldPath::Element(self, index)
     }
 
-    /// Creates an error located at this path.
+    /// Creates an error located at this path. The path and the reason can quote the input, so both are abbreviated.
     pub fn field_error(&self, reason: impl Into<String>) -> FieldError {
-        FieldError { field: self.to_string(), reason: reason.into() }
+        FieldError { field: abbreviate(&self.to_string()).into(), reason: abbreviate(&reason.into()).into() }
     }
 }
 

@@ -13,11 +13,13 @@
 //! the job of a ledger or a cluster. Tested in this crate, against `serde_json` in `tests` below, and through
 //! the binary in `ops/fen/tests`.
 
+mod abbreviate;
 pub mod agreement_reply;
 pub mod agreements;
 pub mod collections;
 pub mod command;
 mod command_fields;
+mod customer_accounts;
 pub mod decisions;
 pub mod deposit_terms;
 pub mod deposits;
@@ -45,6 +47,7 @@ pub mod responses;
 pub mod terms;
 mod write;
 
+pub use abbreviate::abbreviate;
 pub use exact_numbers::{may_exceed_f64, quote_large_numbers};
 pub use fields::{
     FieldError, FieldPath, IntegerError, expect_list, expect_object, id, parse_boolean, parse_id,

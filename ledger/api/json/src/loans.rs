@@ -63,24 +63,24 @@ fn parse_loan_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAc
     let account_id = fields.parse_optional("account_id", id)?.map(AccountId::new).unwrap_or_default();
     let read: fn(&Json, &FieldPath) -> Result<u128, FieldError> =
         if op == WriteOperation::Repay { parse_money_or_due } else { parse_minor_units };
-    let amount = fields.parse_optional("amount", read)?.map(Amount::new).unwrap_or_default();
+    let amount = || fields.parse_required("amount", read).map(Amount::new);
     let event_id = fields.parse_optional("event_id", id)?.unwrap_or_default();
     Ok(match op {
         WriteOperation::OpenLine => {
-            LoanAction::OpenLine(Box::new(parse_loan_opening(fields, account_id, amount)?))
+            LoanAction::OpenLine(Box::new(parse_loan_opening(fields, account_id, amount()?)?))
         }
         WriteOperation::Disburse => {
-            LoanAction::Disburse(Box::new(parse_loan_opening(fields, account_id, amount)?))
+            LoanAction::Disburse(Box::new(parse_loan_opening(fields, account_id, amount()?)?))
         }
         WriteOperation::Repay => LoanAction::Repay {
             account_id,
-            amount,
+            amount: amount()?,
             in_advance: fields.parse_optional("in_advance", parse_advance_allocation)?,
         },
-        WriteOperation::Prepay => LoanAction::Prepay { account_id, amount },
+        WriteOperation::Prepay => LoanAction::Prepay { account_id, amount: amount()? },
         WriteOperation::Charge => LoanAction::Charge {
             kind: fields.parse_required("kind", parse_charge_kind)?,
-            amount,
+            amount: amount()?,
             due_on: match fields.parse_optional("due_on", parse_date)? {
                 Some(due_on) => business_date(due_on),
                 None => {
@@ -90,15 +90,18 @@ fn parse_loan_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAc
         },
         WriteOperation::Waive => LoanAction::Waive {
             event_id,
-            forgive: fields.parse_optional("kind", parse_charge_kind)?.map(|kind| (kind, amount)),
+            forgive: match fields.parse_optional("kind", parse_charge_kind)? {
+                Some(kind) => Some((kind, amount()?)),
+                None => fields.parse_optional("amount", read).map(|_| None)?,
+            },
         },
         WriteOperation::Reverse => LoanAction::Reverse { event_id },
-        WriteOperation::Chargeback => LoanAction::Chargeback { account_id, amount },
-        WriteOperation::Refund => LoanAction::Refund { account_id, amount },
+        WriteOperation::Chargeback => LoanAction::Chargeback { account_id, amount: amount()? },
+        WriteOperation::Refund => LoanAction::Refund { account_id, amount: amount()? },
         WriteOperation::Reschedule => LoanAction::Reschedule(parse_reschedule(fields)?),
         WriteOperation::ChargeOff => LoanAction::ChargeOff,
         WriteOperation::WriteOff => LoanAction::WriteOff,
-        WriteOperation::Recover => LoanAction::Recover { account_id, amount },
+        WriteOperation::Recover => LoanAction::Recover { account_id, amount: amount()? },
         WriteOperation::SellLoan => {
             let owner = fields.parse_optional("owner", id)?.unwrap_or_default();
             match fields.parse_optional("price", parse_minor_units)? {
@@ -106,14 +109,11 @@ fn parse_loan_action(op: WriteOperation, fields: &ObjectFields) -> Result<LoanAc
                 None => LoanAction::Sell { owner },
             }
         }
-        WriteOperation::WaiveDebt => {
-            LoanAction::WaiveDebt { kind: fields.parse_required("kind", parse_waived_debt_kind)?, amount }
-        }
-        // An omitted amount must not forgive the whole loan.
-        WriteOperation::SettleLoan => LoanAction::Settle {
-            account_id,
-            amount: Amount::new(fields.parse_required("amount", parse_minor_units)?),
+        WriteOperation::WaiveDebt => LoanAction::WaiveDebt {
+            kind: fields.parse_required("kind", parse_waived_debt_kind)?,
+            amount: amount()?,
         },
+        WriteOperation::SettleLoan => LoanAction::Settle { account_id, amount: amount()? },
         _ => return Err(fields.path_of("op").field_error(NOT_A_LOAN_EVENT_MESSAGE)),
     })
 }

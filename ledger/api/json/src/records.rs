@@ -8,6 +8,7 @@ use crate::{
 use fen_book::{
     Account, AccountFlags, AccountOpening, Amount, ChainEnd, LimitChange, Transfer, TransferFlags,
 };
+use fen_ledger::amounts::omitted_amount;
 
 /// An event of `create_accounts`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -68,29 +69,30 @@ fn parse_opening_balance(
     path: &FieldPath,
     mut opening: AccountOpening,
 ) -> Result<AccountOpening, FieldError> {
-    let (mut side, mut amount) = (None, Amount::ZERO);
+    let (mut side, mut amount) = (None, None);
     read_fields!(json, path, {
         "side" => side by |json, at| Some(parse_string(json, at)?),
-        "amount" => amount,
+        "amount" => amount by |json, at| Some(Amount::new(parse_integer(json, at)?)),
         "contra_account_id" => opening.contra_account_id,
         "transfer_id" => opening.transfer_id,
     });
-    match require_field(side, path, "side")? {
-        "debit" => opening.opening_debit = amount,
-        "credit" => opening.opening_credit = amount,
+    let balance = match require_field(side, path, "side")? {
+        "debit" => &mut opening.opening_debit,
+        "credit" => &mut opening.opening_credit,
         _ => return Err(path.field("side").field_error("must be debit or credit")),
-    }
+    };
+    *balance = require_field(amount, path, "amount")?;
     Ok(opening)
 }
 
 /// Parses an event of `create_transfers`.
 pub fn parse_transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldError> {
-    let mut transfer = Transfer::default();
+    let (mut transfer, mut amount) = (Transfer::default(), None);
     read_fields!(json, path, {
         "id" => transfer.id,
         "debit_account_id" => transfer.debit_account_id,
         "credit_account_id" => transfer.credit_account_id,
-        "amount" => transfer.amount by |json, at| Amount::new(parse_minor_units(json, at)?),
+        "amount" => amount by |json, at| Some(Amount::new(parse_minor_units(json, at)?)),
         "pending_id" => transfer.pending_id,
         "user_data_128" => transfer.user_data_128,
         "user_data_64" => transfer.user_data_64,
@@ -103,13 +105,18 @@ pub fn parse_transfer(json: &Json, path: &FieldPath) -> Result<Transfer, FieldEr
         },
         "timestamp" => transfer.timestamp,
     });
+    transfer.amount = require_field(amount.or_else(|| omitted_amount(transfer.flags)), path, "amount")?;
     Ok(transfer)
 }
 
 /// Parses an event of `set_limits`.
 pub fn parse_limit_change(json: &Json, path: &FieldPath) -> Result<LimitChange, FieldError> {
-    let mut change = LimitChange::default();
-    read_fields!(json, path, { "account_id" => change.account_id, "limit" => change.limit, });
+    let (mut change, mut limit) = (LimitChange::default(), None);
+    read_fields!(json, path, {
+        "account_id" => change.account_id,
+        "limit" => limit by |json, at| Some(Amount::new(parse_integer(json, at)?)),
+    });
+    change.limit = require_field(limit, path, "limit")?;
     Ok(change)
 }
 

@@ -1,6 +1,7 @@
 //! Responses of `exec`, one per line. Ids, amounts, balances and `user_data_128` are strings, because most
 //! JSON parsers would round them. All other integers are numbers.
 
+use crate::abbreviate::abbreviate;
 use crate::responses::{Id, MinorUnits, responses};
 use crate::{FieldError, write_json_string};
 use fen_book::agreement::status::AgreementStatus;
@@ -47,9 +48,9 @@ pub fn error_reply(
 ) -> String {
     let mut out = String::new();
     append!(out, "{{\"error\":{{\"line\":{line},\"field\":");
-    write_json_string(&mut out, &error.field);
+    write_json_string(&mut out, &abbreviate(&error.field));
     out.push_str(",\"reason\":");
-    write_json_string(&mut out, &error.reason);
+    write_json_string(&mut out, &abbreviate(&error.reason));
     append!(out, ",\"code\":\"{code}\"");
     if let Some((name, value)) = code_field {
         append!(out, ",\"{name}\":{value}");

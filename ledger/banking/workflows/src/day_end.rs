@@ -9,6 +9,7 @@ use fen_book::loan::command::{LoanCommand, LoanReply};
 use fen_book::loan::day_end::DayEndReply;
 use fen_book::loan::status::LoanStatus;
 use fen_connection::{Connection, ConnectionError};
+use fen_ledger::future_days::check_day_to_close;
 
 /// The progress or final result of a day-end run.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -65,6 +66,8 @@ pub fn close_days<S, F: From<ConnectionError>>(
     run_files: impl Fn(&mut S) -> Result<Option<BusinessDate>, F>,
     on_chunk: impl Fn(&mut S, &DayEndReply),
 ) -> Result<DayEndReply, F> {
+    // The ledger would reject only the last step, after earlier days and their payment files.
+    check_day_to_close(through).map_err(|error| ConnectionError::Ledger(error.into()))?;
     let was_open = connection.day_end_status()?.business_date.is_none_or(|today| today <= through);
     let mut next_due_on = run_files(state)?;
     loop {

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import random
+import os
 import shutil
 import subprocess
 import tempfile
@@ -38,7 +39,8 @@ class Session:
     def start(self) -> subprocess.Popen[str]:
         """Starts the `fen exec` process."""
         command = [self.fen, "exec", *(["--data", self.directory] if self.directory else [])]
-        return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        environment = os.environ | {"FEN_ALLOW_FUTURE": "1"}
+        return subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, env=environment)
 
     def execute(self, op: str, **fields: Any) -> list[Any]:
         """Executes a command and returns its results."""

@@ -38,6 +38,8 @@ const CREDIT_APPLICATION_JSON: &str = r#"{"id": "A-17", "amount": "5000000", "fe
 
 /// Runs all three scenarios and returns their text. `dir` receives the policy files.
 pub(super) fn run(books: &Arc<dyn Connection>, dir: &Path) -> Result<String, Failure> {
+    // The story has fixed dates.
+    fen_ledger::allow_future_days();
     let connection = books.as_ref();
     for id in [
         CITY_ACCOUNT,

@@ -49,10 +49,13 @@ const HELP_TEMPLATE: &str = r#"Example:
   END
 
 Ids, amounts, balances and user_data_128 are printed as strings, other integers as numbers; both forms are accepted everywhere. With --numbers text
-stamps and user_data_64 are strings, too, for languages whose numbers are doubles. Ids can also be 0x hexadecimal or UUIDs. Amounts are in minor units; "max" is 2^128 - 1. Dates are like 2026-03-02. A missing field is 0.
+stamps and user_data_64 are strings, too, for languages whose numbers are doubles. Ids can also be 0x hexadecimal or UUIDs. Amounts are in minor units; "max" is 2^128 - 1. Dates are like 2026-03-02.
+A post without an amount pays in full, and a void needs none. Any other amount is required.
 
 Accounts and transfers:
-  create_accounts, create_transfers: events
+  create_customer: id, ledger, code. A new customer with a first account, which cannot be overdrawn. Returns account_id and customer_id
+  add_account: id, customer_id, ledger, code. A further account of a customer. In both, id is an idempotency key and code defaults to 1
+  create_accounts, create_transfers: events. An account from create_accounts has only the flags that you give it
   lookup_accounts, lookup_transfers: ids
   get_account_transfers, get_account_balances, query_accounts, query_transfers: filter. What it leaves out does not narrow it
   create_accounts, more fields of an event: limit (how far the balance may exceed what the account's flag allows), opening_balance {side: debit|credit,
@@ -82,7 +85,7 @@ Loans (fields in the line, or several events in "events"; every event has id, lo
   get_account_loans: account_id
   quote_loan: loan_id, on
   preview_reschedule: loan_id, effective_on, and the fields of reschedule
-  day_end: through
+  day_end: through, which must not be after today
 
 Takings loans, guarantees, collateral and groups:
 <microfinance>

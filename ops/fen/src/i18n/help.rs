@@ -6,6 +6,7 @@ use super::{IS_ENGLISH_FORCED, output_language};
 use clap::builder::StyledStr;
 use clap::error::{ContextKind, ContextValue, ErrorFormatter, ErrorKind};
 use clap::{Arg, Command, Parser};
+use fen_json::abbreviate;
 use fen_messages::{Language, message_ids};
 use std::error::Error;
 use std::num::{IntErrorKind, ParseIntError};
@@ -50,7 +51,14 @@ pub(super) const STAFF_COMMANDS: [&str; 30] = [
 pub(crate) fn parse<T: Parser>() -> T {
     let language = output_language();
     if language == Language::English {
-        return T::parse();
+        return T::try_parse().unwrap_or_else(|error| {
+            let is_usage_error =
+                error.use_stderr() && error.kind() != ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand;
+            if !is_usage_error {
+                error.exit()
+            }
+            print_text_and_exit(&error, &abbreviate(&error.render().ansi().to_string()), &T::command())
+        });
     }
     let mut command = translate_command(T::command(), "help", &mut |id, _english| language.find_message(id));
     let parsed = command.try_get_matches_from_mut(std::env::args_os());
@@ -84,10 +92,15 @@ fn print_clap_error_and_exit(error: &clap::Error, command: &Command) -> ! {
         translate_value_help(translate_clap_texts(&error.render().ansi().to_string()), command)
     } else {
         let style = command.get_styles().get_error();
-        format!("{style}{}{style:#}{}", text!("cli-usage-error"), format_usage_error(error))
+        format!("{style}{}{style:#}{}", text!("cli-usage-error"), abbreviate(&format_usage_error(error)))
     };
+    print_text_and_exit(error, &text, command)
+}
+
+/// Prints a text in place of the error's own, then exits.
+fn print_text_and_exit(error: &clap::Error, text: &str, command: &Command) -> ! {
     let mut translated_error = clap::error::Error::<TranslatedFormatter>::new(error.kind()).with_cmd(command);
-    translated_error.insert(ContextKind::Custom, ContextValue::StyledStr(text.into()));
+    translated_error.insert(ContextKind::Custom, ContextValue::StyledStr(text.to_owned().into()));
     translated_error.exit()
 }
 

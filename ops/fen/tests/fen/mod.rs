@@ -2,6 +2,7 @@
 
 #![allow(dead_code, reason = "each test file uses only a subset")]
 
+use fen_ledger::future_days::ALLOW_FUTURE_VARIABLE;
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::path::Path;
 use std::process::{Child, ChildStdin, ChildStdout, Command, Output, Stdio};
@@ -12,7 +13,11 @@ pub(crate) const SLOW_ELECTIONS_ENV_VAR: &str = "FEN_TEST_SLOW_ELECTIONS";
 /// Builds a `fen` command with these arguments, set to English regardless of the developer's locale.
 pub(crate) fn fen(arguments: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fen"));
-    command.args(arguments).env("FEN_LANG", "en").env(SLOW_ELECTIONS_ENV_VAR, "1");
+    command
+        .args(arguments)
+        .env("FEN_LANG", "en")
+        .env(SLOW_ELECTIONS_ENV_VAR, "1")
+        .env(ALLOW_FUTURE_VARIABLE, "1");
     command
 }
 

@@ -714,7 +714,7 @@ help-fen-day-end = 日结营业日期，或查看当前营业日期
         日终先执行当日的付款文件和定期指令，然后对到期贷款扣款和出账，更新逾期、五级分类和拨备，
         将存款利息入账，并把营业日期推进到下一日。
 
-        可以中断后重复执行。日结后不能重新打开：在终端上，日结尚未过完的日子之前会先询问。
+        可以中断后重复执行。日结后不能重新打开：晚于今天（按本地时区）的日子会被拒绝。
         退出码：0 已日结，1 不能日结（已日结，或过于靠后），3 账务无法打开。
 
 help-fen-day-end-run = 日结营业日期，或直到某日的所有日子
@@ -723,6 +723,7 @@ help-fen-day-end-run = 日结营业日期，或直到某日的所有日子
           fen day-end run --data ./books
           fen day-end run --through 2026-03-31 --data ./books
     .arg-through = 日结到哪一天 [默认：营业日期]
+    .arg-allow-future = 允许日结晚于今天的日子，用于测试和模拟。`FEN_ALLOW_FUTURE=1` 对任何命令或服务器有同样效果
     .arg-data = { -data }
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }

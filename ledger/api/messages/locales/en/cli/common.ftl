@@ -95,3 +95,4 @@ cli-common-history-is-corrupt = history cannot be read: { $reason }
 cli-common-invalid-cursor = invalid cursor: { $reason }
 cli-common-disk-is-full = the disk is full: { $reason }; free up space and retry the same command
 cli-common-invalid-id = expected a non-negative integer, a UUID or an IBAN
+cli-common-day-is-after-today = { $through } is after today, { $today }, and a closed day cannot be reopened: check the date and the time zone. For tests and simulations, use `fen day-end run --allow-future` or FEN_ALLOW_FUTURE=1

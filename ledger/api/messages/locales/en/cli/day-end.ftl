@@ -6,10 +6,6 @@ cli-day-end-business-date-is-first = The business date is { $today }, the first 
 cli-day-end-there-is-no-business-date-yet = There is no business date yet: the first loan event or day-end sets it.
 cli-day-end-business-date-is-business-date = the business date is { $business_date }
 cli-day-end-is-days-after-business-date = { $day } is { $ahead } days after the business date { $business_date }, but at most { $days_at_once_max } days can be closed at once ({ $status })
-cli-day-end-is-after-today = { $through } is { $ahead } { COUNT($ahead) ->
-        [one] day
-       *[other] days
-    } after today, { $today }. A closed day cannot be reopened. Close all days up to then?
 cli-day-end-closed-through-changed-business-date-is = Closed through { $through }: { $loans } { COUNT($loans) ->
         [one] loan update
        *[other] loan updates
@@ -17,7 +13,5 @@ cli-day-end-closed-through-changed-business-date-is = Closed through { $through 
 cli-day-end-is-before-1970-01-02 = { $day } is before 1970-01-02, the earliest business date
 cli-day-end-check-year-if-it-is-correct-close = check the year; if it is correct, close the days in several steps
 cli-day-end-day-end = day-end
-cli-day-end-specify-another-day = specify another day: --through DATE
-cli-day-end-no-day-was-closed = no day was closed
 cli-day-end-specify-day-to-close = specify the day to close: --through DATE
 cli-day-end-check-year = check the year

@@ -367,6 +367,7 @@ console-staff-close-day = Close these days
 console-staff-cannot-reopen = A closed day cannot be reopened.
 console-staff-closing = Closing all days through { $through }: currently at { $today }.
 console-staff-closed-days = Closed all days through { $through }: { $loans } loan updates.
+console-staff-day-after-today = { $through } is after today, { $today }. A closed day cannot be reopened, so check the date.
 console-staff-closed-already = { $through } is already closed.
 console-staff-day-end-started = Closing all days through { $date }.
 console-staff-day-end-running = Day-end is already running; { $date } was not started.

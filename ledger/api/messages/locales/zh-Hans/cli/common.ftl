@@ -95,3 +95,4 @@ cli-common-history-is-corrupt = 无法读取历史：{ $reason }
 cli-common-invalid-cursor = 游标无效：{ $reason }
 cli-common-disk-is-full = 磁盘已满：{ $reason }；请腾出空间后再次执行同一命令
 cli-common-invalid-id = 应为非负整数、UUID 或 IBAN
+cli-common-day-is-after-today = { $through } 晚于今天（{ $today }），而日结后不能重新打开：请核对日期和时区。测试和模拟可使用 `fen day-end run --allow-future` 或 FEN_ALLOW_FUTURE=1

@@ -367,6 +367,7 @@ console-staff-close-day = 执行日结
 console-staff-cannot-reopen = 日结后不能重新打开。
 console-staff-closing = 正在日结至 { $through }：目前到 { $today }。
 console-staff-closed-days = 已日结至 { $through }：贷款更新 { $loans } 次。
+console-staff-day-after-today = { $through } 晚于今天（{ $today }）。日结后不能重新打开，请核对日期。
 console-staff-closed-already = { $through } 已经日结。
 console-staff-day-end-started = 正在日结至 { $date }。
 console-staff-day-end-running = 日结正在进行；{ $date } 没有开始。
