@@ -15,6 +15,10 @@ starts each input line as a concurrent call, and prints a line when the call end
 | inexact             | ignored                                   | the driver's inexact inputs that were accepted   |
 | fork                | as for transfers (Python only)            | the statuses, each from a forked worker          |
 | connect             | `ADDRESSES;TIMEOUT_MS;CERTIFICATES`       | nothing; replaces the client (Java only)         |
+| new_ids             | a count                                   | that many new ids                                |
+| create_customer     | the request's id                          | the account's id and the customer's number       |
+| add_account         | `ID,CUSTOMER`                             | the same                                         |
+| without_amount      | one event, sent without its amount        | the status                                       |
 | loan_ids            | an account                                | two new loan ids                                 |
 | pay                 | one event, sent by `create_transfer`      | `applied`, `refused`, or `pending` and its id    |
 | statement           | an account                                | `ID:AMOUNT` of each line, read 7 to a page       |

@@ -177,6 +177,8 @@ class Suite:
         await self.check("cancelled calls", lambda s: checks.cancelled_calls(cluster, s.driver, s.proxy), ["python"])
         await self.check("loan ids", lambda s: typed_checks.loan_ids(s.driver), ["rust"])
         await self.check("typed payments", lambda s: typed_checks.payments(cluster, s.driver), ["rust"])
+        await self.check("new customers", lambda s: typed_checks.new_customers(cluster, s.driver), ["rust"])
+        await self.check("omitted amounts", lambda s: typed_checks.omitted_amounts(cluster, s.driver), ["rust"])
         await self.check("interrupted feed", lambda s: checks.interrupted_feed(cluster, s.driver, s.proxy))
         await self.check("shard status in the feed", lambda s: checks.feed_shard_status(s.driver), ["rust"])
         await self.check("approval requests", lambda s: checks.approvals(node, s.driver, lock))

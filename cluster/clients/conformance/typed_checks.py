@@ -12,7 +12,7 @@ from checks import new_caller
 from drivers import Driver
 from nodes import Cluster, SecureNode, slot
 from proxy import Handler, listen, read_request, respond
-from scenario import Event
+from scenario import PENDING, POST, VOID, Event
 
 REASON, DESCRIPTION = "理由: 100% +\ndue", '房租 & "rent"'
 """The drivers send these with every typed payment."""
@@ -52,6 +52,39 @@ async def payments(cluster: Cluster, driver: Driver) -> None:
     await asyncio.to_thread(cluster.submit, "transfers", transfers[1:])
     lines = (await driver.call("statement", caller.source)).values
     assert lines == [f"{transfer.id}:{transfer.amount}" for transfer in transfers], lines
+
+
+async def new_customers(cluster: Cluster, driver: Driver) -> None:
+    """Neighbouring keys give different customers, a retry gives the same account, and no account can be overdrawn."""
+    caller = await new_caller(cluster)
+    key, other_key, further_key = (caller.new_id() for _ in range(3))
+    first, again, other = [(await driver.call("create_customer", one)).values for one in (key, key, other_key)]
+    further, further_again = [(await driver.call("add_account", f"{further_key},{first[1]}")).values for _ in range(2)]
+    assert first == again and further == further_again and first[1] != other[1], (first, again, other, further, further_again)
+    assert further[0] != first[0] and further[1] == first[1], (first, further)
+    for account, customer in (map(int, one) for one in (first, other, further)):
+        assert (account >> 64 or account) == customer, (account, customer)
+        overdraft = caller.pay()._replace(debit_account_id=account)
+        assert (await driver.call("transfers", [overdraft])).values == ["exceeds_credits"]
+    assert (await driver.call("add_account", f"{caller.new_id()},{2**63 + 1}")).kind == "rejected", "no such customer"
+    ids = list(map(int, (await driver.call("new_ids", 1000)).values))
+    assert ids == sorted(ids) and len({one >> 64 for one in ids}) == 1000, "ids ascend, and no two share a customer number"
+
+
+async def omitted_amounts(cluster: Cluster, driver: Driver) -> None:
+    """An omitted amount never means zero. Go cannot tell it from an explicit zero, and so rejects the post."""
+    rejects_post = driver.name == "go"
+    caller = await new_caller(cluster)
+    full, zero, voided = reservations = [caller.pay(120, PENDING) for _ in range(3)]
+    await asyncio.to_thread(cluster.submit, "transfers", reservations)
+    post, post_zero = (Event(caller.new_id(), pending_id=one.id, flags=POST) for one in (full, zero))
+    assert (await driver.call("without_amount", [caller.pay()])).kind != "ok"
+    assert ((await driver.call("without_amount", [post])).kind != "ok") == rejects_post
+    void = Event(caller.new_id(), pending_id=voided.id, flags=VOID)
+    assert (await driver.call("without_amount", [void])).values == ["created"]
+    assert (await driver.call("transfers", [post_zero])).values == ["created"]
+    (payee,) = await asyncio.to_thread(cluster.execute, {"op": "lookup_accounts", "ids": [str(caller.payee)]})
+    assert (payee["credits_posted"], payee["credits_pending"]) == (("0", "120") if rejects_post else ("120", "0")), payee
 
 
 async def pending_approval(node: SecureNode, driver: Driver) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from spec import NOTICE, REQUEST_ID_COMMANDS_DOC, Api, Field, Operation, Type, quoted, words, wrap
+from spec import NOTICE, REQUEST_ID_COMMANDS_DOC, Api, Field, Model, Operation, Type, quoted, words, wrap
 
 SCALARS = {
     **dict.fromkeys(["id", "amount"], "Uint128"),
@@ -21,6 +21,15 @@ SCALARS = {
 }
 EMPTY_MEANS_UNSET = ("list", "map", "enum", "decimal", "keyword_amount")
 """An optional field of any other kind is a pointer."""
+ZERO_IS_VALID = {
+    ("DisburseTakingsLoanRequest", "fee"),
+    ("LimitChange", "limit"),
+    ("MinimumBalance", "amount"),
+    ("OpeningBalance", "amount"),
+    ("PutCollateralRequest", "value"),
+    ("SettleLoanRequest", "amount"),
+}
+"""The required amounts for which a node accepts zero. They are pointers, so that an omitted one is not sent and is rejected."""
 
 
 def files(api: Api) -> dict[str, Iterator[str]]:
@@ -69,16 +78,17 @@ def _enums(api: Api) -> Iterator[str]:
             yield f"func (value {enum.name}) status() string {{ return string(value) }}"
 
 
-def _field(field: Field) -> str:
-    pointer = "*" * (field.is_optional and field.type.kind not in EMPTY_MEANS_UNSET)
-    return f'\t{_name(field.name)} {pointer}{_type(field.type)} `json:"{field.name}{",omitempty" * field.is_optional}"`'
+def _field(model: Model, field: Field) -> str:
+    may_be_unset = field.is_optional or (model.name, field.name) in ZERO_IS_VALID
+    pointer = "*" * (may_be_unset and field.type.kind not in EMPTY_MEANS_UNSET)
+    return f'\t{_name(field.name)} {pointer}{_type(field.type)} `json:"{field.name}{",omitempty" * may_be_unset}"`'
 
 
 def _models(api: Api) -> Iterator[str]:
     yield f'// {NOTICE}\n\npackage fen\n\nimport "time"'
     for model in api.models:
         # With a blank line between fields, `gofmt` does not align them.
-        fields = "\n\n".join("\n".join([*wrap(field.doc, "\t// "), _field(field)]) for field in model.fields)
+        fields = "\n\n".join("\n".join([*wrap(field.doc, "\t// "), _field(model, field)]) for field in model.fields)
         yield from ["", *wrap(model.doc, "// "), f"type {model.name} struct {{\n{fields}\n}}"]
 
 

@@ -25,7 +25,7 @@ RENAMED = {
 }
 SINGLE_EVENT = {
     # The hand-written methods send lists, with batching and linked chains. The typed method sends one event.
-    "createAccounts": ("createAccount", "Opens one account."),
+    "createAccounts": ("createAccount", "Opens one account with the given id and flags. For a customer, use `createCustomer`."),
     "createTransfers": ("createTransfer", "Posts, reserves, or resolves one transfer."),
 }
 ALSO_SUCCESS = {"closeDays": ["day_already_closed"]}

@@ -70,6 +70,9 @@ func (client *Client) CreateAccounts(ctx context.Context, accounts []Account) ([
 func (client *Client) CreateTransfers(ctx context.Context, transfers []Transfer) ([]Result, error) {
 	records := make([]byte, 0, len(transfers)*recordBytes)
 	for i := range transfers {
+		if transfers[i].lacksAmount() {
+			return nil, fmt.Errorf("transfer %d has no Amount: use FullAmount to post a reservation in full, or set AllowZeroAmount", i)
+		}
 		records = transfers[i].pack(records)
 	}
 	return client.batcher.submit(ctx, records)

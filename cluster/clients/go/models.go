@@ -43,6 +43,21 @@ type AccountSecurity struct {
 	GroupMembers []Uint128 `json:"group_members"`
 }
 
+// A further account of a customer.
+type AddAccountRequest struct {
+	// The idempotency key: a retry with the same id returns the same account.
+	ID Uint128 `json:"id"`
+
+	// The customer's number.
+	CustomerID Uint128 `json:"customer_id"`
+
+	// The currency, as an ISO 4217 numeric code.
+	Ledger int64 `json:"ledger"`
+
+	// The bank's code for the kind of account; defaults to 1.
+	Code *int32 `json:"code,omitempty"`
+}
+
 // A collector's note about a contact with a borrower.
 type AddContactNoteRequest struct {
 	// The idempotency key: a note replaces the one with the same id.
@@ -396,7 +411,7 @@ type Classification struct {
 
 // The business days to close.
 type CloseDaysRequest struct {
-	// The last day to close.
+	// The last day to close; not after today in the node's time zone.
 	Through Date `json:"through"`
 }
 
@@ -591,12 +606,25 @@ type CreateAccountRequest struct {
 	UserData64 *uint64 `json:"user_data_64,omitempty"`
 }
 
+// The first account of a new customer.
+type CreateCustomerRequest struct {
+	// The idempotency key: a retry with the same id returns the same account.
+	ID Uint128 `json:"id"`
+
+	// The currency, as an ISO 4217 numeric code.
+	Ledger int64 `json:"ledger"`
+
+	// The bank's code for the kind of account; defaults to 1.
+	Code *int32 `json:"code,omitempty"`
+}
+
 // The arguments of `createTransfer`.
 type CreateTransferRequest struct {
 	// The idempotency key.
 	ID Uint128 `json:"id"`
 
-	// `max` posts all of a pending transfer, or all that a balancing transfer can move.
+	// Required, except that a post pays in full without it and a void needs none. `max` moves all that a balancing transfer
+	// can.
 	Amount AmountOrKeyword `json:"amount,omitempty"`
 
 	Code *int32 `json:"code,omitempty"`
@@ -911,7 +939,7 @@ type DisburseTakingsLoanRequest struct {
 	Amount Uint128 `json:"amount"`
 
 	// The fixed fee.
-	Fee Uint128 `json:"fee"`
+	Fee *Uint128 `json:"fee,omitempty"`
 
 	// The share of each sale, in percent.
 	Share Decimal `json:"share"`
@@ -1585,7 +1613,7 @@ type LedgerTotalsList struct {
 type LimitChange struct {
 	AccountID Uint128 `json:"account_id"`
 
-	Limit Uint128 `json:"limit"`
+	Limit *Uint128 `json:"limit,omitempty"`
 }
 
 // The result of changing a limit.
@@ -2059,7 +2087,7 @@ type LoansReport struct {
 
 // The balance below which no interest is earned.
 type MinimumBalance struct {
-	Amount Uint128 `json:"amount"`
+	Amount *Uint128 `json:"amount,omitempty"`
 
 	By MinimumBy `json:"by,omitempty"`
 }
@@ -2198,6 +2226,19 @@ type OpenLineRequest struct {
 
 	// The borrower's credit score.
 	Score *int64 `json:"score,omitempty"`
+}
+
+// The result of opening a customer's account.
+type OpenedAccount struct {
+	// Nanoseconds since 1970.
+	Timestamp uint64 `json:"timestamp"`
+
+	Status AccountStatus `json:"status"`
+
+	AccountID Uint128 `json:"account_id"`
+
+	// The customer's number.
+	CustomerID Uint128 `json:"customer_id"`
 }
 
 // A transfer that is posted together with a new account.
@@ -2632,7 +2673,7 @@ type PutCollateralRequest struct {
 	Kind CollateralKind `json:"kind"`
 
 	// The value on the business date.
-	Value Uint128 `json:"value"`
+	Value *Uint128 `json:"value,omitempty"`
 
 	// Defaults to the business date.
 	EffectiveOn *Date `json:"effective_on,omitempty"`
@@ -3579,7 +3620,7 @@ type SettleLoanRequest struct {
 	LoanID Uint128 `json:"loan_id"`
 
 	// The agreed payment, which may be zero; the rest of the payoff amount is waived.
-	Amount Uint128 `json:"amount"`
+	Amount *Uint128 `json:"amount,omitempty"`
 
 	// The paying account; defaults to the borrower's.
 	AccountID *Uint128 `json:"account_id,omitempty"`

@@ -25,7 +25,7 @@ func (client *Client) GetJournal(ctx context.Context, request GetJournalRequest)
 	return read[DayJournal](ctx, client, route, args)
 }
 
-// CreateAccount: Opens one account.
+// CreateAccount: Opens one account with the given id and flags. For a customer, use `createCustomer`.
 func (client *Client) CreateAccount(ctx context.Context, request CreateAccountRequest, options ...WriteOption) (WriteResult[AccountOutcome], error) {
 	route := route{method: "POST", path: "/v1/accounts", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}, isEvent: true}
 	args := invocation{request: request, options: options}
@@ -178,11 +178,25 @@ func (client *Client) Remind(ctx context.Context, request RemindRequest, options
 	return write[AgreementOutcome](ctx, client, route, args)
 }
 
+// AddAccount: Opens a further account of an existing customer, which cannot be overdrawn.
+func (client *Client) AddAccount(ctx context.Context, request AddAccountRequest, options ...WriteOption) (WriteResult[OpenedAccount], error) {
+	route := route{method: "POST", path: "/v1/customers/accounts", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[OpenedAccount](ctx, client, route, args)
+}
+
 // AddContactNote: Stores a collector's note; erasing the customer also erases it.
 func (client *Client) AddContactNote(ctx context.Context, customer_id Uint128, request AddContactNoteRequest, options ...WriteOption) (WriteResult[CustomerChange], error) {
 	route := route{method: "POST", path: "/v1/customers/{}/contact-notes", result: "body"}
 	args := invocation{arguments: []any{customer_id}, request: request, options: options}
 	return write[CustomerChange](ctx, client, route, args)
+}
+
+// CreateCustomer: Creates a customer with a first account, which cannot be overdrawn.
+func (client *Client) CreateCustomer(ctx context.Context, request CreateCustomerRequest, options ...WriteOption) (WriteResult[OpenedAccount], error) {
+	route := route{method: "POST", path: "/v1/customers", result: "first", statuses: []string{"status"}, success: []string{"created", "exists"}}
+	args := invocation{request: request, options: options}
+	return write[OpenedAccount](ctx, client, route, args)
 }
 
 // EraseCustomer: Permanently erases the personal data of a customer who has no balance and no open loan.

@@ -107,7 +107,7 @@ func (cluster *mockCluster) payHealthy() {
 }
 
 func payWithID(ctx context.Context, client *Client, id uint64) error {
-	return Check(client.CreateTransfers(ctx, []Transfer{{ID: ToID(id)}}))
+	return Check(client.CreateTransfers(ctx, []Transfer{{ID: ToID(id), Amount: ToID(1)}}))
 }
 
 func expectEqual(t *testing.T, name string, got, want any) {

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"math"
 	"math/big"
 	"regexp"
 	"strings"
@@ -69,7 +70,8 @@ var (
 	lastID Uint128
 )
 
-// NewID returns a unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive.
+// NewID returns a unique id: 48 bits of milliseconds, then 80 random bits.
+// Each id is greater than the last, also in its upper half, which is an account's customer number.
 func NewID() Uint128 {
 	var random [10]byte
 	if _, err := rand.Read(random[:]); err != nil {
@@ -80,10 +82,7 @@ func NewID() Uint128 {
 	idLock.Lock()
 	defer idLock.Unlock()
 	if now <= lastID.High>>16 {
-		fresh = Uint128{High: lastID.High, Low: lastID.Low + 1}
-		if fresh.Low == 0 {
-			fresh.High++
-		}
+		fresh = Uint128{High: lastID.High + 1, Low: lastID.Low + 1}
 	}
 	lastID = fresh
 	return fresh
@@ -203,6 +202,17 @@ type Transfer struct {
 	Code            uint16        `json:"code"` // The transfer type, defined by the bank.
 	Flags           TransferFlags `json:"flags"`
 	Timestamp       uint64        `json:"timestamp"` // Nanoseconds since 1970.
+
+	// AllowZeroAmount states that an Amount of zero is intended. Otherwise zero is an omitted amount, which only a void or a closing
+	// transfer may have.
+	AllowZeroAmount bool `json:"-"`
+}
+
+// FullAmount is the Amount that posts all of a reservation, or all that a balancing transfer can move.
+var FullAmount = Uint128{High: math.MaxUint64, Low: math.MaxUint64}
+
+func (transfer *Transfer) lacksAmount() bool {
+	return transfer.Amount == Uint128{} && !transfer.AllowZeroAmount && transfer.Flags&(VoidPendingTransfer|ClosingDebit|ClosingCredit) == 0
 }
 
 func (account *Account) pack(to []byte) []byte {

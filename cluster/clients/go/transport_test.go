@@ -78,7 +78,7 @@ func (node *mockNode) RoundTrip(request *http.Request) (*http.Response, error) {
 func (node *mockNode) pay(errors ...ErrorCode) {
 	node.t.Helper()
 	node.errors = errors
-	if err := Check(node.client.CreateTransfers(context.Background(), []Transfer{{ID: ToID(1)}})); err != nil {
+	if err := Check(node.client.CreateTransfers(context.Background(), []Transfer{{ID: ToID(1), Amount: ToID(1)}})); err != nil {
 		node.t.Fatal(err)
 	}
 }
@@ -163,7 +163,7 @@ func TestRejectionHasAnUnknownOutcomeOnlyAfterAPossibleExecution(t *testing.T) {
 	for _, codes := range [][]ErrorCode{{full}, {marked}, {drop, full}, {ErrorCodeOverloaded, full}} {
 		node := newMockNode(t)
 		node.errors = codes
-		_, err := node.client.CreateTransfers(context.Background(), []Transfer{{ID: ToID(1)}})
+		_, err := node.client.CreateTransfers(context.Background(), []Transfer{{ID: ToID(1), Amount: ToID(1)}})
 		var rejection *RequestError
 		if !errors.As(err, &rejection) || rejection.Code != full || rejection.OutcomeUnknown != (codes[0] != full) {
 			t.Errorf("%v: got %#v", codes, err)

@@ -48,7 +48,7 @@ func transfers(argument string) []fen.Transfer {
 		}
 		events = append(events, fen.Transfer{
 			ID: f[0], DebitAccountID: f[1], CreditAccountID: f[2], Amount: f[3], PendingID: f[4],
-			Ledger: uint32(f[5].Low), Code: uint16(f[6].Low), Flags: fen.TransferFlags(f[7].Low), Timestamp: f[8].Low,
+			Ledger: uint32(f[5].Low), Code: uint16(f[6].Low), Flags: fen.TransferFlags(f[7].Low), Timestamp: f[8].Low, AllowZeroAmount: true,
 		})
 	}
 	return events
@@ -60,6 +60,10 @@ func statuses(results []fen.Result, err error) ([]string, error) {
 		names = append(names, result.Status)
 	}
 	return names, err
+}
+
+func opened(result fen.WriteResult[fen.OpenedAccount], err error) ([]string, error) {
+	return []string{result.Value.AccountID.String(), result.Value.CustomerID.String()}, err
 }
 
 func acceptedInexactInputs(ctx context.Context, client *fen.Client) []string {
@@ -76,6 +80,10 @@ func acceptedInexactInputs(ctx context.Context, client *fen.Client) []string {
 			return nil
 		}
 		return err
+	}
+	_, settled := client.SettleLoan(ctx, fen.SettleLoanRequest{ID: fen.NewID(), LoanID: fen.ToID(1)})
+	if errors.Is(settled, fen.LoanStatusLoanNotFound) {
+		return []string{"settlement without an amount"}
 	}
 	var accepted []string
 	for name, err := range map[string]error{
@@ -157,6 +165,21 @@ func execute(ctx context.Context, client *fen.Client, operation, argument string
 	switch operation {
 	case "transfers":
 		return statuses(client.CreateTransfers(ctx, transfers(argument)))
+	case "without_amount":
+		events := transfers(argument)
+		events[0].Amount, events[0].AllowZeroAmount = fen.Uint128{}, false
+		return statuses(client.CreateTransfers(ctx, events))
+	case "new_ids":
+		var ids []string
+		for count := must(fen.ParseID(argument)).Low; count > 0; count-- {
+			ids = append(ids, fen.NewID().String())
+		}
+		return ids, nil
+	case "create_customer":
+		return opened(client.CreateCustomer(ctx, fen.CreateCustomerRequest{ID: must(fen.ParseID(argument)), Ledger: 156}))
+	case "add_account":
+		id, customer, _ := strings.Cut(argument, ",")
+		return opened(client.AddAccount(ctx, fen.AddAccountRequest{ID: must(fen.ParseID(id)), CustomerID: must(fen.ParseID(customer)), Ledger: 156}))
 	case "accounts":
 		var accounts []fen.Account
 		for _, event := range transfers(argument) {

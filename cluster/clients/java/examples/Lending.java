@@ -3,10 +3,12 @@ import fen.client.model.*;
 import java.math.BigDecimal;
 import java.math.BigInteger;
 import java.time.LocalDate;
-import java.util.List;
 import java.util.Objects;
 
-/** A small lending app: Lending [ADDRESSES]. It closes business days, so run it on a test cluster: {@code fen dev --plaintext}. */
+/**
+ * A small lending app: Lending [ADDRESSES].
+ * It closes a month of business days, so run it on a test cluster: {@code FEN_ALLOW_FUTURE=1 fen dev --plaintext}.
+ */
 public final class Lending {
     private static final int CNY = 156, MERCHANT = 1, CURRENT_ACCOUNT = 2, PAYMENT = 10;
     private static final BigInteger PRODUCT = BigInteger.TWO;
@@ -27,18 +29,16 @@ public final class Lending {
         fen.putProduct(PutProductRequest.builder().id(PRODUCT).ledger(CNY).annualRate(new BigDecimal("12")).periods(3)
                 .period(Period.builder().unit(PeriodUnit.MONTH).build()).interestAccrual(InterestAccrual.PER_PERIOD).build()).check();
 
-        BigInteger account = Ids.next(), shop = Ids.next();
-        fen.putCustomer(Ids.customerOf(account), PutCustomerRequest.builder().name("Chen Mei").build()).check();
-        fen.createAccount(CreateAccountRequest.builder().id(account).ledger(CNY).code(CURRENT_ACCOUNT)
-                .flags(List.of(AccountFlag.DEBITS_MUST_NOT_EXCEED_CREDITS)).build()).check();
-        fen.createAccount(CreateAccountRequest.builder().id(shop).ledger(CNY).code(MERCHANT).build()).check();
+        OpenedAccount borrower = createCustomer(CURRENT_ACCOUNT);
+        fen.putCustomer(borrower.customerId(), PutCustomerRequest.builder().name("Chen Mei").build()).check();
+        BigInteger account = borrower.accountId(), shop = createCustomer(MERCHANT).accountId();
 
         BigInteger loanId = Ids.nextLoan(account);
         LocalDate today = Objects.requireNonNullElse(fen.getDayEnd().businessDate(), LocalDate.of(2026, 3, 2));
         fen.disburse(DisburseRequest.builder().id(Ids.next()).loanId(loanId).accountId(account).productId(PRODUCT)
                 .amount(Money.toMinor("900.00", 2)).effectiveOn(today).build()).check();
         Loan loan = fen.lookupLoan(loanId);
-        System.out.println("Lent " + yuan(loan.drawn()) + " to " + fen.lookupCustomer(Ids.customerOf(account)).name());
+        System.out.println("Lent " + yuan(loan.drawn()) + " to " + fen.lookupCustomer(borrower.customerId()).name());
         pay(account, shop, "900.00", "Bicycle");
 
         Instalment first = loan.instalments().get(0);
@@ -57,6 +57,10 @@ public final class Lending {
             System.out.print((line.transfer().creditAccountId().equals(account) ? " +" : " -") + yuan(line.transfer().amount()));
         }
         System.out.println();
+    }
+
+    private OpenedAccount createCustomer(int code) {
+        return fen.createCustomer(CreateCustomerRequest.builder().id(Ids.next()).ledger(CNY).code(code).build()).check();
     }
 
     private void pay(BigInteger payer, BigInteger payee, String amount, String description) {

@@ -1,5 +1,6 @@
-// A small lending app: lending.mjs [ADDRESSES]. It closes business days, so run it on a test cluster: `fen dev --plaintext`.
-import { Client, LoanStatus, Refused, addDays, customerOf, fromMinor, newId, newLoanId, toMinor } from "fen-client";
+// A small lending app: lending.mjs [ADDRESSES].
+// It closes a month of business days, so run it on a test cluster: `FEN_ALLOW_FUTURE=1 fen dev --plaintext`.
+import { Client, LoanStatus, Refused, addDays, fromMinor, newId, newLoanId, toMinor } from "fen-client";
 
 const [CNY, PRODUCT] = [156, 2n];
 const [MERCHANT, CURRENT_ACCOUNT, PAYMENT] = [1, 2, 10];
@@ -27,16 +28,15 @@ async function collect(loan_id: bigint, amount: bigint): Promise<void> {
   id: PRODUCT, ledger: CNY, annual_rate: "12", periods: 3, period: { unit: "month" }, interest_accrual: "per_period",
 })).check();
 
-const [account, shop] = [newId(), newId()];
-(await fen.putCustomer(customerOf(account), { name: "Chen Mei" })).check();
-(await fen.createAccount({ id: account, ledger: CNY, code: CURRENT_ACCOUNT, flags: ["debits_must_not_exceed_credits"] })).check();
-(await fen.createAccount({ id: shop, ledger: CNY, code: MERCHANT })).check();
+const { account_id: account, customer_id } = (await fen.createCustomer({ id: newId(), ledger: CNY, code: CURRENT_ACCOUNT })).check();
+(await fen.putCustomer(customer_id, { name: "Chen Mei" })).check();
+const { account_id: shop } = (await fen.createCustomer({ id: newId(), ledger: CNY, code: MERCHANT })).check();
 
 const loan_id = newLoanId(account);
 const effective_on = (await fen.getDayEnd()).business_date ?? "2026-03-02";
 (await fen.disburse({ id: newId(), loan_id, account_id: account, product_id: PRODUCT, amount: toMinor("900.00"), effective_on })).check();
 const loan = await fen.lookupLoan(loan_id);
-console.log(`Lent ${fromMinor(loan.drawn)} to ${(await fen.lookupCustomer(customerOf(account))).name}`);
+console.log(`Lent ${fromMinor(loan.drawn)} to ${(await fen.lookupCustomer(customer_id)).name}`);
 await pay(account, shop, "900.00", "Bicycle");
 
 const [first] = loan.instalments;

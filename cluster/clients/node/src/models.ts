@@ -1189,6 +1189,18 @@ export interface AccountSecurity {
   group_members: bigint[];
 }
 
+/** A further account of a customer. */
+export interface AddAccountRequest {
+  /** The idempotency key: a retry with the same id returns the same account. */
+  id: bigint;
+  /** The customer's number. */
+  customer_id: bigint;
+  /** The currency, as an ISO 4217 numeric code. */
+  ledger: number;
+  /** The bank's code for the kind of account; defaults to 1. */
+  code?: number;
+}
+
 /** A collector's note about a contact with a borrower. */
 export interface AddContactNoteRequest {
   /** The idempotency key: a note replaces the one with the same id. */
@@ -1453,7 +1465,7 @@ export interface Classification {
 
 /** The business days to close. */
 export interface CloseDaysRequest {
-  /** The last day to close. */
+  /** The last day to close; not after today in the node's time zone. */
   through: IsoDate;
 }
 
@@ -1598,11 +1610,24 @@ export interface CreateAccountRequest {
   user_data_64?: bigint;
 }
 
+/** The first account of a new customer. */
+export interface CreateCustomerRequest {
+  /** The idempotency key: a retry with the same id returns the same account. */
+  id: bigint;
+  /** The currency, as an ISO 4217 numeric code. */
+  ledger: number;
+  /** The bank's code for the kind of account; defaults to 1. */
+  code?: number;
+}
+
 /** The arguments of `createTransfer`. */
 export interface CreateTransferRequest {
   /** The idempotency key. */
   id: bigint;
-  /** `max` posts all of a pending transfer, or all that a balancing transfer can move. */
+  /**
+   * Required, except that a post pays in full without it and a void needs none. `max` moves all that a balancing transfer
+   * can.
+   */
   amount?: bigint | "max";
   code?: number;
   credit_account_id?: bigint;
@@ -2758,10 +2783,20 @@ export interface OpenLineRequest {
   score?: number;
 }
 
+/** The result of opening a customer's account. */
+export interface OpenedAccount {
+  /** Nanoseconds since 1970. */
+  timestamp: bigint;
+  status: AccountStatus;
+  account_id: bigint;
+  /** The customer's number. */
+  customer_id: bigint;
+}
+
 /** A transfer that is posted together with a new account. */
 export interface OpeningBalance {
   side: Side;
-  amount?: bigint;
+  amount: bigint;
   contra_account_id?: bigint;
   transfer_id?: bigint;
 }

@@ -10,10 +10,13 @@ const BANK = 2n ** 64n - 1n;
 
 let last = 0n;
 
-/** A unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive. */
+/**
+ * A unique id: 48 bits of milliseconds, then 80 random bits.
+ * Each id is greater than the last, also in its upper half, which is an account's customer number.
+ */
 export function newId(): bigint {
   const fresh = (BigInt(Date.now()) << 80n) | BigInt(`0x${randomBytes(10).toString("hex")}`);
-  last = fresh >> 80n > last >> 80n ? fresh : last + 1n;
+  last = fresh >> 80n > last >> 80n ? fresh : last + (1n << 64n) + 1n;
   return last;
 }
 

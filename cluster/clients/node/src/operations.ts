@@ -35,7 +35,7 @@ export abstract class Operations {
     );
   }
 
-  /** Opens one account. */
+  /** Opens one account with the given id and flags. For a customer, use `createCustomer`. */
   createAccount(request: models.CreateAccountRequest, options: WriteOptions = {}): Promise<WriteResult<models.AccountOutcome>> {
     return this.#calls.write(
       { method: "POST", path: "/v1/accounts", result: "first", request: "CreateAccountRequest", response: "AccountOutcome", statuses: ["status"], success: ["created", "exists"], isEvent: true },
@@ -210,11 +210,27 @@ export abstract class Operations {
     );
   }
 
+  /** Opens a further account of an existing customer, which cannot be overdrawn. */
+  addAccount(request: models.AddAccountRequest, options: WriteOptions = {}): Promise<WriteResult<models.OpenedAccount>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/customers/accounts", result: "first", request: "AddAccountRequest", response: "OpenedAccount", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
+    );
+  }
+
   /** Stores a collector's note; erasing the customer also erases it. */
   addContactNote(customer_id: bigint, request: models.AddContactNoteRequest, options: WriteOptions = {}): Promise<WriteResult<models.CustomerChange>> {
     return this.#calls.write(
       { method: "POST", path: "/v1/customers/{}/contact-notes", result: "body", request: "AddContactNoteRequest", response: "CustomerChange" },
       { pathArguments: [customer_id], request, options },
+    );
+  }
+
+  /** Creates a customer with a first account, which cannot be overdrawn. */
+  createCustomer(request: models.CreateCustomerRequest, options: WriteOptions = {}): Promise<WriteResult<models.OpenedAccount>> {
+    return this.#calls.write(
+      { method: "POST", path: "/v1/customers", result: "first", request: "CreateCustomerRequest", response: "OpenedAccount", statuses: ["status"], success: ["created", "exists"] },
+      { request, options },
     );
   }
 

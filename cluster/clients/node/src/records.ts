@@ -65,7 +65,7 @@ export interface Transfer extends Common {
 
 /** An account to create. Omitted fields are zero. */
 export type AccountInit = Pick<Account, "id"> & Partial<Account>;
-/** A transfer to post. Omitted fields are zero. */
+/** A transfer to post. `amount` is required, except that a post pays in full without it and a void needs none. Other omitted fields are zero. */
 export type TransferInit = Pick<Transfer, "id"> & Partial<Transfer>;
 
 /** The result of one event. */
@@ -93,9 +93,10 @@ export type Kind = "accounts" | "transfers";
 /** The byte offset and the width in bits of each field. */
 type Layout = Map<string, [number, number]>;
 
+const [AMOUNT_OFFSET, FLAGS_OFFSET] = [48, 118];
 const COMMON_FIELDS: [string, [number, number]][] = [
   ["id", [0, 128]], ["user_data_128", [80, 128]], ["user_data_64", [96, 64]], ["user_data_32", [104, 32]], ["ledger", [112, 32]],
-  ["code", [116, 16]], ["flags", [118, 16]], ["timestamp", [120, 64]],
+  ["code", [116, 16]], ["flags", [FLAGS_OFFSET, 16]], ["timestamp", [120, 64]],
 ];
 const LAYOUTS: Record<Kind, Layout> = {
   accounts: new Map([
@@ -104,7 +105,7 @@ const LAYOUTS: Record<Kind, Layout> = {
   ]),
   transfers: new Map([
     ...COMMON_FIELDS,
-    ["debit_account_id", [16, 128]], ["credit_account_id", [32, 128]], ["amount", [48, 128]], ["pending_id", [64, 128]],
+    ["debit_account_id", [16, 128]], ["credit_account_id", [32, 128]], ["amount", [AMOUNT_OFFSET, 128]], ["pending_id", [64, 128]],
     ["timeout", [108, 32]],
   ]),
 };
@@ -141,8 +142,20 @@ export function pack(kind: Kind, events: readonly object[]): Buffer {
         throw error;
       }
     }
+    if (kind === "transfers" && event.amount === undefined) {
+      writeOmittedAmount(view, index);
+    }
   }
   return records;
+}
+
+function writeOmittedAmount(view: DataView, index: number): void {
+  const flags = view.getUint16(index * RECORD_BYTES + FLAGS_OFFSET, true);
+  if (flags & TransferFlags.post_pending_transfer) {
+    write(view, index * RECORD_BYTES + AMOUNT_OFFSET, 128, (1n << 128n) - 1n);
+  } else if (!(flags & TransferFlags.void_pending_transfer)) {
+    throw new TypeError(`transfers[${index}].amount: is missing`);
+  }
 }
 
 /** Converts flag names, the form that REST uses. */

@@ -16,7 +16,7 @@ function transfers(argument) {
 }
 
 async function acceptedInexactInputs() {
-  const pay = (fields) => client.createTransfers([{ id: newId(), ...fields }]);
+  const pay = (fields) => client.createTransfers([{ id: newId(), amount: 1n, ...fields }]);
   const repay = (fields) => client.repay({ id: newId(), loan_id: 1n, amount: 1n, ...fields });
   const rounded = JSON.parse("6222020200012345001");
   const inputs = {
@@ -105,7 +105,19 @@ async function errorCause(proposalId) {
   }
 }
 
+function opened(result) {
+  const { account_id, customer_id } = result.check();
+  return [account_id, customer_id];
+}
+
 const TYPED = {
+  create_customer: async (id) => opened(await client.createCustomer({ id: BigInt(id), ledger: 156 })),
+  add_account: async (argument) => {
+    const [id, customer_id] = argument.split(",").map(BigInt);
+    return opened(await client.addAccount({ id, customer_id, ledger: 156 }));
+  },
+  new_ids: (count) => Array.from({ length: Number(count) }, newId),
+  without_amount: async (event) => [(await client.createTransfers([{ ...transfers(event)[0], amount: undefined }]))[0].status],
   pay,
   statement,
   loan_ids: (account) => [newLoanId(BigInt(account)), newLoanId(BigInt(account))],

@@ -131,7 +131,7 @@ function testWithCluster(name: string, run: (client: Client, cluster: MockCluste
 }
 
 async function pay(client: Client, id = 1n, signal?: AbortSignal): Promise<void> {
-  (await client.createTransfers([{ id }], { signal })).check();
+  (await client.createTransfers([{ id, amount: 1n }], { signal })).check();
 }
 
 /** Whether two calls of the same tick share a request. */

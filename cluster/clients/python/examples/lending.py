@@ -1,11 +1,14 @@
-"""A small lending app: lending.py [ADDRESSES]. It closes business days, so run it on a test cluster: `fen dev --plaintext`."""
+"""A small lending app: lending.py [ADDRESSES].
+
+It closes a month of business days, so run it on a test cluster: `FEN_ALLOW_FUTURE=1 fen dev --plaintext`.
+"""
 
 import sys
 from datetime import date, timedelta
 from decimal import Decimal
 
-from fen_client import Client, PendingApproval, Refused, customer_of, from_minor, new_id, new_loan_id, to_minor
-from fen_client.models import AccountFlag, InterestAccrual, LoanStatus, Period, PeriodUnit
+from fen_client import Client, PendingApproval, Refused, from_minor, new_id, new_loan_id, to_minor
+from fen_client.models import InterestAccrual, LoanStatus, Period, PeriodUnit
 
 CNY, PRODUCT = 156, 2
 MERCHANT, CURRENT_ACCOUNT, PAYMENT = 1, 2, 10
@@ -47,17 +50,16 @@ def main(fen: Client) -> None:
         interest_accrual=InterestAccrual.PER_PERIOD,
     ).check()
 
-    account, shop = new_id(), new_id()
-    fen.put_customer(customer_of(account), name="Chen Mei").check()
-    fen.create_account(id=account, ledger=CNY, code=CURRENT_ACCOUNT, flags=[AccountFlag.DEBITS_MUST_NOT_EXCEED_CREDITS]).check()
-    fen.create_account(id=shop, ledger=CNY, code=MERCHANT).check()
+    borrower = fen.create_customer(id=new_id(), ledger=CNY, code=CURRENT_ACCOUNT).check()
+    fen.put_customer(borrower.customer_id, name="Chen Mei").check()
+    account, shop = borrower.account_id, fen.create_customer(id=new_id(), ledger=CNY, code=MERCHANT).check().account_id
 
     loan_id, today = new_loan_id(account), fen.get_day_end().business_date or date(2026, 3, 2)
     fen.disburse(
         id=new_id(), loan_id=loan_id, account_id=account, product_id=PRODUCT, amount=to_minor("900.00"), effective_on=today
     ).check()
     loan = fen.lookup_loan(loan_id)
-    print(f"Lent {from_minor(loan.drawn)} to {fen.lookup_customer(customer_of(account)).name}")
+    print(f"Lent {from_minor(loan.drawn)} to {fen.lookup_customer(borrower.customer_id).name}")
     pay(fen, account, shop, "900.00", "Bicycle")
 
     first = loan.instalments[0]

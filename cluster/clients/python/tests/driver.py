@@ -31,7 +31,7 @@ from fen_client.models import TransferStatus
 
 MODE, ADDRESSES, TIMEOUT_MS, CERTIFICATES = sys.argv[1:]
 OPTIONS: dict[str, Any] = {"timeout": int(TIMEOUT_MS) / 1000, "certificates": None if CERTIFICATES == "-" else CERTIFICATES}
-TYPED = ("pay", "statement", "proposal", "error_cause", "close_days", "end_rule")
+TYPED = ("pay", "statement", "proposal", "error_cause", "close_days", "end_rule", "create_customer", "add_account")
 client = Client(ADDRESSES, **OPTIONS)
 output_lock = threading.Lock()
 
@@ -50,7 +50,7 @@ def accounts(argument: str) -> list[Account]:
 
 def accepted_inexact_inputs() -> list[str]:
     def pay(**fields: Any) -> None:
-        client.create_transfers([Transfer(id=new_id(), **fields)])
+        client.create_transfers([Transfer(id=new_id(), **{"amount": 1, **fields})])
 
     anything: Any = client
     inputs: dict[str, Callable[[], object]] = {
@@ -118,6 +118,10 @@ async def typed(fen: Any, wait: Callable[[Any], Awaitable[Any]], operation: str,
         return []
     if operation == "close_days":
         return [str((await wait(fen.close_days(through=datetime.date(2026, 3, 2)))).check().business_date)]
+    if operation in ("create_customer", "add_account"):
+        request = dict(zip(("id", "customer_id"), map(int, argument.split(",")), strict=False))
+        opened = (await wait(getattr(fen, operation)(**request, ledger=156))).check()
+        return [str(opened.account_id), str(opened.customer_id)]
     if operation == "end_rule":
         (await wait(fen.end_rule(account_id=int(argument)))).check()
         return []
@@ -136,6 +140,12 @@ async def typed(fen: Any, wait: Callable[[Any], Awaitable[Any]], operation: str,
 def execute(operation: str, argument: str) -> list[str]:
     if operation == "transfers":
         return [result.status for result in client.create_transfers(transfers(argument))]
+    if operation == "without_amount":
+        (one,) = transfers(argument)
+        kept = {name: getattr(one, name) for name in ("id", "debit_account_id", "credit_account_id", "pending_id", "flags")}
+        return [client.create_transfers([Transfer(**kept, ledger=one.ledger, code=one.code)])[0].status]
+    if operation == "new_ids":
+        return [str(new_id()) for _ in range(int(argument))]
     if operation == "accounts":
         return [result.status for result in client.create_accounts(accounts(argument))]
     if operation == "feed":

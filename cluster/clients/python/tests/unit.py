@@ -141,7 +141,7 @@ class Handler(BaseHTTPRequestHandler):
 
 
 def submission() -> Submission:
-    return Submission("transfers", pack_only(Transfer, [Transfer(id=1)]), Call())
+    return Submission("transfers", pack_only(Transfer, [Transfer(id=1, amount=1)]), Call())
 
 
 class OutageTest(unittest.TestCase):
@@ -155,13 +155,13 @@ class OutageTest(unittest.TestCase):
 
     def pay(self, *errors: str) -> None:
         self.cluster.errors = list(errors)
-        self.client.create_transfers([Transfer(id=1)]).check()
+        self.client.create_transfers([Transfer(id=1, amount=1)]).check()
 
     def pay_beside_healthy_calls(self, *errors: str, expires: bool = False) -> None:
         """Makes a healthy call during each wait and one at the end. With `expires`, the last wait reaches the deadline."""
 
         def wait(_seconds: float) -> None:
-            self.client.create_transfers([Transfer(id=HEALTHY)]).check()
+            self.client.create_transfers([Transfer(id=HEALTHY, amount=1)]).check()
             if expires and not self.cluster.errors:
                 self.cluster.now += TIMEOUT_SECONDS
 
@@ -170,7 +170,7 @@ class OutageTest(unittest.TestCase):
             self.assertRaisesRegex(Unreachable, "shard 7", self.pay, *errors)
         else:
             self.pay(*errors)
-        self.client.create_transfers([Transfer(id=HEALTHY)]).check()
+        self.client.create_transfers([Transfer(id=HEALTHY, amount=1)]).check()
 
     def waits(self) -> list[float]:
         return [call.args[0] for call in self.sleep.call_args_list]
@@ -283,9 +283,9 @@ class OutageTest(unittest.TestCase):
 
     def test_feed_tries_other_nodes_like_a_call(self) -> None:
         self.cluster.errors = [SHARD, SHARD]
-        self.sleep.side_effect = lambda _: self.client.create_transfers([Transfer(id=HEALTHY)])
+        self.sleep.side_effect = lambda _: self.client.create_transfers([Transfer(id=HEALTHY, amount=1)])
         self.assertEqual(list(self.client.feed(follow=False)), [])
-        self.client.create_transfers([Transfer(id=HEALTHY)])
+        self.client.create_transfers([Transfer(id=HEALTHY, amount=1)])
         self.assertEqual(self.waits(), [0.25, 0.5])
         self.assertEqual(self.cluster.healthy_visited, [0, 0, 2])
 
@@ -311,7 +311,7 @@ class FrozenNodeTest(unittest.TestCase):
             frozen = [cleanup.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(2)]
             addresses = [f"127.0.0.1:{node.getsockname()[1]}" for node in frozen]
             client = cleanup.enter_context(Client(addresses + cluster.addresses))
-            client.create_transfers([Transfer(id=HEALTHY)])
+            client.create_transfers([Transfer(id=HEALTHY, amount=1)])
             self.assertEqual(len(cluster.healthy_visited), 1)
             connection = cleanup.enter_context(frozen[0].accept()[0])
             self.assertEqual(connection.recv(3), b"GET")
@@ -343,7 +343,7 @@ class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):
         await self.resume.wait()
 
     async def pay(self, id_: int = 1) -> None:
-        (await self.client.create_transfers([Transfer(id=id_)])).check()
+        (await self.client.create_transfers([Transfer(id=id_, amount=1)])).check()
 
     async def strand(self, *calls: Coroutine[Any, Any, Any]) -> list[asyncio.Task[Any]]:
         """Starts the calls, and returns when all wait to retry."""
@@ -380,7 +380,7 @@ class AsyncOutageTest(unittest.IsolatedAsyncioTestCase):
             try:
                 for _ in range(held_per_node * len(addresses)):
                     client._threads.get().submit(released.wait)
-                (await asyncio.wait_for(client.create_transfers([Transfer(id=HEALTHY)]), 60)).check()
+                (await asyncio.wait_for(client.create_transfers([Transfer(id=HEALTHY, amount=1)]), 60)).check()
             finally:
                 released.set()
 

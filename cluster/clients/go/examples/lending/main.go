@@ -1,4 +1,5 @@
-// Lending is a small lending app: lending [ADDRESSES]. It closes business days, so run it on a test cluster: `fen dev --plaintext`.
+// Lending is a small lending app: lending [ADDRESSES].
+// It closes a month of business days, so run it on a test cluster: `FEN_ALLOW_FUTURE=1 fen dev --plaintext`.
 package main
 
 import (
@@ -92,13 +93,14 @@ func main() {
 	client := must(fen.NewClient(addresses, fen.Options{}))
 	defer client.Close()
 
-	account, shop := fen.NewID(), fen.NewID()
-	customer := must(fen.CustomerOf(account))
-	must(fen.Applied(client.PutCustomer(ctx, customer, fen.PutCustomerRequest{Name: fen.Ptr("Chen Mei")})))
-	must(fen.Applied(client.CreateAccount(ctx, fen.CreateAccountRequest{
-		ID: account, Ledger: cny, Code: currentAccount, Flags: []fen.AccountFlag{fen.AccountFlagDebitsMustNotExceedCredits},
+	borrower := must(fen.Applied(client.CreateCustomer(ctx, fen.CreateCustomerRequest{
+		ID: fen.NewID(), Ledger: cny, Code: fen.Ptr[int32](currentAccount),
 	})))
-	must(fen.Applied(client.CreateAccount(ctx, fen.CreateAccountRequest{ID: shop, Ledger: cny, Code: merchant})))
+	account, customer := borrower.AccountID, borrower.CustomerID
+	must(fen.Applied(client.PutCustomer(ctx, customer, fen.PutCustomerRequest{Name: fen.Ptr("Chen Mei")})))
+	shop := must(fen.Applied(client.CreateCustomer(ctx, fen.CreateCustomerRequest{
+		ID: fen.NewID(), Ledger: cny, Code: fen.Ptr[int32](merchant),
+	}))).AccountID
 
 	loan := lend(ctx, client, account)
 	fmt.Println("Lent", yuan(loan.Drawn), "to", *must(client.LookupCustomer(ctx, customer)).Name)

@@ -3,8 +3,9 @@
     from fen_client import Account, Client, Transfer, new_id
 
     with Client("127.0.0.1:7001") as fen:
-        fen.create_accounts([Account(id=1, ledger=156, code=1), Account(id=1001, ledger=156, code=2)]).check()
-        salary = Transfer(id=new_id(), debit_account_id=1, credit_account_id=1001, amount=25000, ledger=156, code=10)
+        fen.create_accounts([Account(id=1, ledger=156, code=1)]).check()  # The bank's cash, which has no limit.
+        anna = fen.create_customer(id=new_id(), ledger=156).check().account_id
+        salary = Transfer(id=new_id(), debit_account_id=1, credit_account_id=anna, amount=25000, ledger=156, code=10)
         fen.create_transfers([salary]).check()
 
 Amounts are integers in minor units. `to_minor` and `from_minor` convert from and to decimals exactly. `models` has the

@@ -23,11 +23,14 @@ _sequence = PerProcess(_Sequence)
 
 
 def new_id() -> int:
-    """A unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive."""
+    """A unique id: 48 bits of milliseconds, then 80 random bits.
+
+    Each id is greater than the last, also in its upper half, which is an account's customer number.
+    """
     fresh = (time.time_ns() // 1_000_000) << 80 | secrets.randbits(80)
     sequence = _sequence.get()
     with sequence.lock:
-        sequence.last = fresh if fresh >> 80 > sequence.last >> 80 else sequence.last + 1
+        sequence.last = fresh if fresh >> 80 > sequence.last >> 80 else sequence.last + (1 << 64) + 1
         return sequence.last
 
 

@@ -1144,6 +1144,19 @@ class AccountSecurity:
 
 
 @dataclass(kw_only=True)
+class AddAccountRequest:
+    """A further account of a customer."""
+    id: Id
+    """The idempotency key: a retry with the same id returns the same account."""
+    customer_id: Id
+    """The customer's number."""
+    ledger: int
+    """The currency, as an ISO 4217 numeric code."""
+    code: int | None = None
+    """The bank's code for the kind of account; defaults to 1."""
+
+
+@dataclass(kw_only=True)
 class AddContactNoteRequest:
     """A collector's note about a contact with a borrower."""
     id: Id
@@ -1432,7 +1445,7 @@ class Classification:
 class CloseDaysRequest:
     """The business days to close."""
     through: datetime.date
-    """The last day to close."""
+    """The last day to close; not after today in the node's time zone."""
 
 
 @dataclass(kw_only=True)
@@ -1588,12 +1601,25 @@ class CreateAccountRequest:
 
 
 @dataclass(kw_only=True)
+class CreateCustomerRequest:
+    """The first account of a new customer."""
+    id: Id
+    """The idempotency key: a retry with the same id returns the same account."""
+    ledger: int
+    """The currency, as an ISO 4217 numeric code."""
+    code: int | None = None
+    """The bank's code for the kind of account; defaults to 1."""
+
+
+@dataclass(kw_only=True)
 class CreateTransferRequest:
     """The arguments of `createTransfer`."""
     id: Id
     """The idempotency key."""
     amount: Amount | Literal["max"] | None = None
-    """`max` posts all of a pending transfer, or all that a balancing transfer can move."""
+    """Required, except that a post pays in full without it and a void needs none. `max` moves all that a balancing transfer
+    can.
+    """
     code: int | None = None
     credit_account_id: Id | None = None
     debit_account_id: Id | None = None
@@ -2834,10 +2860,21 @@ class OpenLineRequest:
 
 
 @dataclass(kw_only=True)
+class OpenedAccount:
+    """The result of opening a customer's account."""
+    timestamp: UInt64
+    """Nanoseconds since 1970."""
+    status: AccountStatus
+    account_id: Id
+    customer_id: Id
+    """The customer's number."""
+
+
+@dataclass(kw_only=True)
 class OpeningBalance:
     """A transfer that is posted together with a new account."""
     side: Side
-    amount: Amount | None = None
+    amount: Amount
     contra_account_id: Id | None = None
     transfer_id: Id | None = None
 

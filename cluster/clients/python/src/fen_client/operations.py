@@ -105,7 +105,7 @@ class Operations(ABC):
         user_data_64: UInt64 | None = None,
         reason: str | None = None,
     ) -> WriteResult[models.AccountOutcome]:
-        """Opens one account.
+        """Opens one account with the given id and flags. For a customer, use `createCustomer`.
 
         id: The upper 64 bits are the customer number.
         ledger: The currency, as an ISO 4217 numeric code, or another asset.
@@ -553,6 +553,31 @@ class Operations(ABC):
         )
         return self._write(invocation, models.AgreementOutcome)
 
+    def add_account(
+        self,
+        *,
+        id: Id,
+        customer_id: Id,
+        ledger: int,
+        code: int | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.OpenedAccount]:
+        """Opens a further account of an existing customer, which cannot be overdrawn.
+
+        id: The idempotency key: a retry with the same id returns the same account.
+        customer_id: The customer's number.
+        ledger: The currency, as an ISO 4217 numeric code.
+        code: The bank's code for the kind of account; defaults to 1.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/customers/accounts", "first", ("status",), ("created", "exists",)),
+            request=models.AddAccountRequest(
+                id=id, customer_id=customer_id, ledger=ledger, code=code
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.OpenedAccount)
+
     def add_contact_note(
         self,
         customer_id: Id,
@@ -580,6 +605,29 @@ class Operations(ABC):
             reason=reason,
         )
         return self._write(invocation, models.CustomerChange)
+
+    def create_customer(
+        self,
+        *,
+        id: Id,
+        ledger: int,
+        code: int | None = None,
+        reason: str | None = None,
+    ) -> WriteResult[models.OpenedAccount]:
+        """Creates a customer with a first account, which cannot be overdrawn.
+
+        id: The idempotency key: a retry with the same id returns the same account.
+        ledger: The currency, as an ISO 4217 numeric code.
+        code: The bank's code for the kind of account; defaults to 1.
+        """
+        invocation = Invocation(
+            Route("POST", "/v1/customers", "first", ("status",), ("created", "exists",)),
+            request=models.CreateCustomerRequest(
+                id=id, ledger=ledger, code=code
+            ),
+            reason=reason,
+        )
+        return self._write(invocation, models.OpenedAccount)
 
     def erase_customer(
         self,
@@ -674,7 +722,7 @@ class Operations(ABC):
         """Closes a business day on every shard; if the call is interrupted, the cluster continues, and repeating the call
         waits for completion.
 
-        through: The last day to close.
+        through: The last day to close; not after today in the node's time zone.
         """
         invocation = Invocation(
             Route("POST", "/v1/day-ends", "first", ("status",), ("created", "day_already_closed", "exists",)),
@@ -3028,7 +3076,8 @@ class Operations(ABC):
         """Posts, reserves, or resolves one transfer.
 
         id: The idempotency key.
-        amount: `max` posts all of a pending transfer, or all that a balancing transfer can move.
+        amount: Required, except that a post pays in full without it and a void needs none. `max` moves all that a balancing
+            transfer can.
         pending_id: The pending transfer to post or void.
         timeout: Seconds until a pending transfer expires; 0 for never.
         timestamp: Nanoseconds since 1970; only for an imported transfer.

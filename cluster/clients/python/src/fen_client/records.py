@@ -22,6 +22,15 @@ _LOW = (1 << 64) - 1
 _DONE = ("created", "exists")
 
 
+class _Omitted(int):
+    def __repr__(self) -> str:
+        return "<omitted>"
+
+
+_OMITTED = _Omitted()
+"""The default amount. Its type tells it from an explicit 0."""
+
+
 class AccountFlags(IntFlag):
     """The options of an account."""
 
@@ -96,7 +105,8 @@ class Transfer:
     id: int
     debit_account_id: int = 0
     credit_account_id: int = 0
-    amount: int = 0
+    amount: int = _OMITTED
+    """Required, except that a post pays in full without it and a void needs none."""
     ledger: int = 0
     code: int = 0
     """The transfer type, defined by the bank."""
@@ -118,6 +128,8 @@ class Transfer:
         pending, reference = self.pending_id, self.user_data_128
         if bool in (type(id_), type(debit), type(credit), type(amount), type(self.flags)) or type(self.flags) is AccountFlags:
             raise _wrong_type(id_)
+        if type(amount) is _Omitted:
+            amount = _omitted_amount(self)
         try:
             return _pack_record(
                 id_ & _LOW,
@@ -194,6 +206,14 @@ def _pack(wide: tuple[int, ...], rest: tuple[int, ...]) -> bytes:
         )
     except struct.error as error:
         raise _unpackable(id_) from error
+
+
+def _omitted_amount(transfer: Transfer) -> int:
+    if transfer.flags & TransferFlags.POST_PENDING_TRANSFER:
+        return (1 << 128) - 1
+    if transfer.flags & TransferFlags.VOID_PENDING_TRANSFER:
+        return 0
+    raise ValueError(f"transfer {transfer.id} has no amount")
 
 
 def _unpackable(id_: int) -> ValueError:

@@ -8,15 +8,19 @@ public final class Ids {
     private static final SecureRandom RANDOM = new SecureRandom();
     /** The upper 64 bits of the bank's own accounts, which belong to no customer. */
     private static final BigInteger BANK = BigInteger.ONE.shiftLeft(64).subtract(BigInteger.ONE);
+    private static final BigInteger STEP = BigInteger.ONE.setBit(64);
     private static BigInteger last = BigInteger.ZERO;
 
     private Ids() {}
 
-    /** A unique id: 48 bits of milliseconds, then 80 random bits. Ids generated within one millisecond are consecutive. */
+    /**
+     * A unique id: 48 bits of milliseconds, then 80 random bits.
+     * Each id is greater than the last, also in its upper half, which is an account's customer number.
+     */
     public static synchronized BigInteger next() {
         BigInteger now = BigInteger.valueOf(System.currentTimeMillis());
         boolean isLater = now.compareTo(last.shiftRight(80)) > 0;
-        last = isLater ? now.shiftLeft(80).or(new BigInteger(80, RANDOM)) : last.add(BigInteger.ONE);
+        last = isLater ? now.shiftLeft(80).or(new BigInteger(80, RANDOM)) : last.add(STEP);
         return last;
     }
 

@@ -31,12 +31,15 @@ public abstract class Operations {
         return call.body(DayJournal.class);
     }
 
-    /** Opens one account. */
+    /** Opens one account with the given id and flags. For a customer, use <code>createCustomer</code>. */
     public WriteResult<AccountOutcome> createAccount(CreateAccountRequest request) {
         return createAccount(request, null);
     }
 
-    /** Opens one account. The approver and the audit log see <code>reason</code>. */
+    /**
+     * Opens one account with the given id and flags. For a customer, use <code>createCustomer</code>. The approver and the
+     * audit log see <code>reason</code>.
+     */
     public WriteResult<AccountOutcome> createAccount(CreateAccountRequest request, String reason) {
         Invocation call = new Invocation(transport, "POST", "/v1/accounts").request(request).reason(reason).event()
                 .statuses(List.of("status"), List.of("created", "exists"));
@@ -248,6 +251,21 @@ public abstract class Operations {
         return Invocation.write(() -> call.first(AgreementOutcome.class));
     }
 
+    /** Opens a further account of an existing customer, which cannot be overdrawn. */
+    public WriteResult<OpenedAccount> addAccount(AddAccountRequest request) {
+        return addAccount(request, null);
+    }
+
+    /**
+     * Opens a further account of an existing customer, which cannot be overdrawn. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<OpenedAccount> addAccount(AddAccountRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/customers/accounts").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(OpenedAccount.class));
+    }
+
     /** Stores a collector's note; erasing the customer also erases it. */
     public WriteResult<CustomerChange> addContactNote(BigInteger customerId, AddContactNoteRequest request) {
         return addContactNote(customerId, request, null);
@@ -260,6 +278,21 @@ public abstract class Operations {
     public WriteResult<CustomerChange> addContactNote(BigInteger customerId, AddContactNoteRequest request, String reason) {
         Invocation call = new Invocation(transport, "POST", "/v1/customers/{}/contact-notes", customerId).request(request).reason(reason);
         return Invocation.write(() -> call.body(CustomerChange.class));
+    }
+
+    /** Creates a customer with a first account, which cannot be overdrawn. */
+    public WriteResult<OpenedAccount> createCustomer(CreateCustomerRequest request) {
+        return createCustomer(request, null);
+    }
+
+    /**
+     * Creates a customer with a first account, which cannot be overdrawn. The approver and the audit log see
+     * <code>reason</code>.
+     */
+    public WriteResult<OpenedAccount> createCustomer(CreateCustomerRequest request, String reason) {
+        Invocation call = new Invocation(transport, "POST", "/v1/customers").request(request).reason(reason)
+                .statuses(List.of("status"), List.of("created", "exists"));
+        return Invocation.write(() -> call.first(OpenedAccount.class));
     }
 
     /** Permanently erases the personal data of a customer who has no balance and no open loan. */

@@ -52,6 +52,11 @@ public record Transfer(
                 timeout, ledger, code, flags | PENDING, timestamp);
     }
 
+    /** A transfer that posts a pending one in full. */
+    public static Transfer post(BigInteger id, BigInteger pendingId) {
+        return post(id, pendingId, BigInteger.ONE.shiftLeft(128).subtract(BigInteger.ONE));
+    }
+
     /** A transfer that posts a pending one, up to {@code amount}. */
     public static Transfer post(BigInteger id, BigInteger pendingId, BigInteger amount) {
         BigInteger none = BigInteger.ZERO;
@@ -71,6 +76,9 @@ public record Transfer(
     }
 
     void validateAndPack(ByteBuffer to) {
+        if (amount == null) {
+            throw new IllegalArgumentException("transfer " + id + " has no amount");
+        }
         Records.checkNotNegative("timeout", timeout);
         Records.checkNotNegative("ledger", ledger);
         Records.checkNotNegative("timestamp", timestamp);

@@ -76,6 +76,20 @@ public final class Driver {
                 } finally {
                     results.cancel(true);
                 }
+            case "without_amount":
+                Transfer one = transfers(argument).get(0);
+                return statuses(client.createTransfers(List.of(switch (one.flags()) {
+                    case Transfer.POST_PENDING_TRANSFER -> Transfer.post(one.id(), one.pendingId());
+                    case Transfer.VOID_PENDING_TRANSFER -> Transfer.release(one.id(), one.pendingId());
+                    default -> Transfer.of(one.id(), one.debitAccountId(), one.creditAccountId(), null, one.ledger(), one.code());
+                })));
+            case "new_ids":
+                return Stream.generate(() -> Ids.next().toString()).limit(Long.parseLong(argument)).toList();
+            case "create_customer":
+                return opened(client.createCustomer(CreateCustomerRequest.builder().id(new BigInteger(argument)).ledger(156).build()).check());
+            case "add_account":
+                List<BigInteger> numbers = Stream.of(argument.split(",")).map(BigInteger::new).toList();
+                return opened(client.addAccount(AddAccountRequest.builder().id(numbers.get(0)).customerId(numbers.get(1)).ledger(156).build()).check());
             case "accounts":
                 return statuses(client.createAccounts(transfers(argument).stream()
                         .map(event -> Account.of(event.id(), event.ledger(), event.code()).withFlags(event.flags())).toList()));
@@ -117,6 +131,10 @@ public final class Driver {
             default:
                 return acceptedInexactInputs(client);
         }
+    }
+
+    private static List<String> opened(OpenedAccount account) {
+        return List.of(account.accountId().toString(), account.customerId().toString());
     }
 
     private static List<String> errorCause(Client client, long proposalId) {

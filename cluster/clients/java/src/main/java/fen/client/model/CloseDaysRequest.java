@@ -6,7 +6,7 @@ import java.util.Objects;
 
 /**
  * The business days to close.
- * @param through The last day to close.
+ * @param through The last day to close; not after today in the node's time zone.
  */
 public record CloseDaysRequest(
         LocalDate through) {
@@ -21,7 +21,7 @@ public record CloseDaysRequest(
 
         private Builder() {}
 
-        /** The last day to close. Required. */
+        /** The last day to close; not after today in the node's time zone. Required. */
         public Builder through(LocalDate value) {
             this.through = value;
             return this;

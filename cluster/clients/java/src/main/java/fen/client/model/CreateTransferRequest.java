@@ -10,7 +10,8 @@ import java.util.Objects;
 /**
  * The arguments of <code>createTransfer</code>.
  * @param id The idempotency key.
- * @param amount <code>max</code> posts all of a pending transfer, or all that a balancing transfer can move. May be null.
+ * @param amount Required, except that a post pays in full without it and a void needs none. <code>max</code> moves all that
+ *     a balancing transfer can. May be null.
  * @param code May be null.
  * @param creditAccountId May be null.
  * @param debitAccountId May be null.
@@ -69,7 +70,10 @@ public record CreateTransferRequest(
             return this;
         }
 
-        /** <code>max</code> posts all of a pending transfer, or all that a balancing transfer can move. */
+        /**
+         * Required, except that a post pays in full without it and a void needs none. <code>max</code> moves all that a
+         * balancing transfer can.
+         */
         public Builder amount(BigInteger value) {
             this.amount = new AmountOrKeyword(value, null);
             return this;

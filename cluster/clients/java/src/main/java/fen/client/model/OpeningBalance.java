@@ -7,7 +7,6 @@ import java.util.Objects;
 
 /**
  * A transfer that is posted together with a new account.
- * @param amount May be null.
  * @param contraAccountId May be null.
  * @param transferId May be null.
  */
@@ -36,6 +35,7 @@ public record OpeningBalance(
             return this;
         }
 
+        /** Required. */
         public Builder amount(BigInteger value) {
             this.amount = value;
             return this;
@@ -54,6 +54,7 @@ public record OpeningBalance(
         /** Throws if a required field is not set. */
         public OpeningBalance build() {
             Objects.requireNonNull(side, "side is required");
+            Objects.requireNonNull(amount, "amount is required");
             return new OpeningBalance(side, amount, contraAccountId, transferId);
         }
     }
