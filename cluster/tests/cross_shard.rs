@@ -421,7 +421,7 @@ async fn cross_shard_reservation_can_be_posted_voided_or_expire() {
     assert_eq!(pendings[0].id, TransferId::new(100), "the payee sees the payer's transfer id");
     let leg_id = step_id(TransferId::new(100), Step::Leg).get();
     for (id, action) in [(110, post_flag), (111, void)] {
-        assert_eq!(post(client, resolve(id, leg_id, action, 0)).await, Status::PendingTransferNotFound);
+        assert_eq!(post(client, resolve(id, leg_id, action, 40)).await, Status::PendingTransferNotFound);
     }
     let receipts =
         client.create_transfers_with_balances(&[resolve(112, leg_id, post_flag, 40)]).await.unwrap();

@@ -131,6 +131,17 @@ pub fn decode_account_position(
     }))
 }
 
+/// The reason why an event of a request cannot be decoded. The message starts with the field's name.
+#[derive(Debug, thiserror::Error)]
+pub enum EventError {
+    /// The amount with this name is absent.
+    #[error("{0} is missing")]
+    MissingAmount(&'static str),
+    /// A value does not fit its field.
+    #[error("{0}")]
+    OutOfRange(String),
+}
+
 /// Encodes the amount of a request, in which zero differs from an absent amount.
 fn explicit_amount(amount: Amount) -> wire::Uint128 {
     u128_to_wire(amount.get()).unwrap_or_default()
@@ -142,10 +153,10 @@ pub fn encode_transfer_request(transfer: &Transfer) -> wire::Transfer {
 }
 
 /// Decodes a request for a transfer. Only a post or a void may omit its amount.
-pub fn decode_transfer_request(message: &wire::Transfer) -> Result<Transfer, String> {
-    let transfer = decode_transfer(message)?;
+pub fn decode_transfer_request(message: &wire::Transfer) -> Result<Transfer, EventError> {
+    let transfer = decode_transfer(message).map_err(EventError::OutOfRange)?;
     let amount = message.amount.map(|_| transfer.amount).or_else(|| omitted_amount(transfer.flags));
-    Ok(Transfer { amount: amount.ok_or("amount is missing")?, ..transfer })
+    Ok(Transfer { amount: amount.ok_or(EventError::MissingAmount("amount"))?, ..transfer })
 }
 
 /// Encodes a change to an account's overdraft limit.
@@ -155,8 +166,8 @@ pub fn encode_limit_change(change: &LimitChange) -> wire::OverdraftLimitChange {
 }
 
 /// Decodes a change to an account's overdraft limit.
-pub fn decode_limit_change(message: &wire::OverdraftLimitChange) -> Result<LimitChange, String> {
-    let limit = Amount::new(u128_from_wire(Some(message.limit.ok_or("limit is missing")?)));
+pub fn decode_limit_change(message: &wire::OverdraftLimitChange) -> Result<LimitChange, EventError> {
+    let limit = Amount::new(u128_from_wire(Some(message.limit.ok_or(EventError::MissingAmount("limit"))?)));
     Ok(LimitChange { account_id: AccountId::new(u128_from_wire(message.account_id)), limit })
 }
 

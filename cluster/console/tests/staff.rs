@@ -440,6 +440,9 @@ async fn closing_a_day_is_idempotent() {
     assert_shows(&resubmitted, &["2026-03-02 is already closed."]);
     let invalid = manager.submit(&page, "/console/day-end", &[("through", "soon")]).await;
     assert_eq!(invalid.status, 422);
+    let mistyped = manager.submit(&page, "/console/day-end", &[("through", "2126-03-03")]).await;
+    assert_eq!(mistyped.status, 422);
+    assert!(mistyped.visible_text().contains("2126-03-03 is after today"), "{}", mistyped.visible_text());
 }
 
 #[tokio::test]

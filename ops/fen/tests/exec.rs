@@ -59,7 +59,7 @@ fn invalid_line_has_no_effect_and_session_continues() {
             r#"{"op":"create_accounts","events":[{"id":"7","ledger":1,"code":1},{"id":"8","ledgr":1}]}"#,
             "events[1].ledgr",
         ),
-        (r#"{"op":"create_transfers","events":[{},{},{},{"flags":["pendig"]}]}"#, "events[3].flags[0]"),
+        (r#"{"op":"create_transfers","events":[{"amount":1},{"flags":["pendig"]}]}"#, "events[1].flags[0]"),
         (r#"{"op":"create_transfers","events":[{"amount":1.5}]}"#, "events[0].amount"),
         (r#"{"op":"create_transfers","events":[{"amount":-1}]}"#, "events[0].amount"),
         (r#"{"op":"create_transfers","events":[{"timeout":4294967296}]}"#, "events[0].timeout"),
@@ -233,8 +233,8 @@ fn limits_and_opening_balances_are_enforced() {
     assert_eq!(statuses(&reply), ["created"]);
     assert_eq!(statuses(&session.send(&transfer(50, 3, 1, "151", ""))), ["exceeds_credits"]);
     assert_eq!(statuses(&session.send(&transfer(51, 3, 1, "150", ""))), ["created"]);
-    let limits =
-        session.send(r#"{"op":"set_limits","events":[{"account_id":3,"limit":49},{"account_id":4}]}"#);
+    let limits = session
+        .send(r#"{"op":"set_limits","events":[{"account_id":3,"limit":49},{"account_id":4,"limit":0}]}"#);
     assert_eq!(statuses(&limits), ["balance_exceeds_limit", "account_not_found"]);
     let rejected = open.replace('\n', " ").replace("\"id\":3", "\"id\":4").replace("_id\":1,", "_id\":77,");
     let rejected = session.send(&rejected);

@@ -105,12 +105,12 @@ fn assert_parsers_match_openapi(api: &Api<'_>) {
 /// Sends the example of every row of the operation table, after creating what the examples refer to.
 fn run_write_examples(api: &Api<'_>) {
     let account = |id: &str| json!({"id": id, "ledger": 156, "code": 1, "flags": ["history"]});
-    api.ok(
-        "administrator",
-        "createAccounts",
-        "",
-        &json!({"events": [account("1"), account("2"), account("3")]}),
-    );
+    let events = [account("1"), account("2"), account("3")];
+    api.ok("administrator", "createAccounts", "", &json!({"events": events}));
+    let customer = api.ok("teller", "createCustomer", "", &api.example("createCustomer"));
+    let mut further = api.example("addAccount");
+    further["customer_id"] = customer["results"][0]["customer_id"].clone();
+    assert_eq!(api.ok("teller", "addAccount", "", &further)["results"][0]["status"], "created");
     let mut transfers = api.example("createTransfers");
     (transfers["events"][0]["id"], transfers["balances"]) = (json!("50"), json!(true));
     assert_eq!(api.ok("administrator", "createTransfers", "", &transfers)["results"][0]["status"], "created");
@@ -176,6 +176,14 @@ fn run_reads(api: &Api<'_>) {
 fn run_customers(api: &Api<'_>) {
     let (details, none) = (json!({"name": "Ada Quill", "phone": "555 0100"}), Value::Null);
     assert_eq!(api.error_code("auditor", "putCustomer", "1001", &details), "permission_denied");
+    let account = |customer| json!({"id": "77", "customer_id": customer, "ledger": 156});
+    assert_eq!(api.ok("teller", "addAccount", "", &account("1"))["results"][0]["status"], "created");
+    assert_eq!(api.error_code("teller", "addAccount", "", &account("404")), "invalid_request");
+    assert_eq!(api.error_code("auditor", "addAccount", "", &account("404")), "permission_denied");
+    assert_eq!(
+        api.error_code("auditor", "createCustomer", "", &json!({"id": "78", "ledger": 156})),
+        "permission_denied"
+    );
     for customer in ["1001", "1005"] {
         api.ok("teller", "putCustomer", customer, &details);
     }

@@ -309,6 +309,7 @@ mod tests {
                 "reschedule" => r#","from":"2026-04-01","to":"2026-04-15""#,
                 "waive_debt" => r#","kind":"interest","amount":"5""#,
                 "settle" => r#","amount":"0""#,
+                "open_line" | "repay" | "prepay" | "chargeback" | "refund" | "recover" => r#","amount":"5""#,
                 "disburse" => {
                     r#","product_id":1,"amount":"5","rounding":{"mode":"half_up","to":"1"},"score":600"#
                 }

@@ -55,6 +55,7 @@ impl CrashingLedgerSubject {
         let options = Options { checkpoint_bytes: 1, ..Options::default() };
         let disk: Arc<dyn Disk> = Arc::new(self.disk.clone());
         let clock: Arc<dyn Clock> = self.manual_clock.clone();
+        fen_ledger::allow_future_days();
         let ledger = Ledger::open_on(&disk, clock, &options);
         self.ledger = Some(ledger.unwrap_or_else(|error| panic!("the ledger failed to reopen: {error}")));
     }
