@@ -259,7 +259,7 @@ pub(crate) async fn authorise_and_forward_call(
             let anonymous =
                 Caller::new(None, "", request.extensions().get::<ClientPeer>().map(|peer| peer.remote_ip));
             anonymous.record_rejection(reason.clone());
-            control.audit_call(&anonymous, is_enforced, call, "refused");
+            control.audit_call(&anonymous, is_enforced, &call, "refused");
             return unauthenticated_response(headers, &reason);
         }
     };

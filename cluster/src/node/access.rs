@@ -26,6 +26,7 @@ use fen_access::role::Permission;
 use fen_access::token::TokenValidator;
 use fen_access::{AccessDenial, Operation, Principal, Proposal};
 use fen_book::loan::command::LoanCommand;
+use fen_json::abbreviate;
 use fen_net::{CertificateId, LogRateLimiter};
 use std::borrow::Cow;
 use std::collections::HashMap;
@@ -194,7 +195,7 @@ impl NodeAccess {
 
     /// Audits a call. Completed payments by programs are omitted because history records their caller, and so are
     /// reads of the cluster status.
-    pub(crate) fn audit_call(&self, caller: &Caller, is_enforced: bool, api_call: String, outcome: &str) {
+    pub(crate) fn audit_call(&self, caller: &Caller, is_enforced: bool, api_call: &str, outcome: &str) {
         let Some(audit) = &self.audit_log else { return };
         let notes = caller.lock_audit_details();
         let is_routine = is_routine_call(caller, &notes, is_enforced);
@@ -207,10 +208,10 @@ impl NodeAccess {
             authentication_method: caller.auth_method.to_owned(),
             source_address: caller.remote_ip.map(|from| from.to_string()).unwrap_or_default(),
             operation: notes.operation.map_or("", Operation::name).to_owned(),
-            subject: notes.target_description.clone(),
-            api_call,
+            subject: abbreviate(&notes.target_description).into(),
+            api_call: abbreviate(api_call).into(),
             outcome: outcome.to_owned(),
-            rejection_reason: notes.rejection_reason.clone(),
+            rejection_reason: abbreviate(&notes.rejection_reason).into(),
             ..AuditEntry::default()
         };
         audit.record(now_ms(), entry);
@@ -264,13 +265,7 @@ impl Drop for CallAuditGuard<'_> {
                 CANCELLED_CALL_REASON.clone_into(&mut notes.rejection_reason);
             }
         }
-        let api_call = std::mem::take(&mut self.api_call);
-        self.access.audit_call(
-            self.caller,
-            self.is_enforced,
-            api_call,
-            self.outcome.unwrap_or("unavailable"),
-        );
+        self.access.audit_call(self.caller, self.is_enforced, &self.api_call, self.outcome.unwrap_or("unavailable"));
     }
 }
 

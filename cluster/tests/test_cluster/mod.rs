@@ -114,6 +114,7 @@ impl TestCluster {
         limits: &NodeResourceLimits,
         prepare: impl FnOnce(&mut [Config]),
     ) -> Self {
+        fen_api::allow_future_days();
         let directory = tempfile::tempdir().unwrap();
         let addresses = addresses();
         let mut configs = Vec::new();

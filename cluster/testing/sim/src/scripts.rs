@@ -156,7 +156,7 @@ impl ClusterUnderTest {
     fn apply_with_dedicated_rpc(&mut self, command: &Command<'_>) -> Reply {
         match command {
             Command::CreateTransfersWithBalances(events) => {
-                let transfers: Vec<_> = events.iter().map(records::encode_transfer).collect();
+                let transfers: Vec<_> = events.iter().map(records::encode_transfer_request).collect();
                 let reply = self.call_with_retry(|gateway| {
                     let message = wire::CreateTransfersRequest { transfers: transfers.clone() };
                     async move { gateway.create_transfers_with_balances(Request::new(message)).await }
@@ -186,11 +186,7 @@ impl ClusterUnderTest {
                 )
             }
             Command::SetLimits(events) => {
-                let change = |event: &fen_book::LimitChange| wire::OverdraftLimitChange {
-                    account_id: records::u128_to_wire(event.account_id.get()),
-                    limit: records::u128_to_wire(event.limit.get()),
-                };
-                let changes: Vec<_> = events.iter().map(change).collect();
+                let changes: Vec<_> = events.iter().map(records::encode_limit_change).collect();
                 let reply = self.call_with_retry(|gateway| {
                     let message = wire::SetOverdraftLimitsRequest { changes: changes.clone() };
                     async move { gateway.set_limits(Request::new(message)).await }

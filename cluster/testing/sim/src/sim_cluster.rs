@@ -378,6 +378,8 @@ impl SimCluster {
             apply_observer: Some(self.log_recorder.clone()),
             supported_versions: host.installed_release,
         };
+        // Simulated business dates must not depend on the real date.
+        fen_api::allow_future_days();
         match Node::start_in_environment(environment, config).await {
             Ok(node) => {
                 trace.log(&format!("node {id} started"));

@@ -11,7 +11,9 @@ use std::time::Duration;
 /// The binary under test.
 pub(crate) fn fen() -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_fen"));
-    command.env(crate::fen::SLOW_ELECTIONS_ENV_VAR, "1");
+    command
+        .env(crate::fen::SLOW_ELECTIONS_ENV_VAR, "1")
+        .env(fen_ledger::future_days::ALLOW_FUTURE_VARIABLE, "1");
     command
 }
 
