@@ -25,6 +25,7 @@ mod loan_limits;
 #[path = "loan_model/main.rs"]
 mod loan_model;
 mod loan_products;
+mod loan_rates;
 mod loan_rules;
 mod loan_upgrade;
 mod loans;

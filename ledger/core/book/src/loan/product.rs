@@ -36,7 +36,7 @@ pub const REGIONS_MAX: usize = 1_024;
 /// The terms specified by a product or by a loan. `None` leaves a term unspecified.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct SpecifiedTerms {
-    /// The interest rate.
+    /// The interest rate. The product or the loan must specify it, even if it is zero, unless the rate floats.
     pub rate: Option<Rate>,
     /// The number of instalments.
     pub periods: Option<u16>,
@@ -233,6 +233,11 @@ impl Product {
         if has_extended_fields { Behaviour::V2 } else { self.terms.needs() }
     }
 
+    /// Returns whether the product has a fixed or floating rate, so that its loans need not specify one.
+    pub fn has_rate(&self) -> bool {
+        self.terms.rate.is_some() || self.pricing.floating_rate.is_some()
+    }
+
     pub(super) fn bank_retains_a_share(&self) -> bool {
         let shares = self
             .funders
@@ -324,6 +329,9 @@ impl Product {
             // Evaluated last, so that a conflicting term is reported before a missing one.
             timing: self.resolve_timing(loan_terms)?,
         };
+        if behaviour.requires_stated_rate() && !self.has_rate() && loan_terms.rate.is_none() {
+            return Err(LoanStatus::TermMissing);
+        }
         if self.is_converted_rate_outside_band(terms.rate, terms.day_count) {
             return Err(LoanStatus::RateOutsideProduct);
         }
@@ -348,6 +356,7 @@ impl Product {
     }
 
     /// Returns a new loan's rate. A floating rate is annual, and defaults to the reference plus the margin.
+    /// Without any rate it is zero, which is accepted only before [`Behaviour::requires_stated_rate`].
     fn loan_rate(&self, loan_terms: &SpecifiedTerms) -> Result<Rate, LoanStatus> {
         let specified = merge_product_and_loan_term(self.terms.rate, loan_terms.rate)?;
         let Some(floating) = self.pricing.floating_rate else {

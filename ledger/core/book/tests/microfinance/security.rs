@@ -8,7 +8,7 @@ use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
 use fen_book::microfinance::{CollateralKind, MicrofinanceAction as Action, ProvisionCoverPolicy};
 use fen_book::{AccountId, Amount, BusinessDate, Command, Reply};
-use fen_terms::{Period, PeriodUnit};
+use fen_terms::{Period, PeriodUnit, Rate};
 
 const ANNA: u128 = 2;
 const BO: u128 = 3;
@@ -25,11 +25,12 @@ pub(super) fn loan_event(bank: &mut Bank, loan_id: u128, act: LoanAction) -> &'s
 /// Disburses 10,000.00 without interest, due in ten parts every 30 days.
 pub(super) fn disburse_ordinary(bank: &mut Bank, account: u128, loan_id: u128) -> &'static str {
     let period = Some(Period { unit: PeriodUnit::Day, every: 30 });
+    let rate = Some(Rate::annual(percent("0")));
     let opening = Opening {
         product_id: PRODUCT,
         account_id: AccountId::new(account),
         amount: Amount::new(1_000_000),
-        terms: SpecifiedTerms { periods: Some(10), period, ..SpecifiedTerms::default() },
+        terms: SpecifiedTerms { rate, periods: Some(10), period, ..SpecifiedTerms::default() },
         ..Opening::default()
     };
     loan_event(bank, loan_id, LoanAction::Disburse(Box::new(opening)))

@@ -28,7 +28,7 @@ use crate::receivables::tables::{
 use crate::receivables::{CLAIM_DUE_PAYMENT_CODE, RECOURSE_CODE};
 use crate::status::CreateTransferStatus;
 use crate::transfer::Transfer;
-use fen_terms::Day;
+use fen_terms::{Day, Percent, Rate};
 use sha2::{Digest, Sha256};
 use std::collections::BTreeSet;
 
@@ -250,7 +250,12 @@ impl Book {
         let claim = *self.receivables.claim_at(claim_index);
         let Some(product) = self.loans.product(claim.overdue_loan_product_id) else { return false };
         let periods = (product.terms.periods.is_none() && product.terms.due_dates.is_none()).then_some(1);
-        let terms = SpecifiedTerms { periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
+        // The debt exists, so it is converted even if the product has no rate. That happens only if the receivable
+        // is older than the rule, or if the rate was removed from the product after the confirmation.
+        let lacks_rate = self.behaviour().requires_stated_rate() && !product.has_rate();
+        let rate = lacks_rate.then_some(Rate::annual(Percent::ZERO));
+        let terms =
+            SpecifiedTerms { rate, periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
         let parts: Vec<ClaimPart> = self.receivables.parts_of(claim_index).copied().collect();
         let bank_parts = parts
             .into_iter()

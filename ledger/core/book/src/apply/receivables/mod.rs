@@ -10,6 +10,7 @@ mod sales;
 use crate::agreement::status::AgreementStatus;
 use crate::book::Book;
 use crate::command_batch::{TransferBatch, run};
+use crate::loan::status::LoanStatus;
 use crate::prefetch::Prefetch;
 use crate::purpose::PaymentStep;
 use crate::quantity::{AccountId, AccountSlot, Amount, LedgerCode, Timestamp};
@@ -161,6 +162,13 @@ impl Book {
             Ok(planned) => planned,
             Err(status) => return AgreementStatus::Receivable(status),
         };
+        // Day-end opens the loan for overdue amounts, so only the product can state its rate.
+        let overdue_product = self.loans.product(request.late_payment_terms.product_id);
+        if self.behaviour().requires_stated_rate()
+            && overdue_product.is_some_and(|product| !product.has_rate())
+        {
+            return AgreementStatus::Loan(LoanStatus::TermMissing);
+        }
         let promise = (slot, request.supplier);
         if let Some(rejection) = self.check_payment_commitment(promise, request.amount, (timestamp, prefetch))
         {
