@@ -5,7 +5,10 @@
 use crate::fen;
 use crate::nodes::Nodes;
 
+use data_encoding::HEXLOWER;
 use fen::{code, run, stderr_text, stdout_text, text};
+use fen_book::loan::command::LoanCommand;
+use fen_book::loan::order::LoanAction;
 use serde_json::{Value, json};
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -284,6 +287,43 @@ fn full_bank_export_round_trips() {
         exec(data, &[json!({"op": "day_end", "through": "2026-10-01"})]);
     }
     assert_eq!(query_json(&new, &["loan", "6"]), query_json(&old, &["loan", "6"]));
+}
+
+#[test]
+fn exported_loan_that_was_opened_without_a_rate_stays_free_of_interest() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    let (old, new) = (path("old"), path("new"));
+    exec(
+        &old,
+        &[
+            json!({"op": "create_accounts", "events": [{"id": "2", "ledger": 156, "code": 2}]}),
+            json!({"op": "put_product", "id": "7", "ledger": 156, "period": {"unit": "month", "every": 1}}),
+            json!({"op": "disburse", "id": "100", "loan_id": "5", "product_id": "7", "account_id": "2",
+                "amount": "90000", "effective_on": "2026-03-02", "periods": 5, "annual_rate": "0"}),
+        ],
+    );
+    let files = ["accounts", "transfers", "loans"].map(|kind| (kind, path(kind)));
+    for (kind, file) in &files {
+        let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(file)], b"");
+        assert_eq!(code(&output), 0, "{}", stderr_text(&output));
+    }
+    let [accounts, transfers, loans] = files.each_ref().map(|(_, file)| text(file));
+    // An earlier release exported the disbursement without the rate.
+    let exported = fs::read_to_string(loans).unwrap();
+    let line = exported.lines().find(|line| line.contains("\"disburse\"")).unwrap();
+    let record: Value = serde_json::from_str(line).unwrap();
+    let encoded = record["encoded"].as_str().unwrap();
+    let mut command = LoanCommand::decode(&HEXLOWER.decode(encoded.as_bytes()).unwrap()).unwrap();
+    let LoanCommand::Orders(events) = &mut command else { panic!("{line}") };
+    let LoanAction::Disburse(opening) = &mut events[0].act else { panic!("{line}") };
+    opening.terms.rate = None;
+    fs::write(loans, exported.replace(encoded, &HEXLOWER.encode(&command.encode()))).unwrap();
+
+    for _ in 0..2 {
+        query_json(&new, &["import", loans, transfers, accounts]);
+        assert_eq!(query_json(&new, &["loan", "5"]), query_json(&old, &["loan", "5"]));
+    }
 }
 
 /// Creates loans of several products in every possible state, each disbursed to its own account.

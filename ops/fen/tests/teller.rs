@@ -363,7 +363,7 @@ fn printed_product_terms_can_be_registered_again() {
     for line in [
         "not specified, so the default applies: ",
         "; penalty_multiple = \"1.5\"",
-        "set by each loan: annual_rate or daily_rate (a loan that specifies neither is interest-free)",
+        "set by each loan: annual_rate or daily_rate (one must be specified, unless the rate floats)",
         "warning",
         "rate_per = \"year\"",
     ] {

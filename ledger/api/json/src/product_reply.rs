@@ -115,7 +115,7 @@ fn list_schedule_terms(terms: &SpecifiedTerms) -> Vec<ProductTerm> {
     let text = |name: Option<&str>| name.map(Value::from);
     let dates = |days: &Vec<fen_terms::Day>| json!(days.iter().map(ToString::to_string).collect::<Vec<_>>());
     let specified = [
-        (rate_name, rate, Some(json!("0"))),
+        (rate_name, rate, None),
         ("periods", terms.periods.map(Value::from), None),
         ("due_dates", terms.due_dates.as_ref().map(dates), None),
         ("period", terms.period.map(|period| json!({"unit": period.unit.name(), "every": period.every})), None),
@@ -140,6 +140,7 @@ fn list_schedule_terms(terms: &SpecifiedTerms) -> Vec<ProductTerm> {
     // when they are unspecified.
     let has_count = terms.periods.is_some() || terms.due_dates.is_some();
     let is_required = |name: &str| match name {
+        "annual_rate" => true,
         "periods" => !has_count,
         "period" => terms.due_dates.is_none(),
         _ => false,
@@ -351,10 +352,7 @@ mod tests {
             term_value_and_source(&product, "interest"),
             Some((Some(json!("declining")), TermSource::SetPerLoan))
         );
-        assert_eq!(
-            term_value_and_source(&product, "annual_rate"),
-            Some((Some(json!("0")), TermSource::SetPerLoan))
-        );
+        assert_eq!(term_value_and_source(&product, "annual_rate"), Some((None, TermSource::SetPerLoan)));
         assert_eq!(term_value_and_source(&product, "periods"), Some((None, TermSource::SetPerLoan)));
         assert_eq!(
             term_value_and_source(&product, "penalty_multiple"),

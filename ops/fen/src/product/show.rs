@@ -94,9 +94,7 @@ fn add_decimal_points(term: &mut ProductTerm, decimals: u8) {
 /// Describes a term that each loan sets, and what applies if a loan omits it.
 pub(super) fn describe_per_loan_term(term: &ProductTerm) -> String {
     match (&term.value, term.name) {
-        (Some(_), "annual_rate") => {
-            translate!("cli-product-annual-rate-or-daily-rate-loan")
-        }
+        (_, "annual_rate") => translate!("cli-product-annual-rate-or-daily-rate-loan"),
         (Some(_), name) => translate!("cli-product-name-default-term", name, term = format_term_value(term)),
         (None, "periods") => translate!("cli-product-periods-or-due-dates-one-must-be"),
         (None, name) => translate!("cli-product-name-required", name),

@@ -19,6 +19,7 @@ use crate::target::ImportTarget;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::NO_TRANSFER;
 use fen_book::loan::command::{LoanCommand, LoanReply};
+use fen_book::loan::order::LoanAction;
 use fen_book::loan::status::LoanStatus;
 use fen_book::non_money::NonMoneyCommand;
 use fen_book::receivables;
@@ -29,6 +30,7 @@ use fen_book::{
     TransferId,
 };
 use fen_connection::report_query;
+use fen_terms::{Percent, Rate};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::path::{Path, PathBuf};
@@ -391,7 +393,7 @@ impl<'a> Replay<'a> {
             NonMoneyCommand::Limit(change) => self.change_limit(line, change),
             NonMoneyCommand::Loans(LoanCommand::DayEnd { through, .. }) => self.close_day(line, through),
             NonMoneyCommand::Loans(command) => {
-                let statuses: Vec<&str> = match self.target.execute_loan_command(&command)? {
+                let statuses: Vec<&str> = match self.replay_loan_command(command)? {
                     LoanReply::Product(outcome) => vec![outcome.status.name()],
                     LoanReply::Orders(outcomes) => {
                         let created = outcomes.iter().filter(|outcome| outcome.status == LoanStatus::Created);
@@ -419,6 +421,22 @@ impl<'a> Replay<'a> {
             // Caller records stay with the original ledger.
             NonMoneyCommand::File(_) | NonMoneyCommand::Caller(_) | NonMoneyCommand::Grants(_) => Ok(()),
         }
+    }
+
+    /// Executes an exported loan command. An export has only accepted events, so a loan that now lacks a rate was
+    /// opened when that meant zero. It is sent again with that rate, also if an earlier import has stored it so.
+    fn replay_loan_command(&self, mut command: LoanCommand) -> Result<LoanReply, ImportError> {
+        let reply = self.target.execute_loan_command(&command)?;
+        if let (LoanCommand::Orders(events), LoanReply::Orders(outcomes)) = (&mut command, &reply)
+            && let ([event], [outcome]) = (events.as_mut_slice(), outcomes.as_slice())
+            && matches!(outcome.status, LoanStatus::TermMissing | LoanStatus::ExistsWithDifferentTerms)
+            && let LoanAction::OpenLine(opening) | LoanAction::Disburse(opening) = &mut event.act
+            && opening.terms.rate.is_none()
+        {
+            opening.terms.rate = Some(Rate::annual(Percent::ZERO));
+            return Ok(self.target.execute_loan_command(&command)?);
+        }
+        Ok(reply)
     }
 
     fn count_command_statuses(&mut self, line: u64, statuses: &[&str]) {

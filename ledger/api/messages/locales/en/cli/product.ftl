@@ -13,7 +13,7 @@ cli-product-rate-min-and-rate-max-do-not = rate_min and rate_max do not specify 
 cli-product-name-required = { $name } (required)
 cli-product-periods-or-due-dates-one-must-be = periods or due_dates (one must be specified)
 cli-product-name-default-term = { $name } (default { $term })
-cli-product-annual-rate-or-daily-rate-loan = annual_rate or daily_rate (a loan that specifies neither is interest-free)
+cli-product-annual-rate-or-daily-rate-loan = annual_rate or daily_rate (one must be specified, unless the rate floats)
 cli-product-product-product-version-version-to-toml =
     # Product { $product }, version { $version }.
     { $to_toml }

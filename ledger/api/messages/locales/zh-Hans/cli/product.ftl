@@ -13,7 +13,7 @@ cli-product-rate-min-and-rate-max-do-not = rate_min 和 rate_max 没有说明按
 cli-product-name-required = { $name }（必须填写）
 cli-product-periods-or-due-dates-one-must-be = periods 或 due_dates（必须填写其一）
 cli-product-name-default-term = { $name }（默认 { $term }）
-cli-product-annual-rate-or-daily-rate-loan = annual_rate 或 daily_rate（都不填则不计息）
+cli-product-annual-rate-or-daily-rate-loan = annual_rate 或 daily_rate（必须填写其一，浮动利率除外）
 cli-product-product-product-version-version-to-toml =
     # 产品 { $product }，版本 { $version }。
     { $to_toml }
