@@ -171,9 +171,6 @@ fn import_files(arguments: &Arguments, original_name: Option<&Path>, json: bool)
     let location = arguments.books.data.as_deref().filter(|directory| directory.is_dir());
     let progress = progress::import_progress_callback();
     let checked = CheckedImport::check(&arguments.files, map, &text, location, &progress)?;
-    for warning in checked.warnings() {
-        eprintln!("fen: warning: {warning}");
-    }
 
     let cluster_address = cluster_args(&arguments.books);
     // The ledger must be closed before its directory is removed.

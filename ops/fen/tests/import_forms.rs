@@ -256,7 +256,7 @@ fn reformatted_account_numbers_do_not_create_new_accounts() {
     let explicit_map = named.replace("code = 1\n", "id = \"derived\"\ncode = 1\n");
     assert_eq!(ImportFixture::new().import(&explicit_map, &[rows.as_bytes()]).exit_code, 0);
     let grouped = ImportFixture::new().import(&named, &[rows.replace("4711.0", "4.711").as_bytes()]);
-    assert!(grouped.exit_code == 0 && grouped.errors.contains("may be 4711"), "{}", grouped.errors);
+    assert!(grouped.exit_code == 1 && grouped.errors.contains("is 4711 reformatted"), "{}", grouped.errors);
 }
 
 #[test]
@@ -655,25 +655,61 @@ fn balance_and_total_rows_are_skipped() {
 }
 
 #[test]
-fn suspicious_rows_are_reported() {
-    let imported = |rows: &str| {
-        let imported = ImportFixture::new().import(
-            SIGNED_AMOUNT_MAPPING,
-            &[format!("date,account,text,amount,currency,info\n{rows}").as_bytes()],
-        );
-        (imported.exit_code, imported.errors)
+fn pending_foreign_and_rounded_rows_reject_the_file_unless_their_column_is_unchecked() {
+    let file = |rows: &[&str]| {
+        format!("date,account,text,amount,currency,info\n03.03.2025,{}\n", rows.join("\n03.03.2025,"))
     };
-    for (rows, expected) in [
-        ("03.03.2025,6222020200012340000,a,5.00,EUR,\n", "has only zeros after its 15th digit"),
-        ("03.03.2025,7,a,5.00,EUR,\n03.03.2025,7,b,5.00,USD,\n", "line 3: 'USD' is not in EUR"),
-        ("03.03.2025,7,a,5.00,EUR,Umsatz vorgemerkt\n", "has not booked this row yet"),
+    let valid = "7,a,5.00,EUR,";
+    for (rows, column, cause) in [
+        ([valid, "7,b,5.00,EUR,Umsatz vorgemerkt"], "info", "has not booked this row yet"),
+        ([valid, "7,b,5.00,EUR,В обработке"], "info", "has not booked this row yet"),
+        ([valid, "7,b,5.00,USD,"], "currency", "'USD' is not EUR"),
+        (["7,a,5.00,欧元,", "7,b,5.00,美元,"], "currency", "'美元' differs from '欧元'"),
+        ([valid, "6222020200012340000,b,5.00,EUR,"], "account", "only zeros after their 15th digit"),
+        ([valid, "7,2025030312345670000,5.00,EUR,"], "text", "only zeros after their 15th digit"),
     ] {
-        let (exit, errors) = imported(rows);
-        assert!(exit == 0 && errors.contains(expected), "{rows}{errors}");
+        let (fixture, file) = (ImportFixture::new(), file(&rows));
+        let ImportOutput { exit_code, errors, .. } =
+            fixture.import(SIGNED_AMOUNT_MAPPING, &[file.as_bytes()]);
+        let location = format!("line 3: column \"{column}\"");
+        assert!(exit_code == 1 && errors.contains(&location) && errors.contains(cause), "{file}{errors}");
+        let imported = fixture
+            .import(&format!("unchecked = [\"{column}\"]\n{SIGNED_AMOUNT_MAPPING}"), &[file.as_bytes()]);
+        assert_eq!((imported.exit_code, &imported.summary["posted"]), (0, &json!(2)), "{}", imported.errors);
     }
-    assert_eq!(imported("03.03.2025,6222020200012345678,a,5.00,EUR,booked\n"), (0, String::new()));
-    let (exit, errors) = imported("03.03.2062,7,a,5.00,EUR,\n");
-    assert!(exit == 1 && errors.contains("2062-03-03 is in the future"), "{errors}");
+    for rows in [
+        ["6222020200012345678,a,5.00,EUR,booked", "6222020200012340000,b,5.00,eur,"].as_slice(),
+        &["6222020200012340,a,5.00,EUR,", "6222020200012340,b,5.00,,", "6222020200012340,c,5.00,EUR,"],
+        &["7,0000000000001230000,5.00,EUR,"],
+    ] {
+        let imported = ImportFixture::new().import(SIGNED_AMOUNT_MAPPING, &[file(rows).as_bytes()]);
+        assert_eq!((imported.exit_code, imported.errors), (0, String::new()), "{rows:?}");
+    }
+}
+
+#[test]
+fn row_that_was_pending_is_posted_once_when_it_is_booked() {
+    let fixture = ImportFixture::new();
+    let map = format!("skip = [{{ when = {{ state = [\"pending\"] }} }}]\n{SIGNED_AMOUNT_MAPPING}");
+    let file = |row: &str| format!("date,account,text,amount,state\n02.03.2025,7,a,1.00,booked\n{row}\n");
+    let (pending, booked) = (file("03.03.2025,7,b,100.00,Pending"), file("04.03.2025,7,b,100.00,booked"));
+    for (map, file, exit_code) in
+        [(SIGNED_AMOUNT_MAPPING, &pending, 1), (&map, &pending, 0), (&map, &booked, 0)]
+    {
+        assert_eq!(fixture.import(map, &[file.as_bytes()]).exit_code, exit_code, "{file}");
+    }
+    assert_eq!(fixture.amounts(7), [100, 10_000]);
+}
+
+#[test]
+fn row_dated_far_ahead_is_rejected() {
+    let imported = ImportFixture::new()
+        .import(SIGNED_AMOUNT_MAPPING, &[b"date,account,text,amount\n03.03.2062,7,a,5.00\n"]);
+    assert!(
+        imported.exit_code == 1 && imported.errors.contains("2062-03-03 is in the future"),
+        "{}",
+        imported.errors
+    );
 }
 
 #[test]

@@ -4,7 +4,7 @@ use crate::error::ImportError;
 use crate::row_error::RowError;
 use crate::target::ImportTarget;
 use fen_book::{AccountId, EVENTS_MAX};
-use fen_tabular::{is_total_label, pad_with_zeros, parse_formatted_integer, strip_leading_zeros};
+use fen_tabular::{is_total_label, pad_with_zeros, strip_leading_zeros};
 use std::collections::{HashMap, HashSet};
 
 /// The maximum number of ids under which one account is looked up.
@@ -64,20 +64,6 @@ impl ImportedAccounts {
             self.by_name.retain(|_, existing_index| *existing_index != index);
             self.by_id.retain(|_, existing_index| *existing_index != index);
         }
-    }
-
-    /// Returns a warning if a name looks like a number with thousands separators, which would be a different
-    /// account without them.
-    pub(crate) fn ambiguous_name_warning(&self) -> Option<String> {
-        let (name, digits) = self.list.iter().find_map(|account| {
-            let (digits, _) = parse_formatted_integer(&account.name)?;
-            Some((&account.name, digits))
-        })?;
-        Some(format!(
-            "account '{name}' may be {digits} as formatted by a spreadsheet, which would be a \
-             different account; set account.id = \"derived\" in the mapping if this is the account's \
-             name"
-        ))
     }
 
     /// Switches accounts to a former id if they exist in the ledger only under that id.

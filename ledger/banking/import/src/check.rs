@@ -3,7 +3,6 @@
 
 use crate::accounts::ImportedAccounts;
 use crate::error::ImportError;
-use crate::key::KEY_SEPARATOR;
 use crate::mapping::Mapping;
 use crate::progress::{ImportProgress, ProgressEvent, ProgressReader};
 use crate::report::SkippedLine;
@@ -28,64 +27,6 @@ const BAD_ROWS_LISTED_MAX: usize = 20;
 /// that do not fit the mapping.
 const NON_DATA_LINES_MAX: usize = 20;
 
-/// The significant digits that a spreadsheet retains. It replaces the rest with zeros.
-const SPREADSHEET_PRECISION_DIGITS: usize = 15;
-
-/// This many zeros occur by chance in one file in a thousand.
-const ROUNDING_EVIDENCE_ZEROS_MIN: usize = 3;
-
-/// Evidence of whether a spreadsheet has rounded the long numbers.
-#[derive(Default)]
-struct SpreadsheetRoundingDetector {
-    /// The count of numbers that end in zeros as if rounded, and the first such number.
-    rounded_count: u64,
-    first_rounded_number: Option<(u64, String)>,
-    /// The total number of trailing zeros in the numbers that look rounded by a spreadsheet.
-    trailing_zero_count: usize,
-    has_unrounded_number: bool,
-}
-
-impl SpreadsheetRoundingDetector {
-    fn observe_number(&mut self, line: u64, cell: &str) {
-        let is_long =
-            cell.len() > SPREADSHEET_PRECISION_DIGITS && cell.bytes().all(|byte| byte.is_ascii_digit());
-        if !is_long {
-            return;
-        }
-        if cell[SPREADSHEET_PRECISION_DIGITS..].bytes().all(|byte| byte == b'0') {
-            self.rounded_count += 1;
-            self.trailing_zero_count += cell.len() - SPREADSHEET_PRECISION_DIGITS;
-            self.first_rounded_number.get_or_insert_with(|| (line, cell.to_owned()));
-        } else {
-            self.has_unrounded_number = true;
-        }
-    }
-
-    /// Returns a warning if several numbers in the key look rounded. Numbers that are times of day may
-    /// legitimately end in zeros.
-    fn rounded_key_warning(self) -> Option<String> {
-        let (line, number) =
-            self.first_rounded_number.filter(|_| self.rounded_count > 1 && !self.has_unrounded_number)?;
-        Some(format!(
-            "line {line}: {number} and all other long numbers in the key have only zeros after their \
-             {SPREADSHEET_PRECISION_DIGITS}th digit: if a spreadsheet rounded them, rows already in the ledger \
-             will not be recognised; import the bank's original file"
-        ))
-    }
-
-    /// Returns a warning if account numbers look rounded. Each account must have been observed once.
-    fn rounded_account_warning(self) -> Option<String> {
-        let (_, number) = self.first_rounded_number.filter(|_| {
-            self.trailing_zero_count >= ROUNDING_EVIDENCE_ZEROS_MIN && !self.has_unrounded_number
-        })?;
-        Some(format!(
-            "account {number} has only zeros after its {SPREADSHEET_PRECISION_DIGITS}th digit: if a \
-             spreadsheet rounded it, several customers' money goes to an account that belongs to \
-             none of them; import the bank's original file"
-        ))
-    }
-}
-
 /// The result of the first pass.
 pub(crate) struct FirstPassResult {
     /// The rows, ready to be iterated by day.
@@ -102,8 +43,6 @@ pub(crate) struct FirstPassResult {
     pub(crate) skipped_row_count: u64,
     /// Lines that are not data rows.
     pub(crate) ignored_lines: Vec<SkippedLine>,
-    /// Warnings for the user to review.
-    pub(crate) warnings: Vec<String>,
 }
 
 /// Reads and validates all files. `spool_directory` is the directory in which rows may be spooled for
@@ -168,8 +107,6 @@ struct FirstPass {
     bad_row_messages: Vec<String>,
     bad_row_count: u64,
     ignored_lines: Vec<SkippedLine>,
-    rounding_detector: SpreadsheetRoundingDetector,
-    warnings: Vec<String>,
 }
 
 impl FirstPass {
@@ -187,8 +124,6 @@ impl FirstPass {
             bad_row_messages: Vec::new(),
             bad_row_count: 0,
             ignored_lines: Vec::new(),
-            rounding_detector: SpreadsheetRoundingDetector::default(),
-            warnings: Vec::new(),
         }
     }
 
@@ -234,11 +169,10 @@ impl FirstPass {
             self.accounts.discard_total_row_account(account);
             self.ignored_lines.push(row);
         }
-        self.warnings.extend(source.warnings());
         if good > 0 {
             self.ignore_lines(&mut non_data_lines);
         }
-        for row in &non_data_lines {
+        for row in non_data_lines.iter().chain(&source.rounded_row()) {
             self.record_bad_row(row);
         }
         self.skipped_row_count += source.skipped();
@@ -259,11 +193,6 @@ impl FirstPass {
         }
         self.fee_sign_inference.record_debit_sign(entry.line, entry.fee);
         self.row_order_detector.observe_row(&entry);
-        entry
-            .key
-            .text
-            .split(KEY_SEPARATOR)
-            .for_each(|cell| self.rounding_detector.observe_number(entry.line, cell));
         self.row_count = self.row_count.max(entry.number);
         self.spool.push(entry)
     }
@@ -304,10 +233,6 @@ impl FirstPass {
             is_newest_first: self.row_order_detector.is_newest_first(),
         };
         self.spool.finish()?;
-        let mut accounts = SpreadsheetRoundingDetector::default();
-        self.accounts.iter().for_each(|account| accounts.observe_number(0, &account.name));
-        self.warnings.extend(accounts.rounded_account_warning());
-        self.warnings.extend(self.rounding_detector.rounded_key_warning());
         Ok(FirstPassResult {
             spool: self.spool,
             convention,
@@ -316,7 +241,6 @@ impl FirstPass {
             row_count: self.row_count,
             skipped_row_count: self.skipped_row_count,
             ignored_lines: self.ignored_lines,
-            warnings: self.warnings,
         })
     }
 }

@@ -571,7 +571,8 @@ pub(super) fn is_not_executed(value: &str) -> bool {
 
 /// Returns whether a cell marks its row as not yet booked.
 pub(super) fn is_pending(cell: &str) -> bool {
-    PENDING_STATUSES.iter().any(|word| word.eq_ignore_ascii_case(cell))
+    let lowercase = || cell.chars().flat_map(char::to_lowercase);
+    PENDING_STATUSES.iter().any(|word| word.len() == cell.len() && lowercase().eq(word.chars()))
 }
 
 /// Returns the pending status value that corresponds to a booked one.

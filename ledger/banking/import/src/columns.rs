@@ -38,6 +38,7 @@ pub(super) struct ColumnIndexes {
     pub(super) user_data: [Option<usize>; 3],
     pub(super) balance: Option<usize>,
     pub(super) fee: Option<usize>,
+    pub(super) unchecked: Vec<usize>,
 }
 
 /// The amount's column and the source of its direction.
@@ -146,6 +147,9 @@ impl ColumnIndexes {
         let resolve_optional = |key: &'static str, column: &Option<ColumnRef>| {
             column.as_ref().map(|column| resolve(key, column)).transpose()
         };
+        let resolve_all = |key: &'static str, columns: &[ColumnRef]| {
+            columns.iter().map(|column| resolve(key, column)).collect::<Result<Vec<_>, _>>()
+        };
         let rules = |key: &'static str,
                      rule_conditions: Vec<&RowCondition>|
          -> Result<RuleMatcher, UnresolvedColumnError> {
@@ -176,7 +180,7 @@ impl ColumnIndexes {
             }),
         };
         Ok(Self {
-            key: mapping.key.iter().map(|column| resolve("key", column)).collect::<Result<_, _>>()?,
+            key: resolve_all("key", &mapping.key)?,
             date: resolve("date.column", &mapping.date.column)?,
             amount,
             account: resolve_optional("account.column", &mapping.account.column)?,
@@ -195,6 +199,7 @@ impl ColumnIndexes {
                 .map(|rule| resolve("balance.column", &rule.column))
                 .transpose()?,
             fee: mapping.fee.as_ref().map(|rule| resolve("fee.column", &rule.column)).transpose()?,
+            unchecked: resolve_all("unchecked", &mapping.unchecked)?,
         })
     }
 }

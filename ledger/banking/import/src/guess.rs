@@ -23,8 +23,6 @@ const PREVIEW_ROWS: usize = 5;
 pub struct MappingPreview {
     /// The date, account, amount, balance and key of the first rows.
     pub rows: Vec<[String; 5]>,
-    /// Warnings for the user to review.
-    pub warnings: Vec<String>,
     /// The error that would stop an import.
     pub error: Option<ImportError>,
 }
@@ -37,7 +35,7 @@ pub fn preview_mapping(file: &Path, text: &str, progress: &ImportProgress) -> Ma
         let rows = first_rows(&mapping, &checked)?;
         let error =
             BalanceRule::from_mapping(&mapping)?.check_mapping_against_balances(&mapping, &checked).err();
-        Ok(MappingPreview { rows, warnings: checked.warnings, error })
+        Ok(MappingPreview { rows, error })
     };
     read().unwrap_or_else(|error| MappingPreview { error: Some(error), ..MappingPreview::default() })
 }

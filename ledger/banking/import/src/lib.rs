@@ -31,6 +31,7 @@ mod misread;
 mod posting;
 mod report;
 mod row;
+mod row_checks;
 mod row_error;
 mod row_ids;
 mod row_order;

@@ -56,6 +56,9 @@ pub(crate) struct Mapping {
     /// Rows that moved no money: reversed, declined or still pending.
     #[serde(default)]
     pub(crate) skip: Vec<SkipRule>,
+    /// Columns that are not checked for a pending status, another currency or rounded numbers.
+    #[serde(default)]
+    pub(crate) unchecked: Vec<ColumnRef>,
     /// Whether rows with the same key are separate payments.
     #[serde(rename = "equal_rows")]
     pub(crate) duplicate_key_policy: Option<EqualRows>,
@@ -445,7 +448,7 @@ impl Mapping {
 
     /// Returns the columns referenced by all mapping keys except the rule conditions.
     fn referenced_columns(&self) -> Vec<&ColumnRef> {
-        let mut columns: Vec<&ColumnRef> = self.key.iter().collect();
+        let mut columns: Vec<&ColumnRef> = self.key.iter().chain(&self.unchecked).collect();
         columns.push(&self.date.column);
         columns.extend(self.account.column.as_ref());
         columns.extend(self.ledger.column.as_ref());

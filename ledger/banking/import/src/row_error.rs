@@ -5,6 +5,9 @@ use fen_tabular::{AmountError, TableError};
 use std::fmt;
 use thiserror::Error;
 
+const CURRENCY_HELP: &str = "set ledger.column and .values, exclude such rows with [[skip]], or list the column \
+                             under `unchecked` if it is not the currency of the amount";
+
 /// The reason why a row cannot be parsed with the mapping.
 #[derive(Clone, PartialEq, Eq, Debug, Error)]
 pub(crate) enum RowError {
@@ -79,6 +82,23 @@ pub(crate) enum CellError {
          the bank's file again"
     )]
     Truncated(String),
+    #[error(
+        "{0} and all other long numbers in this column have only zeros after their 15th digit, as if a \
+         spreadsheet had rounded them; import the bank's original file, or list the column under `unchecked` \
+         if the numbers are exact"
+    )]
+    Rounded(String),
+    #[error(
+        "'{0}': the bank has not booked this row yet, and will export it again when it has; exclude such \
+         rows with [[skip]], or list the column under `unchecked` if it is not the row's status"
+    )]
+    NotBooked(String),
+    #[error("'{found}' is not {expected}, the mapping's currency; {CURRENCY_HELP}")]
+    OtherCurrency { found: String, expected: &'static str },
+    #[error(
+        "'{found}' differs from '{first}' in an earlier row, but the mapping has one currency; {CURRENCY_HELP}"
+    )]
+    MixedCurrencies { found: String, first: String },
     #[error("'{0}' is not an integer within the field's range")]
     InvalidUserData(String),
 }

@@ -58,13 +58,6 @@ impl CheckedImport {
         self.first_pass.row_count
     }
 
-    /// Returns warnings for the user to review.
-    pub fn warnings(&self) -> Vec<String> {
-        let ambiguous_name =
-            self.first_pass.accounts.ambiguous_name_warning().filter(|_| self.mapping.account.id.is_none());
-        ambiguous_name.into_iter().chain(self.first_pass.warnings.iter().cloned()).collect()
-    }
-
     /// Posts the rows that the ledger does not have yet, and reads the accounts back.
     pub fn post(
         self,

@@ -4,7 +4,6 @@
 //! with its line, column and cell content.
 
 use crate::accounts::ImportedAccounts;
-use crate::column_names::{currency_column, is_pending};
 use crate::columns::{AcceptedValues, AmountColumns, CellValue, ColumnIndexes};
 use crate::date::read_date;
 use crate::error::ImportError;
@@ -12,12 +11,13 @@ use crate::key::KEY_SEPARATOR;
 use crate::key::{KeyFormat, derive_legacy_keys};
 use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::row::{DirectionIndicator, ImportRow};
+use crate::row_checks::RowChecks;
 use crate::row_error::{CellError, CellLocation, RowError, table_error_message};
 use crate::summary_rows::{SummaryRowKind, summary_kind};
 use fen_payments::values::lenient_iban_account_id;
 use fen_tabular::{
-    AmountFormat, HeaderRow, IntegerFormat, SeparatorDetector, Separators, TableConfig, TableError,
-    TableReader, TableRow, canonical_name, is_scientific_notation, is_total_label, normalize_preserving_case,
+    AmountFormat, HeaderRow, SeparatorDetector, Separators, TableConfig, TableError, TableReader, TableRow,
+    canonical_name, is_scientific_notation, is_total_label, normalize_preserving_case,
     parse_formatted_integer, strip_leading_zeros,
 };
 use fen_terms::Currency;
@@ -56,10 +56,7 @@ pub(crate) struct SourceFile<'m> {
     parser: RowParser<'m>,
     row_count: u64,
     skipped_row_count: u64,
-    /// Descriptions of the first row in another currency, and of the first row that the bank has not booked
-    /// yet.
-    foreign_currency_row: Option<String>,
-    first_unbooked_row: Option<String>,
+    checks: RowChecks,
 }
 
 /// Parses cells into values.
@@ -75,9 +72,6 @@ struct RowParser<'m> {
     ledgers: Vec<(AcceptedValues, u32)>,
     /// The latest date that a row may have.
     latest_allowed_day: u32,
-    /// The index of a currency column that the mapping does not use, and the currency that the mapping
-    /// specifies.
-    unmapped_currency_column: Option<(usize, Currency)>,
 }
 
 impl<'m> SourceFile<'m> {
@@ -108,7 +102,7 @@ impl<'m> SourceFile<'m> {
         let none = Vec::new();
         let sign = mapping.amount.as_ref().and_then(|amount| amount.sign.as_ref());
         let ledgers = mapping.ledger.values.iter();
-        let specified = mapping.ledger.number.and_then(Currency::from_number);
+        let checks = RowChecks::new(mapping, &column_indices, table.header());
         let today = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |time| time.as_secs() / 86_400);
         let parser = RowParser {
             mapping,
@@ -123,16 +117,8 @@ impl<'m> SourceFile<'m> {
                 .map(|(name, number)| (AcceptedValues::new(std::slice::from_ref(name)), *number))
                 .collect(),
             latest_allowed_day: u32::try_from(today + ROW_DATE_DAYS_AHEAD_MAX).unwrap_or(u32::MAX),
-            unmapped_currency_column: currency_column(table.header()).zip(specified),
         };
-        Ok(Self {
-            table,
-            parser,
-            row_count,
-            skipped_row_count: 0,
-            foreign_currency_row: None,
-            first_unbooked_row: None,
-        })
+        Ok(Self { table, parser, row_count, skipped_row_count: 0, checks })
     }
 
     /// Returns the next row or its error, or `None` at the end of the file.
@@ -158,16 +144,10 @@ impl<'m> SourceFile<'m> {
             let parsed = self.parser.parse_row(row, self.row_count, accounts);
             let cells = || row.cells().filter(|cell| !cell.is_empty()).collect::<Vec<_>>().join(" ");
             let kind = row.cells().find_map(summary_kind);
-            if parsed.is_ok() && kind.is_none() {
-                let describe = |cell: &str| format!("line {}: '{cell}'", row.line());
-                self.foreign_currency_row = self
-                    .foreign_currency_row
-                    .take()
-                    .or_else(|| self.parser.foreign_currency(row).map(describe));
-                self.first_unbooked_row = self
-                    .first_unbooked_row
-                    .take()
-                    .or_else(|| row.cells().find(|cell| is_pending(cell)).map(describe));
+            if parsed.is_ok()
+                && let Err((column, error)) = self.checks.check_row(row, kind.is_some())
+            {
+                return Some(Err(self.parser.rejected_row(row.line(), column, error)));
             }
             return Some(match parsed {
                 Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(|kind| (kind, cells())) }),
@@ -180,22 +160,10 @@ impl<'m> SourceFile<'m> {
         }
     }
 
-    /// Returns the warnings that the user should review before the rows are posted.
-    pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        let specified = self.parser.unmapped_currency_column.map_or("", |(_, currency)| currency.code());
-        let foreign_currency_row = self.foreign_currency_row.as_ref().map(|row| {
-            format!(
-                "{row} is not in {specified}, the currency that the mapping assumes for all amounts: set \
-                 ledger.column and .values, or exclude such rows with [[skip]]"
-            )
-        });
-        let pending = self.first_unbooked_row.as_ref().map(|row| {
-            format!(
-                "{row}: the bank has not booked this row yet, and may export it again with a different \
-                 date or text: exclude such rows with [[skip]]"
-            )
-        });
-        foreign_currency_row.into_iter().chain(pending)
+    /// Returns a row whose account or key a spreadsheet has rounded. All rows must have been read.
+    pub(crate) fn rounded_row(&self) -> Option<BadRow> {
+        let (line, column, error) = self.checks.rounded_number()?;
+        Some(self.parser.rejected_row(line, column, error))
     }
 
     /// Returns the number of rows that the mapping's `[[skip]]` rules excluded.
@@ -296,13 +264,8 @@ impl RowParser<'_> {
         }
     }
 
-    /// Returns a row's currency if it differs from the mapping's single currency.
-    fn foreign_currency<'r>(&self, row: TableRow<'r>) -> Option<&'r str> {
-        let (column, specified) = self.unmapped_currency_column?;
-        let cell = row.cell(column);
-        let is_other = cell != specified.code()
-            && Currency::from_code(&cell.to_uppercase()).is_some_and(|currency| currency != specified);
-        is_other.then_some(cell)
+    fn rejected_row(&self, line: u64, column: usize, error: CellError) -> BadRow {
+        BadRow { line, error: self.column_error(column, error), non_transaction_text: None }
     }
 
     /// Locates an error by its column's name or number.
@@ -371,13 +334,10 @@ impl RowParser<'_> {
                     Ok(_) | Err(_) => invalid(CellError::InvalidAccountNumber(name.to_owned())),
                 }
             }
-            (
-                None,
-                Some((digits, IntegerFormat::WithDecimals | IntegerFormat::WithThousandsSeparator(','))),
-            ) => {
+            (None, Some((digits, _))) => {
                 invalid(CellError::ReformattedAccount { name: name.to_owned(), digits: digits.into_owned() })
             }
-            (None | Some(AccountNaming::Derived), _) => {
+            (None, None) | (Some(AccountNaming::Derived), _) => {
                 let derived = |name: &str| derive_account_id(self.namespace, name);
                 // An IBAN maps to the same account in payment files and everywhere else.
                 let iban = lenient_iban_account_id(name);

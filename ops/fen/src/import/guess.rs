@@ -21,13 +21,11 @@ pub(super) fn run(file: &Path, display_path: &Path, json: bool) -> Result<Exit, 
     let unknown = draft.is_currency_unknown();
     // The interpretation of the rows does not depend on the currency.
     let readable = if unknown { text.replacen("\nnumber = 0 ", "\nnumber = 1 ", 1) } else { text.clone() };
-    let MappingPreview { rows, warnings: preview_warnings, error } =
-        preview_mapping(file, &readable, &import_progress_callback());
+    let MappingPreview { rows, error } = preview_mapping(file, &readable, &import_progress_callback());
     let error = error.map(|error| Failure::from(error).to_string());
     let currency =
         unknown.then(|| "the file does not specify a currency: set its number under [ledger]".to_owned());
-    let warnings: Vec<String> =
-        draft.warnings().iter().cloned().chain(currency).chain(preview_warnings).chain(error).collect();
+    let warnings: Vec<String> = draft.warnings().iter().cloned().chain(currency).chain(error).collect();
     if json {
         let object = serde_json::json!({ "map": text, "rows": rows, "doubts": warnings });
         print_stdout(&format!("{object}\n"))?;
