@@ -540,12 +540,9 @@ fn payments_reversed_at_the_second_attempt_stay_reversed_once() {
     assert_eq!(code(&run_in(&new, "verify")), 0);
 }
 
-/// The limit of an account while its transfers are replayed.
-const LIFTED_LIMIT: u128 = u128::MAX >> 1;
-
-/// Exports a ledger in which account 3 is overdrawn by 800 and then by 400, and has a final limit of 500.
+/// Exports a ledger in which account 3 is overdrawn by at most 800, counting a reservation, and ends overdrawn by 400.
 /// Returns the accounts, transfers and loans files.
-fn export_ledger_with_lowered_limit(directory: &Path) -> [PathBuf; 3] {
+fn export_ledger_with_lowered_limit(directory: &Path, final_limit: u128) -> [PathBuf; 3] {
     let old = directory.join("old");
     exec(
         &old,
@@ -553,11 +550,15 @@ fn export_ledger_with_lowered_limit(directory: &Path) -> [PathBuf; 3] {
             json!({"op": "create_accounts", "events": [{"id": "1", "ledger": 156, "code": 1},
                 {"id": "3", "ledger": 156, "code": 2, "flags": ["debits_must_not_exceed_credits"], "limit": "900"}]}),
             json!({"op": "create_transfers", "events": [
-                {"id": "20", "debit_account_id": "3", "credit_account_id": "1", "amount": "800", "ledger": 156, "code": 9},
-                {"id": "21", "debit_account_id": "1", "credit_account_id": "3", "amount": "400", "ledger": 156, "code": 9}]}),
+                {"id": "16", "debit_account_id": "3", "credit_account_id": "1", "amount": "700", "ledger": 156, "code": 9, "flags": ["pending"]},
+                {"id": "17", "pending_id": "16", "flags": ["void_pending_transfer"]},
+                {"id": "18", "debit_account_id": "1", "credit_account_id": "3", "amount": "50", "ledger": 156, "code": 9, "flags": ["pending"]},
+                {"id": "19", "debit_account_id": "3", "credit_account_id": "1", "amount": "800", "ledger": 156, "code": 9, "flags": ["pending"]},
+                {"id": "20", "pending_id": "19", "amount": "600", "flags": ["post_pending_transfer"]},
+                {"id": "21", "debit_account_id": "1", "credit_account_id": "3", "amount": "200", "ledger": 156, "code": 9}]}),
         ],
     );
-    set_limit(&old, 500);
+    set_limit(&old, final_limit);
     ["accounts", "transfers", "loans"].map(|kind| {
         let file = directory.join(kind);
         let output = run(&["export", "--data", text(&old), "--what", kind, "--out", text(&file)], b"");
@@ -590,11 +591,11 @@ fn assert_imports(files: &[PathBuf], data: &Path) {
 #[test]
 fn repeated_import_changes_no_limit() {
     let directory = tempfile::tempdir().unwrap();
-    let files = export_ledger_with_lowered_limit(directory.path());
+    let files = export_ledger_with_lowered_limit(directory.path(), 800);
     for (file_count, changed_limit) in [(1, 0), (2, 450), (3, 450)] {
         let new = directory.path().join(format!("new-{file_count}"));
         assert_imports(&files[..file_count], &new);
-        assert_eq!(current_limit(&new), 500, "{file_count} files");
+        assert_eq!(current_limit(&new), 800, "{file_count} files");
         set_limit(&new, changed_limit);
         assert_imports(&files[..file_count], &new);
         assert_eq!(current_limit(&new), changed_limit, "{file_count} files");
@@ -602,42 +603,18 @@ fn repeated_import_changes_no_limit() {
 }
 
 #[test]
-fn interrupted_import_ends_with_the_exported_limits() {
+fn export_that_exceeds_a_final_limit_needs_the_limit_history() {
     let directory = tempfile::tempdir().unwrap();
-    let files = export_ledger_with_lowered_limit(directory.path());
+    let files = export_ledger_with_lowered_limit(directory.path(), 799);
+    let new = directory.path().join("new");
+    let rejected = import_files(&files[..2], &new);
+    let error = stderr_text(&rejected);
+    assert!(code(&rejected) == 1 && error.contains("account 3 needs a limit of 800, but has 799"), "{error}");
     let balances = |data: &Path| query_json(data, &["trial-balance"])["lines"].clone();
-    // The states before the limit is lifted, before the transfers are replayed, and before it is restored.
-    for (file_count, limit) in [(1, 500), (1, LIFTED_LIMIT), (2, LIFTED_LIMIT)] {
-        let new = directory.path().join(format!("new-{file_count}-{limit}"));
-        assert_imports(&files[..file_count], &new);
-        set_limit(&new, limit);
-        assert_imports(&files[..2], &new);
-        assert_eq!(current_limit(&new), 500);
-        assert_eq!(balances(&new), balances(&directory.path().join("old")));
-    }
-}
-
-#[test]
-fn failed_import_restores_limits_or_reports_them_as_lifted() {
-    let directory = tempfile::tempdir().unwrap();
-    let files = export_ledger_with_lowered_limit(directory.path());
-    let invalid = directory.path().join("invalid");
-    fs::write(&invalid, fs::read_to_string(&files[1]).unwrap().replace(",800,", ",8E+2,")).unwrap();
-    // An interrupted import has left the account within its final limit, or beyond it.
-    for (overdrawn, expected_limit) in [("400", 500), ("800", LIFTED_LIMIT)] {
-        let new = directory.path().join(format!("new-{overdrawn}"));
-        assert_imports(&files[..1], &new);
-        set_limit(&new, LIFTED_LIMIT);
-        exec(
-            &new,
-            &[json!({"op": "create_transfers", "events": [
-                {"id": "20", "debit_account_id": "3", "credit_account_id": "1", "amount": overdrawn, "ledger": 156, "code": 9}]})],
-        );
-        let error = stderr_text(&import_files(&[files[0].clone(), invalid.clone()], &new));
-        assert!(error.contains("is not a valid `fen export` value"), "{error}");
-        assert_eq!(current_limit(&new), expected_limit);
-        assert_eq!(error.contains("limits could not be restored"), expected_limit == LIFTED_LIMIT, "{error}");
-    }
+    assert_eq!(balances(&new), json!([]));
+    assert_imports(&files, &new);
+    assert_eq!(current_limit(&new), 799);
+    assert_eq!(balances(&new), balances(&directory.path().join("old")));
 }
 
 #[test]

@@ -1,121 +1,109 @@
 //! Account limits during a replay.
 //!
-//! The loans file contains every limit change. Without it, historical limits are unknown: an account is opened
-//! with its final limit, which is lifted while its missing transfers are replayed and restored afterwards.
-//!
-//! **Invariants.** A replay that finds every row present lifts no limit. A lifted limit is recognised by its
-//! value, so a replay also restores those that an interrupted one left behind.
+//! The loans file contains every limit change. Without it, historical limits are unknown, so an account is opened with
+//! its final limit, and an export whose transfers exceed that limit is rejected before anything is written.
 
+use super::LISTED_REJECTIONS_MAX;
 use super::rows::ExportedRows;
 use crate::error::ImportError;
-use crate::target::ImportTarget;
 use fen_book::home::{Home, home};
 use fen_book::non_money::LIMIT_CODE;
-use fen_book::{AccountId, Amount, EVENTS_MAX, LimitChange, SetLimitStatus, Transfer};
+use fen_book::{AccountFlags, AccountId, Transfer, TransferFlags, TransferId};
 use fen_connection::ConnectionError;
 use fen_ledger::feed::CHANGES_MAX;
 use fen_ledger::{Change, FeedRequest, Ledger};
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::path::Path;
-
-/// The temporary limit of an account while its transfers are replayed.
-const OVERDRAFT_LIMIT_DURING_REPLAY: Amount = Amount::new(u128::MAX >> 1);
 
 /// The number of limit changes in a ledger's history, by account.
 pub(super) type LimitChangeCounts = HashMap<AccountId, u64>;
 
-/// The exported limits that a replay may have to lift.
+/// The use that an account with a balance flag has made of its limit, in minor units.
 #[derive(Default)]
-pub(super) struct ExportedLimits {
-    /// The line and the exported limit of each account.
-    by_account: BTreeMap<AccountId, (u64, Amount)>,
-    /// The accounts whose limit this replay has lifted.
-    lifted: HashSet<AccountId>,
+struct LimitUse {
+    line: u64,
+    exported_limit: u128,
+    /// Whether the flag bounds the debits. Otherwise it bounds the credits.
+    bounds_debits: bool,
+    /// The posted and reserved total of the bounded side.
+    spent: u128,
+    /// The posted total of the other side.
+    received: u128,
+    needed_limit: u128,
 }
 
-impl ExportedLimits {
-    pub(super) fn read_from(accounts: &Path) -> Result<Self, ImportError> {
-        let mut limits = Self::default();
-        let mut rows = ExportedRows::open(accounts)?;
-        while let Some(record) = rows.next()? {
-            let exported = rows.parse_account(&record)?;
-            let limit = Amount::new(exported.limit);
-            if !limit.is_zero() && limit < OVERDRAFT_LIMIT_DURING_REPLAY {
-                limits.by_account.insert(exported.account.id, (exported.line, limit));
+impl LimitUse {
+    /// Applies one side of a transfer. `released` is the amount of the reservation that it ends.
+    fn apply(&mut self, transfer: &Transfer, is_debit: bool, released: u128) {
+        let is_void = transfer.flags.contains(TransferFlags::VOID_PENDING_TRANSFER);
+        let amount = if is_void { 0 } else { transfer.amount.get() };
+        if is_debit == self.bounds_debits {
+            self.spent = self.spent.saturating_sub(released).saturating_add(amount);
+            self.needed_limit = self.needed_limit.max(self.spent.saturating_sub(self.received));
+        } else if !transfer.flags.contains(TransferFlags::PENDING) {
+            self.received = self.received.saturating_add(amount);
+        }
+    }
+}
+
+/// Rejects an export in which an account was once overdrawn by more than its final limit.
+pub(super) fn check_final_limits_suffice(accounts: &Path, transfers: &Path) -> Result<(), ImportError> {
+    let mut uses = read_bounded_accounts(accounts)?;
+    let mut reserved: HashMap<TransferId, u128> = HashMap::new();
+    let mut rows = ExportedRows::open(transfers)?;
+    while let Some(record) = rows.next()? {
+        let transfer = rows.parse_transfer(&record)?.transfer;
+        if transfer.flags.contains(TransferFlags::PENDING) {
+            reserved.insert(transfer.id, transfer.amount.get());
+        }
+        let released = reserved.remove(&transfer.pending_id).unwrap_or_default();
+        for (account, is_debit) in [(transfer.debit_account_id, true), (transfer.credit_account_id, false)] {
+            if let Some(used) = uses.get_mut(&account) {
+                used.apply(&transfer, is_debit, released);
             }
         }
-        Ok(limits)
     }
+    uses.retain(|_, used| used.needed_limit > used.exported_limit);
+    if uses.is_empty() {
+        return Ok(());
+    }
+    let lines = uses.iter().take(LISTED_REJECTIONS_MAX).map(|(id, used)| {
+        let LimitUse { line, exported_limit, needed_limit, .. } = used;
+        format!("  line {line}: account {id} needs a limit of {needed_limit}, but has {exported_limit}")
+    });
+    Err(ImportError::rejected(format!(
+        "{}: the transfers exceed the final limit of {} of the accounts, nothing was imported\n{}",
+        accounts.display(),
+        uses.len(),
+        lines.collect::<Vec<_>>().join("\n")
+    ))
+    .with_help(
+        "import into a directory, together with the file from `fen export --what loans`, which has the earlier \
+         limits; or raise these limits in the accounts file, and lower them again after the import",
+    ))
+}
 
-    /// Lifts the limits of the accounts of those transfers that the ledger does not have.
-    pub(super) fn lift_for(&mut self, target: &ImportTarget, batch: &[Transfer]) -> Result<(), ImportError> {
-        let sides = |transfer: &Transfer| [transfer.debit_account_id, transfer.credit_account_id];
-        let is_in_force = |id: &AccountId| self.by_account.contains_key(id) && !self.lifted.contains(id);
-        // Posting or voiding a reservation cannot exceed a limit.
-        let limited: Vec<&Transfer> = batch
-            .iter()
-            .filter(|transfer| transfer.pending_id.is_zero() && sides(transfer).iter().any(is_in_force))
-            .collect();
-        if limited.is_empty() {
-            return Ok(());
+fn read_bounded_accounts(path: &Path) -> Result<BTreeMap<AccountId, LimitUse>, ImportError> {
+    let mut uses = BTreeMap::new();
+    let mut rows = ExportedRows::open(path)?;
+    while let Some(record) = rows.next()? {
+        let exported = rows.parse_account(&record)?;
+        let flags = exported.account.flags;
+        let bounds_debits = flags.contains(AccountFlags::DEBITS_MUST_NOT_EXCEED_CREDITS);
+        if bounds_debits || flags.contains(AccountFlags::CREDITS_MUST_NOT_EXCEED_DEBITS) {
+            let (line, exported_limit) = (exported.line, exported.limit);
+            uses.insert(
+                exported.account.id,
+                LimitUse { line, exported_limit, bounds_debits, ..LimitUse::default() },
+            );
         }
-        let found = target.transfers(limited.iter().map(|transfer| transfer.id).collect())?;
-        let missing = limited.into_iter().zip(found).filter(|(_, found)| found.is_none());
-        let accounts: BTreeSet<AccountId> =
-            missing.flat_map(|(transfer, _)| sides(transfer)).filter(is_in_force).collect();
-        let changes: Vec<LimitChange> = accounts
-            .into_iter()
-            .map(|account_id| LimitChange { account_id, limit: OVERDRAFT_LIMIT_DURING_REPLAY })
-            .collect();
-        for changes in changes.chunks(EVENTS_MAX) {
-            // If a change is rejected, any transfer that depends on it is rejected and reported.
-            for (change, status) in changes.iter().zip(target.set_limits(changes)?) {
-                if status == SetLimitStatus::Set.name() {
-                    self.lifted.insert(change.account_id);
-                }
-            }
-        }
-        Ok(())
     }
-
-    /// Sets every lifted limit to its exported value. Returns the line and status of each rejected change.
-    pub(super) fn restore(&self, target: &ImportTarget) -> Result<Vec<(u64, String)>, ImportError> {
-        // A cluster with several shards fails a request that limits one of the bank's own accounts. They are
-        // sent last and separately, so that they cannot keep a customer's limit lifted.
-        let (own, customers): (Vec<_>, Vec<_>) = self
-            .by_account
-            .iter()
-            .map(|(&account_id, &(line, limit))| (line, LimitChange { account_id, limit }))
-            .partition(|(_, change)| is_on_every_shard(change.account_id));
-        let mut rejections = Vec::new();
-        for batch in customers.chunks(EVENTS_MAX).chain(own.chunks(EVENTS_MAX)) {
-            let positions = target.positions(batch.iter().map(|(_, change)| change.account_id).collect())?;
-            let (lines, changes): (Vec<u64>, Vec<LimitChange>) = batch
-                .iter()
-                .zip(positions)
-                .filter(|(_, position)| {
-                    position.as_ref().is_some_and(|position| position.limit == OVERDRAFT_LIMIT_DURING_REPLAY)
-                })
-                .map(|(exported, _)| *exported)
-                .unzip();
-            let statuses = lines.into_iter().zip(target.set_limits(&changes)?);
-            rejections.extend(statuses.filter(|(_, status)| status.as_str() != SetLimitStatus::Set.name()));
-        }
-        Ok(rejections)
-    }
+    Ok(uses)
 }
 
 /// Returns whether an account is one of the bank's own, which span all shards.
 pub(super) fn is_on_every_shard(id: AccountId) -> bool {
     home(id) == Home::Everywhere
-}
-
-/// Adds to an error's remedy that limits are still lifted.
-pub(super) fn with_lifted_limits_warning(error: ImportError) -> ImportError {
-    let warning = "overdraft limits could not be restored, and accounts may be overdrawn without limit until \
-                   the import is repeated successfully";
-    let help = error.help.as_ref().map_or_else(|| warning.to_owned(), |help| format!("{help}; {warning}"));
-    error.with_help(help)
 }
 
 /// Counts the limit changes in a ledger's history. A limit change has no id, so a repeated import recognises

@@ -10,7 +10,7 @@
 use super::commands::{
     ControlAccounts, ExportedCommand, LOAN_EVENT_EXTRA_TIMESTAMPS, LoanExportLine, LoanExportReader,
 };
-use super::limits::{ExportedLimits, LimitChangeCounts, is_on_every_shard, with_lifted_limits_warning};
+use super::limits::{LimitChangeCounts, check_final_limits_suffice, is_on_every_shard};
 use super::rows::{ExportedAccount, ExportedRows, ExportedTransfer, reservation_with_timeout};
 use super::{ExportKind, ImportSummary, ReplayClock};
 use crate::error::ImportError;
@@ -49,8 +49,6 @@ pub(super) struct Replay<'a> {
     control_accounts: ControlAccounts,
     /// Whether there is a loans file whose commands are replayed.
     has_loan_commands: bool,
-    /// The limits to lift. Empty if there is a loans file.
-    limits: ExportedLimits,
     /// The number of each account's limit changes that remain to be skipped, because the ledger has them.
     present_limit_changes: LimitChangeCounts,
     /// The timestamps of reservations that were still open and can expire.
@@ -92,7 +90,6 @@ impl<'a> Replay<'a> {
             clock,
             control_accounts,
             has_loan_commands: false,
-            limits: ExportedLimits::default(),
             present_limit_changes,
             expiring_reservations,
             last_timestamp: 0,
@@ -127,11 +124,10 @@ impl<'a> Replay<'a> {
                 ));
             }
             (self.control_accounts, self.has_loan_commands) = (ControlAccounts::read_from(loans)?, true);
-        } else if let Some(accounts) = accounts {
-            self.limits = ExportedLimits::read_from(accounts)?;
+        } else if let (Some(accounts), Some(transfers)) = (accounts, transfers) {
+            check_final_limits_suffice(accounts, transfers)?;
         }
-        let replayed = self.replay_all(accounts, transfers, loans);
-        self.restore_limits(replayed)?;
+        self.replay_all(accounts, transfers, loans)?;
         if let (Some(accounts), Some(_)) = (accounts, transfers) {
             self.compare_balances(accounts)?;
         }
@@ -338,7 +334,6 @@ impl<'a> Replay<'a> {
             }
         };
         let events: Vec<Transfer> = batch.iter().map(|booked| to_event(booked, is_late)).collect();
-        self.limits.lift_for(self.target, &events)?;
         self.set_clock(last_timestamp.transfer.timestamp.get() + 1);
         for (booked, outcome) in batch.iter().zip(self.target.create_transfers(&events)?) {
             let (mut timestamp, mut status) = (outcome.timestamp, outcome.status);
@@ -377,7 +372,6 @@ impl<'a> Replay<'a> {
         transfer_rows: &mut LookaheadReader<ExportedTransfer>,
     ) -> Result<(), ImportError> {
         let Some(next) = transfer_rows.advance(ExportedRows::parse_transfer)? else { return Ok(()) };
-        self.limits.lift_for(self.target, &[next.transfer])?;
         self.set_clock(next.transfer.timestamp.get());
         for outcome in self.target.create_transfers(&[reservation_with_timeout(&next)])? {
             self.last_timestamp = self.last_timestamp.max(outcome.timestamp.get());
@@ -467,23 +461,6 @@ impl<'a> Replay<'a> {
                 }
                 return Ok(());
             }
-        }
-    }
-
-    /// Restores the lifted limits, whether or not the replay succeeded. Returns the first error.
-    fn restore_limits(&mut self, replayed: Result<(), ImportError>) -> Result<(), ImportError> {
-        match (replayed, self.limits.restore(self.target)) {
-            (Ok(()), Ok(rejections)) => {
-                for (line, status) in rejections {
-                    self.summary.record_rejection(
-                        line,
-                        &format!("cannot set the limit, which stays lifted: {status}"),
-                    );
-                }
-                Ok(())
-            }
-            (Err(error), Ok(rejections)) if rejections.is_empty() => Err(error),
-            (Err(error), _) | (Ok(()), Err(error)) => Err(with_lifted_limits_warning(error)),
         }
     }
 
