@@ -284,8 +284,8 @@ fn row_posted_under_a_retry_id_is_not_posted_again() {
     let mut nodes = nodes::Nodes::new();
     nodes.add(1);
     nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
-    // Five rejected debits consume five ids, which is more than a search without id states covers. The credits are
-    // posted, and then lose their leading zeros, get other accounts, or get another amount.
+    // Five rejected debits consume five ids. The credits are posted, and then
+    // lose their leading zeros, get other accounts, or get another amount.
     let debits = (1..=5).map(|amount| (rows("00", "A", &format!("{amount},00;")), 0, 1));
     for (rows, posted, exit) in debits.chain([
         (rows("00", "A", ";1,00"), 8, 0),
@@ -308,7 +308,7 @@ fn row_posted_under_a_retry_id_is_found_in_a_copy_made_from_an_export() {
     let bank = Bank::new(&row("001", "1,00;"));
     let mapping = MAPPING_TOML.replace(r#"["history"]"#, r#"["debits_must_not_exceed_credits"]"#);
     fs::write(bank.path("map.toml"), mapping).unwrap();
-    for _ in 0..4 {
+    for _ in 0..9 {
         assert_eq!(bank.import_with_exit_code("source", 1)["refused"], json!(1));
     }
     bank.write("bank.csv", &format!("{CSV_HEADER}{}", row("001", ";1,00")));
@@ -331,6 +331,9 @@ fn row_posted_under_a_retry_id_is_found_in_a_copy_made_from_an_export() {
         assert_eq!(local["present"], json!(1), "{number}");
         assert_eq!(sharded["present"], json!(1), "{number}");
     }
+    let moved = row("001", ";1,00").replace("02.01.2024", "05.01.2024");
+    let (local, sharded) = bank.import_locally_and_into_cluster(&nodes, &moved, 1);
+    assert_eq!((&local["posted"], &sharded["posted"]), (&json!(0), &json!(0)));
 }
 
 #[test]

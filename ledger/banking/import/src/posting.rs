@@ -30,9 +30,9 @@ use std::collections::{HashMap, HashSet};
 /// Maximum number of rejected or duplicate rows listed in the output. All of them are counted.
 const LISTED_UNPOSTED_ROWS_MAX: usize = 1_000;
 
-/// Maximum number of retries of a rejected row, across all imports. A resent request reports its own rejections as
-/// `id_already_failed`, so without a limit an import whose requests are all resent would never end.
-const RETRIES_MAX: u16 = 10_000;
+/// Maximum number of retries of a rejected row, across all imports. The search for a row reads this many retry ids even
+/// if the ledger does not report them as consumed, so each costs one more lookup for every new row.
+const RETRIES_MAX: u16 = 9;
 
 /// The outcome counts of the rows.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]

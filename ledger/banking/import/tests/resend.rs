@@ -166,42 +166,40 @@ fn late_row_of_a_resent_request_counts_as_present() {
 
 #[test]
 fn resaved_row_is_posted_once_after_many_rejections() {
-    for (reports_consumed_ids, rejection_count) in [(true, 102), (false, 4)] {
+    for reports_consumed_ids in [true, false] {
         let target = ImportTarget(Arc::new(CountingConnection::new(reports_consumed_ids)));
-        for _ in 0..rejection_count {
+        for _ in 0..9 {
             assert_eq!(import_row(&target, "001,2024-01-05,A,-1.00").rejected, 1);
         }
         assert_eq!(import_row(&target, "001,2024-01-05,A,1.00").created, 1);
         for row in ["001,2024-01-05,A,1.00", "1,2024-01-05,A,1.00"] {
             let present = PostingCounts { already_posted: 1, ..PostingCounts::default() };
-            assert_eq!(import_row(&target, row), present, "{row} after {rejection_count} rejections");
+            assert_eq!(import_row(&target, row), present, "{row}, {reports_consumed_ids}");
         }
     }
 }
 
 #[test]
-fn new_row_costs_five_lookups() {
+fn new_row_costs_ten_lookups() {
     for reports_consumed_ids in [true, false] {
         let connection = Arc::new(CountingConnection::new(reports_consumed_ids));
         let target = ImportTarget(Arc::<CountingConnection>::clone(&connection));
         assert_eq!(import_row(&target, "1,2024-01-05,A,1.00").created, 1);
         connection.lookup_count.store(0, Ordering::Relaxed);
         assert_eq!(import_row(&target, "2,2024-01-06,A,1.00").created, 1);
-        assert_eq!(connection.lookup_count.load(Ordering::Relaxed), 5);
+        assert_eq!(connection.lookup_count.load(Ordering::Relaxed), 10);
     }
 }
 
 #[test]
-fn row_is_retried_at_most_10_000_times() {
-    for (consumed_id_count, created, rejections) in
-        [(10_000, 1, vec![]), (10_001, 0, vec!["id_already_failed"])]
-    {
+fn row_is_tried_under_at_most_ten_ids() {
+    for (consumed_id_count, created, rejections) in [(9, 1, vec![]), (10, 0, vec!["id_already_failed"])] {
         let (ledger, attempt_count) = (Ledger::in_memory(NOW), AtomicUsize::new(0));
         let connection = Arc::new(ConsumedIdsConnection { ledger, consumed_id_count, attempt_count });
         let target = ImportTarget(Arc::<ConsumedIdsConnection>::clone(&connection));
         let counts = import_row(&target, "1,2024-01-05,A,1.00");
         assert_eq!(counts.created, created);
         assert_eq!(counts.unposted_samples.iter().map(|row| row.status).collect::<Vec<_>>(), rejections);
-        assert_eq!(connection.attempt_count.load(Ordering::Relaxed), 10_001);
+        assert_eq!(connection.attempt_count.load(Ordering::Relaxed), 10);
     }
 }

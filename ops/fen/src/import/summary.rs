@@ -2,6 +2,7 @@
 
 use crate::exit::{Exit, Failure};
 use crate::print::{self, Column, count, plural};
+use fen_book::CreateTransferStatus;
 use fen_import::{
     Difference, ImportOutcome, ImportSummary, ImportedKind, LedgerTotals, LoanImportSummary, RejectedLoan,
     SkippedLine, UnpostedRow,
@@ -230,6 +231,14 @@ impl MappedImportSummary<'_> {
                 out,
                 "Once the cause is fixed, the same command posts the rejected rows; nothing is \
                  duplicated."
+            )?;
+        }
+        let is_given_up = |row: &UnpostedRow| row.status == CreateTransferStatus::IdAlreadyFailed.name();
+        if self.outcome.posting_counts.unposted_samples.iter().any(is_given_up) {
+            writeln!(
+                out,
+                "A row with id_already_failed was rejected too often to be tried again: post it with `fen pay`, \
+                 and exclude it with [[skip]]."
             )?;
         }
         Ok(())

@@ -1,11 +1,11 @@
 //! Detects the rows that are already in the ledger, under their own id, a retry id or an alternative one, and the rows whose
 //! id belongs to a transfer with other accounts.
 //!
-//! A row gets its next retry id only after a shard has consumed the previous one, so the search for a row follows its ids
-//! while they are consumed. It also continues past a few ids that are not: an export omits consumed ids, and a cluster does
-//! not always report them.
+//! A row is posted under its own id or one of [`RETRIES_MAX`] retry ids, and the search reads all of them: an export omits
+//! consumed ids, and a cluster does not always report them. Earlier releases used more, so the search also follows ids for as
+//! long as they are consumed.
 
-use super::{BatchPoster, QueuedTransfer, RowOutcome};
+use super::{BatchPoster, QueuedTransfer, RETRIES_MAX, RowOutcome};
 use crate::error::ImportError;
 use crate::row_ids::RowId;
 use fen_book::home::slot_route;
@@ -16,10 +16,6 @@ use std::collections::HashMap;
 /// Number of matched transfer ids after which the set is cleared. More than any account has in one day.
 const MATCHED_TRANSFER_IDS_MAX: usize = 1 << 20;
 
-/// Number of consecutive ids that a search continues past although they are not reported as consumed. Each costs one more
-/// lookup for every new row.
-const UNCONFIRMED_IDS_MAX: usize = 4;
-
 /// The position of a search among the ids of a row's attempts.
 struct AttemptSearch {
     /// The id at which the search started.
@@ -27,7 +23,7 @@ struct AttemptSearch {
     /// The id to look up next.
     attempt_id: TransferId,
     /// The number of consecutive ids before `attempt_id` that did not extend the search.
-    gap: usize,
+    gap: u16,
 }
 
 impl BatchPoster<'_> {
@@ -45,7 +41,7 @@ impl BatchPoster<'_> {
         self.claimed_transfer_ids.extend(requested.iter().map(|(transfer, _)| transfer.id));
         let (mut first_ids, mut retry_ids) = (Vec::new(), Vec::new());
         for (transfer, pending) in &requested {
-            if self.may_have_several_shards || may_exist(transfer) {
+            if self.may_have_several_shards || self.may_have_retried_rows || may_exist(transfer) {
                 let ids = if pending.retry_count == 0 { &mut first_ids } else { &mut retry_ids };
                 ids.push(transfer.id);
             }
@@ -138,13 +134,13 @@ impl BatchPoster<'_> {
     }
 
     /// Looks up each id and its successive retry ids. A search ends at a transfer, or after more than
-    /// [`UNCONFIRMED_IDS_MAX`] consecutive ids that `extends_search` does not accept.
+    /// [`RETRIES_MAX`] consecutive ids that `extends_search` does not accept.
     fn search_attempts(
         &self,
         ids: &[TransferId],
         extends_search: fn(&TransferIdState) -> bool,
     ) -> Result<HashMap<TransferId, Transfer>, ImportError> {
-        let gap_max = if self.may_have_retried_rows { UNCONFIRMED_IDS_MAX } else { 0 };
+        let gap_max = if self.may_have_retried_rows { RETRIES_MAX } else { 0 };
         let mut found = HashMap::new();
         let mut searches: Vec<AttemptSearch> =
             ids.iter().map(|&id| AttemptSearch { id, attempt_id: id, gap: 0 }).collect();
