@@ -36,7 +36,7 @@ use std::path::PathBuf;
   fen deposit close 1001 --data ./books
 
 `fen day-end run` posts interest on the days that the product states. A product file has the fields of `fen interest`, an id and a ledger, and
-amounts in major units; see docs/deposit-terms.md.
+amounts with a decimal point; see docs/deposit-terms.md.
 Exit codes: 0 done, 1 rejected or not found, 3 the ledger cannot be opened.")]
 pub(crate) struct Arguments {
     #[command(subcommand)]
@@ -259,11 +259,15 @@ fn register_deposit_products(
 ) -> Result<Exit, Failure> {
     let read = |file: &PathBuf| -> Result<Value, Failure> {
         let written = crate::product::read(file)?;
-        let explicit = deposit_product_from_file(written.clone());
-        if explicit != written && !json {
-            crate::product::print_warning(file, text!("cli-product-bare-deposit-amounts"));
+        match find_bare_amount(&written, &deposit_product_from_file(written.clone())) {
+            Some((field, amount)) => Err(Failure::rejected(translate!(
+                "cli-product-bare-deposit-amount",
+                file = file.display(),
+                field,
+                amount
+            ))),
+            None => Ok(written),
         }
-        Ok(explicit)
     };
     let products: Vec<Value> = files.iter().map(read).collect::<Result<_, _>>()?;
     let connection = books.open_or_create()?;
@@ -273,6 +277,19 @@ fn register_deposit_products(
         print_outcome(&outcome, &[], &translate!("cli-deposit-file-is-active", file = file.display()), json)?;
     }
     Ok(Exit::Success)
+}
+
+/// Returns the first amount other than zero that `written` has without a decimal point: its field, and its text in
+/// `explicit`. Everywhere else such an amount is in minor units, and in a deposit's terms in major units.
+fn find_bare_amount<'a>(written: &Value, explicit: &'a Value) -> Option<(&'a str, &'a str)> {
+    if let Some(items) = explicit.as_array() {
+        return items.iter().enumerate().find_map(|(index, item)| find_bare_amount(&written[index], item));
+    }
+    explicit.as_object()?.iter().find_map(|(name, value)| {
+        let Some(amount) = value.as_str() else { return find_bare_amount(&written[name], value) };
+        let is_zero = amount.bytes().all(|byte| matches!(byte, b'0' | b'.'));
+        (written[name] != *value && !is_zero).then_some((name.as_str(), amount))
+    })
 }
 
 /// Changes a transfer's value date, with the correction to the interest that is already posted.

@@ -84,7 +84,7 @@ pub(crate) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
 }
 
 /// Prints a warning about a product file.
-pub(crate) fn print_warning(file: &Path, warning: &str) {
+fn print_warning(file: &Path, warning: &str) {
     eprintln!("fen: {}", translate!("cli-product-warning-file-warning", file = file.display(), warning));
 }
 

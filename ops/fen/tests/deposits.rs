@@ -53,3 +53,21 @@ fn back_valued_reversal_leaves_interest_unaffected() {
         );
     }
 }
+
+#[test]
+fn product_amount_without_a_decimal_point_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let (data, file) = (directory.path().join("books"), directory.path().join("savings.toml"));
+    let example = include_str!("../../examples/deposits/savings.toml");
+    for (amount, exit) in [("\"5000\"", 1), ("5000", 1), ("\"5000.00\"", 0)] {
+        std::fs::write(&file, example.replace("\"5000.00\"", amount)).unwrap();
+        let output = run(&["deposit", "product", text(&file), "--data", text(&data)], b"");
+        let errors = stderr_text(&output);
+        assert_eq!(code(&output), exit, "{amount}: {errors}");
+        assert_eq!(
+            errors.contains("above has no decimal point") && errors.contains("\"5000.00\""),
+            exit == 1,
+            "{errors}"
+        );
+    }
+}
