@@ -71,10 +71,14 @@ impl<'a> EventPosition<'a> {
     }
 }
 
+/// Returns one shard's part of a position that covers all shards.
+pub(crate) fn shard_position(shard: u32, position: &str) -> &str {
+    EventPosition::for_shard(shard, position).shard_position
+}
+
 /// Returns the number of a shard's last record before a position that covers all shards.
 pub(crate) fn record_number_before(shard: u32, position: &str) -> u64 {
-    let position =
-        EventPosition::for_shard(shard, position).shard_position.parse::<fen_ledger::FeedPosition>();
+    let position = shard_position(shard, position).parse::<fen_ledger::FeedPosition>();
     position.map_or(0, |position| position.records_read().saturating_sub(1))
 }
 

@@ -10,7 +10,7 @@ use crate::error::RelayError;
 use crate::event::{RelayEvent, RelayEventBuilder, record_number_before};
 use crate::status::TargetStatus;
 use crate::thresholds::ThresholdTracker;
-use fen_api::{Client, ClientError, Feed, records, wire, with_error_code};
+use fen_api::{Client, Feed, records, wire, with_error_code};
 use fen_ledger::Change;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
@@ -19,9 +19,7 @@ use tokio::sync::mpsc;
 /// The feed is considered lost after this long without a page. A healthy cluster sends a heartbeat every
 /// second.
 const FEED_IDLE_TIMEOUT: Duration = Duration::from_secs(8);
-const RETRY_DELAY: Duration = Duration::from_secs(1);
-/// A ledger and code that no account or transfer has, so that a feed filtered by them returns only positions.
-const MATCH_NOTHING_FILTER: (u32, u32) = (u32::MAX, 65_535);
+pub(crate) const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A page of events and the feed position it reaches.
 #[derive(Debug)]
@@ -54,46 +52,6 @@ pub(crate) fn build_feed_request(event_filter: &EventFilter, from: &str, follow:
         product_id: product.map(|id| records::u128_to_wire(id).unwrap_or_default()),
         follow,
         limit: 0,
-    }
-}
-
-/// Returns the position of the current end of the feed. It waits for any shard that is down, and names it in `status`.
-async fn end_position(
-    client: &Client,
-    event_filter: &EventFilter,
-    status: &TargetStatus,
-) -> Result<String, ClientError> {
-    let (ledger, code) = MATCH_NOTHING_FILTER;
-    let ledger = Some(event_filter.ledger.unwrap_or(ledger));
-    let mut feed =
-        client.feed(wire::FeedRequest { ledger, code: Some(code), ..wire::FeedRequest::default() });
-    let mut position = String::new();
-    loop {
-        match Box::pin(with_error_code(feed.next_page())).await {
-            Ok(Some(page)) => position = page.position,
-            Ok(None) => return Ok(position),
-            Err(coded) => {
-                let Some(shard) = coded.code.shard() else { return Err(coded.error) };
-                status.set_cluster_error(Some(format!(
-                    "waiting for shard {shard} to determine the start position"
-                )));
-                tokio::time::sleep(RETRY_DELAY).await;
-            }
-        }
-    }
-}
-
-/// Resolves the position from which a target starts on its first run.
-pub(crate) async fn start_position(
-    client: &Client,
-    event_filter: &EventFilter,
-    from: &str,
-    status: &TargetStatus,
-) -> Result<String, ClientError> {
-    match from {
-        "now" => end_position(client, event_filter, status).await,
-        "beginning" => Ok(String::new()),
-        position => Ok(position.to_owned()),
     }
 }
 

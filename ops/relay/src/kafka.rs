@@ -11,7 +11,8 @@ mod positions;
 
 use crate::config::KafkaConfig;
 use crate::event::RelayEvent;
-use crate::feed::{self, EventPage, EventReader};
+use crate::feed::{EventPage, EventReader};
+use crate::start;
 use crate::status::TargetStatus;
 use error::{DeliveryError, RedactedKafkaError};
 use positions::{PositionRecord, PositionTopic};
@@ -196,8 +197,11 @@ impl KafkaTarget {
             });
         }
         let from = self.config.start_position.as_deref().unwrap_or("beginning");
-        let start_position =
-            feed::start_position(&self.reader.client, &self.config.events, from, &self.reader.status);
+        let (client, events) = (&self.reader.client, &self.config.events);
+        let start_position = async {
+            start::resolve(client, events, &start::pin(client, events, from).await?, &self.reader.status)
+                .await
+        };
         let mut stopped = self.stop_signal.clone();
         let position = self.runtime.block_on(async {
             tokio::select! {

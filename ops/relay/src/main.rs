@@ -4,6 +4,7 @@
 //! |---|---|
 //! | [`config`], [`arguments`] | configuration and command line |
 //! | [`feed`] | reads the feed for a target; [`event`] builds its events, [`thresholds`] checks balance thresholds |
+//! | [`start`] | determines a target's first position |
 //! | [`webhook`] | signs, sends, retries and dead-letters |
 //! | `kafka` | writes events and the position after them in one transaction |
 //! | [`state`] | the lock that selects the active process; each webhook's position |
@@ -23,6 +24,7 @@ mod kafka;
 mod metrics_endpoint;
 mod replay;
 mod signature;
+mod start;
 mod state;
 mod status;
 mod thresholds;
@@ -116,6 +118,8 @@ struct DeliveryContext {
 /// Delivers events until a shutdown signal arrives.
 async fn deliver_until_shutdown(config: RelayConfig) -> Result<(), RelayError> {
     let (client, event_source) = cluster::connect(&config).await?;
+    // Each use of the client retries by itself, and `start::pin` must see every outage.
+    let client = client.with_unavailable_shard_timeout(Duration::ZERO);
     for webhook in &config.webhook {
         feed::check_access(&client, &webhook.events, &webhook.start_position).await?;
     }
@@ -215,19 +219,20 @@ async fn run_webhook(
     mut stopped: watch::Receiver<bool>,
 ) -> Result<(), RelayError> {
     let (config, state_dir) = (&webhook.config, &webhook.state_dir);
-    let saved_position = read_position(state_dir)?;
-    let position = if let Some(position) = saved_position {
-        position
-    } else {
-        let start_position =
-            feed::start_position(&reader.client, &config.events, &config.start_position, &webhook.status);
-        let position = tokio::select! {
-            position = start_position => position?,
-            _stop = stopped.changed() => return Ok(()),
+    let find_position = async {
+        let start = if let Some(saved) = read_position(state_dir)? {
+            saved
+        } else {
+            // Save the start now, so that it also applies after a stop before the first event.
+            let start = start::pin(&reader.client, &config.events, &config.start_position).await?;
+            state::write_position(state_dir, &start).map_err(|error| state::io_error(state_dir, &error))?;
+            start
         };
-        // Save the start position now, so that it also applies after a stop before the first event.
-        state::write_position(state_dir, &position).map_err(|error| state::io_error(state_dir, &error))?;
-        position
+        Ok::<_, RelayError>(start::resolve(&reader.client, &config.events, &start, &webhook.status).await?)
+    };
+    let position = tokio::select! {
+        position = find_position => position?,
+        _stop = stopped.changed() => return Ok(()),
     };
     reader.request = feed::build_feed_request(&config.events, &position, true);
     webhook.run(reader.start(), stopped).await;
