@@ -136,7 +136,7 @@ impl KafkaTarget {
         let log = KafkaClientLogger(self.reader.status.clone());
         let producer = KafkaProducer::from_config_and_context(&client_config, log)?;
         producer.init_transactions(REQUEST_TIMEOUT)?;
-        let position = match positions.read_last_committed()? {
+        let position = match positions.read_last_committed(&self.config.topic)? {
             Some(last) => Some(last.position),
             None => self.start_position(&positions, partitions)?,
         };
@@ -155,7 +155,7 @@ impl KafkaTarget {
     fn wait_until_active(&self, positions: &PositionTopic) -> Result<bool, DeliveryError> {
         let is_free =
             || {
-                let last = positions.read_last_committed()?;
+                let last = positions.read_last_committed(&self.config.topic)?;
                 Ok::<bool, DeliveryError>(last.is_none_or(|last| {
                     last.relay_instance_id == self.relay_instance_id || last.has_shut_down
                 }))
@@ -302,6 +302,7 @@ impl KafkaTarget {
             position: batch.position.clone(),
             relay_instance_id: self.relay_instance_id.clone(),
             has_shut_down: is_final,
+            event_topic: Some(self.config.topic.clone()),
         };
         let text = record.to_json();
         let key = positions::POSITION_RECORD_KEY.to_owned();

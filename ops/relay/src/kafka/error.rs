@@ -31,6 +31,11 @@ pub(super) enum DeliveryError {
          resume at, to avoid duplicates"
     )]
     MissingPosition { topic: String, positions: String },
+    #[error(
+        "the position topic belongs to the relay that delivers to '{other}': set `positions` to a topic of its \
+         own, and `from` to '{position}' to continue where that relay is"
+    )]
+    PositionOfOtherTopic { other: String, position: String },
     #[error(transparent)]
     Cluster(#[from] ClientError),
 }

@@ -28,12 +28,25 @@ pub(super) struct PositionRecord {
     #[serde(default)]
     #[serde(rename = "has_left")]
     pub(super) has_shut_down: bool,
+    /// The topic that has the events up to this position. Earlier releases did not record it.
+    #[serde(rename = "topic")]
+    pub(super) event_topic: Option<String>,
 }
 
 impl PositionRecord {
     /// Serialises the record as JSON.
     pub(super) fn to_json(&self) -> String {
         serde_json::to_string(self).unwrap_or_default()
+    }
+
+    /// Returns the record unless it is the position of another topic, whose events `event_topic` never received.
+    fn require_topic(self, event_topic: &str) -> Result<Self, DeliveryError> {
+        match self.event_topic {
+            Some(other) if other != event_topic => {
+                Err(DeliveryError::PositionOfOtherTopic { other, position: self.position })
+            }
+            Some(_) | None => Ok(self),
+        }
     }
 }
 
@@ -156,8 +169,11 @@ impl PositionTopic {
         }
     }
 
-    /// Returns the last committed record.
-    pub(super) fn read_last_committed(&self) -> Result<Option<PositionRecord>, DeliveryError> {
+    /// Returns the last committed record, which must be a position of `event_topic`.
+    pub(super) fn read_last_committed(
+        &self,
+        event_topic: &str,
+    ) -> Result<Option<PositionRecord>, DeliveryError> {
         let (begin, high_watermark) = self.fetch_watermarks(&self.topic, 0)?;
         if begin == high_watermark {
             return Ok(None);
@@ -170,7 +186,7 @@ impl PositionTopic {
             self.consumer.unassign()?;
             let found = found?;
             if found.is_some() || from == begin {
-                return Ok(found);
+                return found.map(|record| record.require_topic(event_topic)).transpose();
             }
             window *= INITIAL_TAIL_SCAN_RECORDS;
         }
@@ -194,5 +210,22 @@ impl PositionTopic {
             }
         }
         Err(DeliveryError::ScanTimeout { topic: self.topic.clone() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn position_of_another_topic_is_rejected() {
+        let read = |json: &str| serde_json::from_str::<PositionRecord>(json).unwrap().require_topic("loans");
+        let earlier_release = read(r#"{"position":"1:2.0.0","relay":"a"}"#).unwrap();
+        let of_topic = |topic: &str| {
+            PositionRecord { event_topic: Some(topic.to_owned()), ..earlier_release.clone() }.to_json()
+        };
+        assert_eq!(read(&of_topic("loans")).unwrap().position, "1:2.0.0");
+        let error = read(&of_topic("payments")).unwrap_err().to_string();
+        assert!(error.contains("'payments'") && error.contains("1:2.0.0"), "{error}");
     }
 }
