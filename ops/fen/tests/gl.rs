@@ -161,7 +161,7 @@ fn late_entry_counts_in_the_closed_business_year() {
 }
 
 #[test]
-fn closing_a_month_warns_of_a_missing_revaluation() {
+fn closing_a_month_needs_rates_and_posts_a_missing_revaluation() {
     let bank = Bank::new();
     let rates = bank.directory.path().join("rates.csv");
     std::fs::write(&rates, "currency,rate,date\nUSD,7.00,2027-01-01\nUSD,7.20,2027-01-31\n").unwrap();
@@ -173,11 +173,18 @@ fn closing_a_month_warns_of_a_missing_revaluation() {
     let preview = bank.gl_json(&[&close[..], &["--preview"]].concat());
     assert_eq!((&preview["preview"], &preview["to"]), (&Value::Bool(true), &Value::from("2027-01-31")));
     assert!(preview["forgotten"].to_string().contains(warning), "{preview}");
-    let closed = bank.gl(&close);
-    assert!(closed.contains("Closed 2027-01-01 to 2027-01-31") && closed.contains(warning), "{closed}");
-    assert!(closed.contains("fen gl reopen 2027-01 "), "{closed}");
+    let (exit, _, errors) = bank.try_run(&["gl", "close", "2027-01"]);
+    assert!(exit == 1 && errors.contains("--rates"), "{errors}");
+    bank.gl(&["close", "2026-12"]);
+    let wrong_rates = bank.directory.path().join("wrong.csv");
+    std::fs::write(&wrong_rates, "currency,rate,date\nUSD,7.00,2027-01-01\nUSD,7.50,2027-01-31\n").unwrap();
+    let closed = bank.gl(&["close", "2027-01", "--rates", text(&wrong_rates)]);
+    assert!(closed.contains("Posted the missing revaluation of 2027-01-31"), "{closed}");
+    assert!(bank.gl(&["income", "2027-01-01", "2027-01-31"]).contains("-50.00"));
+    let chart = example("gl/small-bank.toml");
+    let (exit, _, errors) = bank.try_run(&[&["gl"], &close[..], &["--chart", text(&chart)]].concat());
+    assert!(exit == 1 && errors.contains("fen gl reopen 2027-01"), "{errors}");
     bank.gl(&["reopen", "2027-01"]);
-    bank.gl(&["revalue", "--on", "2027-01-31", "--rates", text(&rates)]);
     let closed = bank.gl_json(&close);
     assert_eq!(
         (&closed["status"], &closed["forgotten"]),
@@ -193,6 +200,21 @@ fn closing_a_month_warns_of_a_missing_revaluation() {
         bank.gl(&["revalue", "--rates", text(&rates), "--preview"]).contains("-70.00"),
         "position and income are revalued together"
     );
+}
+
+#[test]
+fn closing_a_year_transfers_the_missing_revaluation_to_retained_earnings() {
+    let bank = Bank::new();
+    let rates = bank.directory.path().join("rates.csv");
+    std::fs::write(&rates, "currency,rate,date\nUSD,7.00,2027-01-01\nUSD,7.20,2027-02-28\n").unwrap();
+    bank.run_ok(&["account", "open", "1003", "--currency", "USD"]);
+    bank.gl(&["exchange", "1001", "1003", "700.00", "--rates", text(&rates)]);
+    bank.run_ok(&["day-end", "run", "--through", "2027-02-28"]);
+    let close = ["close", "2027-01..2027-02", "--rates", text(&rates)];
+    let closed = bank.gl_json(&close);
+    let is_loss = |line: &Value| line["side"] == "debit" && line["amount"] == "2000";
+    assert!(closed["lines"].as_array().unwrap().iter().any(is_loss), "{closed}");
+    assert_eq!(bank.gl_json(&close)["posted"], 0);
 }
 
 #[test]

@@ -4,8 +4,9 @@
 use crate::balances::ChartMappingKey;
 use crate::business_year::BusinessYear;
 use crate::chart::{AccountKind, Chart};
+use crate::days::{current_business_date, to_business_date};
 use crate::error::AccountingError;
-use crate::exchange::{currency_positions, plan_revaluation};
+use crate::exchange::plan_revaluation;
 use crate::internal;
 use crate::rates::ExchangeRates;
 use crate::statements::balance_sheet_totals;
@@ -100,16 +101,28 @@ pub fn check_period_end(
             }
         }
     } else {
-        let open = currency_positions(books, chart.currency)?
-            .into_iter()
-            .filter(|position| !position.foreign_amount.is_balanced());
-        let ledgers: Vec<u32> = open.map(|position| position.ledger).collect();
-        if !ledgers.is_empty() {
-            omissions.push(PeriodEndOmission::MissingExchangeRates { ledgers });
-        }
+        omissions.extend(find_open_positions(books, last_day)?);
     }
     omissions.extend(find_balance_anomalies(books, chart, last_day)?);
     Ok(omissions)
+}
+
+/// Returns the currencies in which the bank had a position at the end of a day, if there are any. This needs no chart.
+///
+/// # Errors
+/// Returns an error if a ledger request fails.
+pub fn find_open_positions(
+    books: &dyn Connection,
+    day: Day,
+) -> Result<Option<PeriodEndOmission>, AccountingError> {
+    let mut lines = books.trial_balance(None)?;
+    let is_position = |code: u16| code == internal::POSITION_ACCOUNT_CODE;
+    if lines.iter().any(|line| is_position(line.code)) && current_business_date(books)? > Some(day) {
+        lines = books.trial_balance(Some(to_business_date(day)))?;
+    }
+    let open = lines.iter().filter(|line| is_position(line.code) && line.debits != line.credits);
+    let ledgers: Vec<u32> = open.map(|line| line.ledger).collect();
+    Ok((!ledgers.is_empty()).then_some(PeriodEndOmission::MissingExchangeRates { ledgers }))
 }
 
 /// Finds money in transit that never arrived, and accounts whose balance is on the abnormal side for their

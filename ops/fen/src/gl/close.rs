@@ -8,9 +8,11 @@ use crate::print::{self, Column, count};
 use clap::Args;
 use fen_accounting::business_year::BusinessYear;
 use fen_accounting::close::{self, YearEndClosePlan, YearEndClosingEntry};
+use fen_accounting::days::ensure_day_closed;
 use fen_accounting::omissions::{self, PeriodEndOmission};
-use fen_accounting::{AccountingError, Chart, PostingSide};
-use fen_connection::ConnectionError;
+use fen_accounting::rates::ExchangeRates;
+use fen_accounting::{AccountingError, Chart, PostingSide, exchange};
+use fen_connection::{Connection, ConnectionError};
 use fen_terms::Day;
 use serde_json::json;
 use std::fmt::Write as _;
@@ -31,7 +33,9 @@ The period's last day must be closed (`fen day-end run`). `fen gl reopen` allows
 A business year begins in January, or in the month that the chart states as `year_begins`; 2026 is the one that begins in 2026. Named by its
 first and last month it may be of any length. Income and expense are transferred to retained earnings, booked on the present business date.
 Safe to repeat: late entries since the last time are closed then. Income in foreign currencies joins the bank's currency positions, and its
-value at --rates, each day's at its own rate, goes to retained earnings. Steps that appear to be missing are listed, such as a revaluation.
+value at --rates, each day's at its own rate, goes to retained earnings.
+
+A bank with currency positions needs --rates: a revaluation that is missing on the last day is posted first. Balances on the wrong side are listed.
 Exit codes: 0 closed, 1 cannot be closed.")]
 pub(super) struct Arguments {
     /// The period, such as 2026-11, 2026-Q4, 2026 or 2026-04..2027-03.
@@ -57,11 +61,17 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     let year = BusinessYear { first_day: first, last_day: last };
     let rates = arguments.rates.as_deref().map(|path| super::read_rates(&chart, path)).transpose()?;
     let books = arguments.charted.books.open()?;
-    let closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
-    let omissions = omissions::check_period_end(books.as_ref(), &chart, rates.as_ref(), year)?;
+    let mut closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
+    let mut omissions = omissions::check_period_end(books.as_ref(), &chart, rates.as_ref(), year)?;
+    let mut revalued = String::new();
     let posted_counts = if arguments.preview {
         None
     } else {
+        revalued =
+            revalue(books.as_ref(), rates.as_ref().map(|rates| (&chart, rates)), year, &mut omissions)?;
+        if !revalued.is_empty() {
+            closing = close::plan_year_end_close(books.as_ref(), &chart, year, rates.as_ref())?;
+        }
         let posted_counts = closing.execute(books.as_ref())?;
         period::close(books.as_ref(), last)?;
         Some(posted_counts)
@@ -69,13 +79,14 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     print_stdout(&if json {
         closing_report_json(&chart, &closing, posted_counts, &omissions)
     } else {
-        let notes = format_missed_period_end_steps(&omissions, year, &arguments.charted.to_command_line());
-        format_closing_report(&chart, &closing, posted_counts) + &notes
+        revalued
+            + &format_closing_report(&chart, &closing, posted_counts)
+            + &format_missed_period_end_steps(&omissions)
     })?;
     Ok(Exit::Success)
 }
 
-/// Closes a month or a quarter, which posts nothing.
+/// Closes a month or a quarter, which posts nothing but a missing revaluation.
 fn close_months(
     arguments: &Arguments,
     (first_day, last_day): (Day, Day),
@@ -83,20 +94,29 @@ fn close_months(
 ) -> Result<Exit, Failure> {
     let Arguments { charted: chart_arguments, rates, preview, .. } = arguments;
     let books = chart_arguments.books.open()?;
-    // Detecting missed steps needs a chart; without one, the month is still closed.
     let chart =
         (chart_arguments.chart.exists() || rates.is_some()).then(|| chart_arguments.read()).transpose()?;
+    let rates = chart
+        .as_ref()
+        .zip(rates.as_deref())
+        .map(|(chart, path)| super::read_rates(chart, path))
+        .transpose()?;
     let period = BusinessYear { first_day, last_day };
-    let mut omissions = Vec::new();
-    if let Some(chart) = &chart {
-        let rates = rates.as_deref().map(|path| super::read_rates(chart, path)).transpose()?;
-        omissions = match omissions::check_period_end(books.as_ref(), chart, rates.as_ref(), period) {
-            // Operators also close months, but may not read totals.
-            Err(AccountingError::Ledger(ConnectionError::Rejected(_))) => Vec::new(),
-            result => result?,
-        };
-    }
-    let notes = format_missed_period_end_steps(&omissions, period, &chart_arguments.to_command_line());
+    let checked = match &chart {
+        Some(chart) => omissions::check_period_end(books.as_ref(), chart, rates.as_ref(), period),
+        None => omissions::find_open_positions(books.as_ref(), last_day).map(Vec::from_iter),
+    };
+    let mut omissions = match checked {
+        // Operators also close months, but may not read totals.
+        Err(AccountingError::Ledger(ConnectionError::Rejected(_))) if rates.is_none() => Vec::new(),
+        result => result?,
+    };
+    let revalued = if *preview {
+        String::new()
+    } else {
+        revalue(books.as_ref(), chart.as_ref().zip(rates.as_ref()), period, &mut omissions)?
+    };
+    let notes = revalued + &format_missed_period_end_steps(&omissions);
     let forgotten: Vec<String> = omissions.iter().map(ToString::to_string).collect();
     if *preview && json {
         let plan = json!({"from": first_day.to_string(), "to": last_day.to_string(), "forgotten": forgotten, "preview": true});
@@ -121,29 +141,47 @@ fn close_months(
     print_outcome(&outcome, &[], message.trim_end(), json)
 }
 
-/// Formats the steps that appear to have been missed, with their remedies.
-fn format_missed_period_end_steps(
-    omissions: &[PeriodEndOmission],
-    year: BusinessYear,
-    ledger_arguments: &str,
-) -> String {
+/// Posts the revaluations that `omissions` lists and removes them from it, or rejects the close if that needs rates.
+/// Returns a line for the user if anything was posted.
+fn revalue(
+    books: &dyn Connection,
+    valuation: Option<(&Chart, &ExchangeRates)>,
+    period: BusinessYear,
+    omissions: &mut Vec<PeriodEndOmission>,
+) -> Result<String, Failure> {
+    let is_note =
+        |omission: &PeriodEndOmission| matches!(omission, PeriodEndOmission::AbnormalBalance { .. });
+    if omissions.iter().all(is_note) {
+        return Ok(String::new());
+    }
+    let last = period.last_day;
+    let Some((chart, rates)) = valuation else {
+        return Err(Failure::rejected(translate!("cli-gl-positions-need-rates", last))
+            .with_help(text!("cli-gl-pass-rates-to-revalue")));
+    };
+    ensure_day_closed(books, last)?;
+    let revalued = exchange::plan_revaluation(books, chart, rates, last)?;
+    exchange::post_revaluation(books, chart.currency, &revalued).map_err(|error| {
+        let is_rejection = matches!(error, AccountingError::Rejected { .. });
+        let failure = Failure::from(error);
+        if is_rejection {
+            failure.with_help(translate!("cli-gl-reopen-to-revalue", last, period = period_name(period)))
+        } else {
+            failure
+        }
+    })?;
+    omissions.retain(is_note);
+    Ok(translate_line!("cli-gl-positions-were-revalued", last))
+}
+
+/// Formats the steps that appear to have been missed.
+fn format_missed_period_end_steps(omissions: &[PeriodEndOmission]) -> String {
     if omissions.is_empty() {
         return String::new();
     }
     let mut out = translate_paragraph!("cli-gl-possibly-missed");
     for omission in omissions {
         writeln!(out, "  {omission}").expect("writing to a string cannot fail");
-    }
-    if omissions.iter().any(|omission| matches!(omission, PeriodEndOmission::Revaluation { .. })) {
-        let (last, name) = (year.last_day, period_name(year));
-        out += &translate_line!(
-            "cli-gl-to-book-it-into-all-same",
-            account = name,
-            period = name,
-            books = ledger_arguments,
-            last,
-            same_books = ledger_arguments
-        );
     }
     out
 }
