@@ -156,7 +156,10 @@ fn caller_proof_covers_all_records_since_the_caller_entry() {
         ledger.create_transfers(&[pay(8)]).unwrap();
     }
     bank.digest("@monday.digest");
-    bank.fen(&["make", "--data", "@books", "--transfer", "7", "--who", "--out", "@7.excerpt"]);
+    let make_third = ["make", "--data", "@books", "--transfer", "7", "--who", "--out", "@7.excerpt"];
+    bank.assert_rejected(&make_third, "would disclose other operations");
+    assert!(!bank.path("7.excerpt").exists());
+    bank.fen(&[&make_third[..], &["--for-auditor"]].concat());
     let check = ["check", "@7.excerpt", "--key", "@bank.key.pub", "--digest", "@monday.digest"];
     let output = bank.fen(&check);
     assert!(

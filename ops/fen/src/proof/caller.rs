@@ -9,7 +9,7 @@ use clap::Args;
 use clap::builder::PossibleValuesParser;
 use fen_book::callers::latest_recorded_caller;
 use fen_book::loan::codes::EVENT_CODE;
-use fen_book::non_money::trailing_non_money_record;
+use fen_book::non_money::{CALLER_RECORD_CODE, trailing_non_money_record};
 use fen_json::loans::LOAN_OPS;
 use fen_json::report::feed::non_monetary_record_fields;
 use fen_ledger::{Transfer, TransferFlags, TransferId, loan_posting};
@@ -51,13 +51,36 @@ fn loan_event_name(posting: &Transfer) -> Option<&'static str> {
     LOAN_OPS.get(usize::from(op_index)).copied()
 }
 
+/// Returns whether an excerpt has records besides the caller's name, its last operation and that operation's loan.
+fn has_other_operations(records: &[Transfer]) -> bool {
+    let is_non_money = |record: &Transfer| record.flags.contains(TransferFlags::NON_MONEY);
+    // A non-money record's parts have no code, and belong to the header before them.
+    let mut heads = records.iter().filter(|record| !is_non_money(record) || !record.code.is_zero());
+    let Some(last) = heads.next_back() else { return false };
+    let loan_of = |record: &Transfer| {
+        let is_loan_event = is_non_money(record) && loan_event_name(record).is_some();
+        (is_loan_event || loan_posting(record).is_some()).then_some(record.user_data_128)
+    };
+    heads.any(|record| {
+        let is_caller = is_non_money(record) && record.code.get() == CALLER_RECORD_CODE;
+        !is_caller && loan_of(last).is_none_or(|loan| loan_of(record) != Some(loan))
+    })
+}
+
 /// Builds the proof file from the ledger's records.
 pub(super) fn build_history_excerpt_proof(
+    must_hide_other_records: bool,
     first: u64,
     records: &[Transfer],
     path: Vec<TreeHash>,
     stored: StoredDigest,
 ) -> Result<String, Failure> {
+    if must_hide_other_records && has_other_operations(records) {
+        return Err(Failure::rejected(
+            "this proof would disclose other operations: the history names their caller once, before the first of them",
+        )
+        .with_help("for a customer, prove the transfer without --who; for an auditor, add --for-auditor"));
+    }
     let record = |record: &Transfer| -> Result<[u8; RECORD_BYTES], Failure> {
         record.as_bytes().try_into().map_err(|_| Failure::rejected("a record must be 128 bytes"))
     };

@@ -23,7 +23,7 @@ use zerocopy::IntoBytes as _;
   fen proof make --data ./books --transfer 4711 --out 4711.tlog-proof
   fen proof make --data ./books --transfer 4711 --digest 2026-03-02.digest
   fen proof make --data ./books --transfer 4711 --key retail.key
-  fen proof make --data ./books --transfer 4711 --who
+  fen proof make --data ./books --transfer 4711 --who --for-auditor
   fen proof make --data ./books --loan 17 --event write_off
   fen proof make --data ./books --order 8001
   fen proof make --data ./books --from 2026-03-01.digest --to 2026-03-02.digest
@@ -34,7 +34,7 @@ Without --digest or --key the newest signed digest is used: from the data direct
 A transfer between two shards is proved where the payer is: as a reservation and its post.
 
 With --order the id is that of a receivable, of a part that changed hands (`fen receivable show --json`), or of a decision.
-With --who or --loan the file also has all records back to the last one that names a user, including those of other customers.
+With --who or --loan the proof needs all records back to the last one that names a user. If they include other operations, it needs --for-auditor.
 Exits 1 if nothing can be proved: no such transfer, not covered by the digest yet, or a history that does not match it.")]
 pub(super) struct Arguments {
     #[command(flatten)]
@@ -53,6 +53,9 @@ pub(super) struct Arguments {
     /// Also prove who requested and who approved it.
     #[arg(long, conflicts_with = "from")]
     who: bool,
+    /// With --who or --loan: allow the file to contain other customers' records.
+    #[arg(long, conflicts_with = "from")]
+    for_auditor: bool,
     /// Base the proof on this digest.
     #[arg(long, value_name = "FILE", conflicts_with = "from")]
     digest: Option<PathBuf>,
@@ -119,7 +122,12 @@ impl Arguments {
             (None, None, Some(id)) => (id, true),
             (None, None, None) => return Err(missing_proof_subject_failure()),
         };
-        Ok(ProofRequest { id, is_non_monetary, includes_caller: self.proves_caller_identity() })
+        Ok(ProofRequest {
+            id,
+            is_non_monetary,
+            includes_caller: self.proves_caller_identity(),
+            is_for_auditor: self.for_auditor,
+        })
     }
 }
 
@@ -219,6 +227,7 @@ fn prove_non_monetary_operation(
         .map_err(|error| ledger_stopped_failure(&error))?
         .ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
     caller::build_history_excerpt_proof(
+        request.must_hide_other_records(),
         found_excerpt.first.get(),
         &found_excerpt.records,
         found_excerpt.path,
@@ -241,6 +250,7 @@ fn prove_inclusion(ledger: &Ledger, stored: StoredDigest, request: ProofRequest)
         let found_excerpt =
             found_excerpt.ok_or_else(|| caller::no_caller_recorded_failure(&request.name()))?;
         return caller::build_history_excerpt_proof(
+            request.must_hide_other_records(),
             found_excerpt.first.get(),
             &found_excerpt.records,
             found_excerpt.path,

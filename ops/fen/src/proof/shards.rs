@@ -30,9 +30,16 @@ pub(super) struct ProofRequest {
     pub(super) is_non_monetary: bool,
     /// Whether the caller's identity is to be proved too.
     pub(super) includes_caller: bool,
+    /// Whether the proof may contain the records of other operations.
+    pub(super) is_for_auditor: bool,
 }
 
 impl ProofRequest {
+    /// Returns whether the proof reaches back to a caller record, but must not disclose the operations in between.
+    pub(super) fn must_hide_other_records(self) -> bool {
+        self.includes_caller && !self.is_for_auditor
+    }
+
     pub(super) fn name(self) -> String {
         format!("{} {}", if self.is_non_monetary { "order" } else { "transfer" }, self.id)
     }
@@ -98,7 +105,7 @@ impl ShardProofClient {
         request: ProofRequest,
         size: u64,
     ) -> Result<wire::InclusionProofReply, Failure> {
-        let ProofRequest { id, is_non_monetary, includes_caller } = request;
+        let ProofRequest { id, is_non_monetary, includes_caller, .. } = request;
         let transfer = TransferId::new(id);
         match (is_non_monetary, includes_caller) {
             (true, _) => self.block_on(self.client.command_inclusion_proof(shard, id, size, includes_caller)),
@@ -253,7 +260,13 @@ fn build_proof(
         let records = excerpt.records.chunks(RECORD_BYTES).map(Transfer::read_from_bytes);
         let records = records.collect::<Result<Vec<_>, _>>().map_err(|_| malformed_response())?;
         let path = proofs::decode_merkle_path(&excerpt.path).ok_or_else(malformed_response)?;
-        return caller::build_history_excerpt_proof(excerpt.first, &records, path, stored);
+        return caller::build_history_excerpt_proof(
+            request.must_hide_other_records(),
+            excerpt.first,
+            &records,
+            path,
+            stored,
+        );
     }
     let record = reply.record[..].try_into().map_err(|_| malformed_response())?;
     let path = proofs::decode_merkle_path(&reply.path).ok_or_else(malformed_response)?;
