@@ -37,6 +37,9 @@ use fen_messages::message;
 use fen_terms::{Currency, Day};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// The number of ids under which one revaluation entry is tried.
+const REVALUATION_ATTEMPTS_MAX: usize = 1_000;
+
 /// The bank's position in a foreign currency.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct CurrencyPosition {
@@ -282,15 +285,27 @@ pub fn post_revaluation(
             .map(|revalued| internal::fx_equivalent_account(revalued.position.ledger, base_currency)),
     );
     open(books, &accounts)?;
-    for outcome in books.create_transfers(&entries)? {
-        if ![CreateTransferStatus::Created, CreateTransferStatus::Exists].contains(&outcome.status) {
-            return Err(AccountingError::rejected(
-                message!("error-entry-was-rejected", status = outcome.status.name().replace('_', " ")),
-                message!("error-fix-cause-and-revalue-again"),
-            ));
-        }
-    }
+    entries.iter().try_for_each(|entry| post_revaluation_entry(books, *entry))?;
     Ok(entries.len())
+}
+
+/// Posts an entry under the first of its ids that no rejection has consumed, such as one for a period that was closed.
+fn post_revaluation_entry(books: &dyn Connection, mut entry: Transfer) -> Result<(), AccountingError> {
+    let mut status = CreateTransferStatus::IdAlreadyFailed;
+    for _ in 0..REVALUATION_ATTEMPTS_MAX {
+        status = books.create_transfers(&[entry])?.first().map_or(status, |outcome| outcome.status);
+        if status != CreateTransferStatus::IdAlreadyFailed {
+            break;
+        }
+        entry.id = internal::transfer_id(&[b"revalue again", &entry.id.get().to_le_bytes()]);
+    }
+    if [CreateTransferStatus::Created, CreateTransferStatus::Exists].contains(&status) {
+        return Ok(());
+    }
+    Err(AccountingError::rejected(
+        message!("error-entry-was-rejected", status = status.name().replace('_', " ")),
+        message!("error-fix-cause-and-revalue-again"),
+    ))
 }
 
 /// A currency exchange order.
