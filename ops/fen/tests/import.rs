@@ -307,7 +307,7 @@ fn row_posted_under_a_retry_id_is_found_in_a_copy_made_from_an_export() {
     let row = |number: &str, amounts: &str| format!("{number};02.01.2024;A;EUR;t;{amounts};\r\n");
     let bank = Bank::new(&row("001", "1,00;"));
     let mapping = MAPPING_TOML.replace(r#"["history"]"#, r#"["debits_must_not_exceed_credits"]"#);
-    fs::write(bank.path("map.toml"), mapping).unwrap();
+    fs::write(bank.path("map.toml"), mapping.replace(r#"["Nr", "Datum"]"#, r#"["Nr"]"#)).unwrap();
     for _ in 0..9 {
         assert_eq!(bank.import_with_exit_code("source", 1)["refused"], json!(1));
     }

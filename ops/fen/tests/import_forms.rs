@@ -540,6 +540,8 @@ fn duplicate_column_is_selected_by_number() {
         .replace("id = \"derived\"", "id = \"number\"");
     assert_eq!(fixture.import(&map, &[rows.as_bytes()]).exit_code, 0);
     assert_eq!(fixture.amounts(7), [-9_250]);
+    let in_yen = ImportFixture::new().import(&map.replace("column = 6", "column = 4"), &[rows.as_bytes()]);
+    assert!(in_yen.errors.contains("'JPY' is not EUR"), "{}", in_yen.errors);
 }
 
 #[test]

@@ -47,7 +47,7 @@ struct LongNumbers {
 impl RowChecks {
     pub(crate) fn new(mapping: &Mapping, columns: &ColumnIndexes, header: &[String]) -> Self {
         let is_checked = |column: &usize| !columns.unchecked.contains(column);
-        let currency_column = candidate_columns(ColumnRole::Currency, header).first().copied();
+        let currency_column = amount_currency_column(columns, header);
         let expected = mapping.ledger.number.and_then(Currency::from_number);
         let amounts = columns.amount.iter().flat_map(AmountColumns::columns);
         let parsed: Vec<usize> =
@@ -97,6 +97,17 @@ impl RowChecks {
             Some((*line, *column, CellError::Rounded(number.clone())))
         })
     }
+}
+
+/// Returns the column with the currency of the mapped amount. If both names are repeated, as for the original and the
+/// booked amount of a card payment, the second amount has the second currency.
+fn amount_currency_column(columns: &ColumnIndexes, header: &[String]) -> Option<usize> {
+    let amount = columns.amount.iter().flat_map(AmountColumns::columns).next();
+    let earlier_amount_count = amount
+        .and_then(|amount| header.get(..=amount)?.split_last())
+        .map_or(0, |(name, before)| before.iter().filter(|other| same_name(other, name)).count());
+    let candidates = candidate_columns(ColumnRole::Currency, header);
+    candidates.get(earlier_amount_count).or(candidates.first()).copied()
 }
 
 impl CurrencyColumn {
