@@ -142,3 +142,29 @@ fn invalid_requests_are_rejected_with_a_message() {
     let far = run_failing(&["day-end", "run", "--through", "2108-10-10"]);
     assert!(far.0 == 1 && far.1.contains("day_must_follow_business_date"), "{far:?}");
 }
+
+#[test]
+fn work_list_compares_amounts_of_one_currency_only() {
+    let directory = tempfile::tempdir().unwrap();
+    let data = directory.path();
+    create_ledger(data);
+    run_text(data, &["day-end", "run", "--through", "2018-10-20"]);
+    let list = |options: &[&str]| {
+        run(&[&["collections", "list", "--json", "--data", text(data)], options].concat(), b"")
+    };
+    let total = |options: &[&str]| {
+        serde_json::from_str::<Value>(&stdout_text(&list(options))).unwrap()["total"].clone()
+    };
+    assert_eq!([total(&["--amount-min", "10000.00"]), total(&["--amount-min", "10000.01"])], [1, 0]);
+    assert_eq!(code(&list(&["--amount-min", "10000", "--currency", "JPY"])), 2);
+
+    let yen = json!({"op": "put_product", "id": "7", "ledger": 392, "annual_rate": "5", "periods": 5,
+        "period": {"unit": "month", "every": 1}});
+    assert_eq!(code(&run(&["exec", "--data", text(data)], yen.to_string().as_bytes())), 0);
+    let line = run(&["exec", "--data", text(data)], br#"{"op": "get_work_list", "sort": "amount"}"#);
+    for output in [list(&["--by-amount"]), list(&["--amount-min", "5.00"]), line] {
+        let message = stdout_text(&output) + &stderr_text(&output);
+        assert!(code(&output) != 0 && message.contains("select products of one currency"), "{message}");
+    }
+    assert_eq!([total(&[]), total(&["--by-amount", "--product", "101"])], [1, 1]);
+}

@@ -30,9 +30,9 @@ pub(super) struct WorkListArguments {
     /// Only loans with at least this much outstanding principal, such as 500.00.
     #[arg(long, value_name = "AMOUNT")]
     amount_min: Option<String>,
-    /// The currency of --amount-min, as an ISO 4217 code.
-    #[arg(long, value_name = "CODE", default_value = "CNY", value_parser = parse_currency)]
-    currency: u32,
+    /// The currency of --amount-min, as an ISO 4217 code [default: that of the loans].
+    #[arg(long, value_name = "CODE", value_parser = parse_currency)]
+    currency: Option<u32>,
     /// Put the largest outstanding principal first.
     #[arg(long)]
     by_amount: bool,
@@ -126,12 +126,25 @@ fn parse_currency(code: &str) -> Result<u32, ArgumentError> {
 /// Runs `fen collections list`.
 pub(super) fn list_overdue_loans(arguments: &WorkListArguments, json: bool) -> Result<Exit, Failure> {
     let books = arguments.books.open()?;
-    let minimum = arguments.amount_min.as_deref().map(|text| order::parse_amount(text, arguments.currency));
-    let query = WorkListQuery {
-        principal_min: u64::try_from(minimum.transpose()?.unwrap_or_default()).unwrap_or(u64::MAX),
+    let mut query = WorkListQuery {
         sort: if arguments.by_amount { WorkListSortOrder::Amount } else { WorkListSortOrder::DaysPastDue },
         ..arguments.overdue.to_work_list_query(arguments.page.limit, arguments.page.after)
     };
+    if let Some(minimum) = &arguments.amount_min {
+        // The ledger rejects a minimum unless all selected loans have one currency, so any of them shows it.
+        let any_loan = WorkListQuery { principal_min: 1, limit: 1, after_cursor: None, ..query.clone() };
+        let ledger =
+            collections::overdue_loans(books.as_ref(), any_loan)?.loans.first().map(|case| case.ledger);
+        if let Some(ledger) = ledger.filter(|ledger| arguments.currency.is_some_and(|given| given != *ledger))
+        {
+            return Err(Failure::usage(translate!(
+                "cli-collections-loans-are-in-currency",
+                currency = print::currency(ledger)
+            )));
+        }
+        let minimum = ledger.map(|ledger| order::parse_amount(minimum, ledger)).transpose()?.unwrap_or(1);
+        query.principal_min = u64::try_from(minimum).unwrap_or(u64::MAX);
+    }
     print_page(&collections::overdue_loans(books.as_ref(), query)?, &arguments.books, json)
 }
 

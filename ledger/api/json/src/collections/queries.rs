@@ -5,6 +5,7 @@ use crate::line::{JsonField, field_values};
 use crate::report_request::{QueryParameter, ReportParameters, ReportRequest};
 use crate::terms::parse_date;
 use crate::{FieldError, FieldPath, Json, id, parse_id, parse_integer, parse_string, write_json_string};
+use fen_book::Book;
 use fen_book::collections::{GroupBy, ListCursor, LoanFilter, WorkListSortOrder};
 use fen_terms::Day;
 
@@ -153,6 +154,28 @@ fn format_filter_fields(filter: &LoanFilter, further: &[(&str, Option<String>)])
         }
     }
     out
+}
+
+impl WorkListQuery {
+    /// Rejects a query that compares amounts if its products have several currencies. Every shard has all products.
+    pub(crate) fn require_one_currency(&self, book: &Book) -> Result<(), FieldError> {
+        let field = match (self.principal_min, self.sort) {
+            (0, WorkListSortOrder::DaysPastDue) => return Ok(()),
+            (0, WorkListSortOrder::Amount) => "sort",
+            (_, _) => "amount_min",
+        };
+        let selected = self.filter.product_ids.as_ref();
+        let products = book.loans().current_products();
+        let mut ledgers = products
+            .filter(|product| selected.is_none_or(|ids| ids.contains(&product.id)))
+            .map(|product| product.ledger);
+        let first = ledgers.next();
+        if ledgers.all(|ledger| Some(ledger) == first) {
+            return Ok(());
+        }
+        let reason = "amounts in different currencies cannot be compared: select products of one currency";
+        Err(FieldError { field: field.to_owned(), reason: reason.to_owned() })
+    }
 }
 
 impl ReportRequest for WorkListQuery {
