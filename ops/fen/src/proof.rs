@@ -31,7 +31,7 @@ use std::path::{Path, PathBuf};
   fen proof key --name ledger.bank.example/retail --out retail.key
   fen proof digest --data ./books --key retail.key --out 2026-03-02.digest
   fen proof make --data ./books --transfer 4711 --out 4711.tlog-proof
-  fen proof make --data ./books --loan 17 --event write_off --out loan-17.proof
+  fen proof make --data ./books --loan 17 --event write_off --for-auditor --out loan-17.proof
   fen proof make --data ./books --from 2026-03-01.digest --to 2026-03-02.digest --out growth.proof
   fen proof check 4711.tlog-proof --key retail.key.pub")]
 pub(crate) struct Arguments {

@@ -208,3 +208,29 @@ impl HistoryExcerptReport {
         )
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use fen_book::Code;
+    use fen_book::non_money::LIMIT_CODE;
+
+    #[test]
+    fn only_the_caller_and_the_same_loan_may_precede_the_proved_record() {
+        let money =
+            |code, about| Transfer { code: Code::new(code), user_data_128: about, ..Transfer::default() };
+        let header = |code, about| Transfer { flags: TransferFlags::NON_MONEY, ..money(code, about) };
+        let (part, event) = (header(0, 99), EVENT_CODE + 12);
+        for (records, expected) in [
+            (vec![money(1, 0)], false),
+            (vec![header(LIMIT_CODE, 5), part], false),
+            (vec![header(event, 17), part, money(event, 17), money(event, 17)], false),
+            (vec![money(event, 18), money(event, 17)], true),
+            (vec![money(1, 17), money(event, 17)], true),
+            (vec![header(LIMIT_CODE, 5), part, money(1, 0)], true),
+        ] {
+            let excerpt = [vec![header(CALLER_RECORD_CODE, 0), part], records].concat();
+            assert_eq!(has_other_operations(&excerpt), expected, "{excerpt:?}");
+        }
+    }
+}
