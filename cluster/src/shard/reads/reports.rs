@@ -213,7 +213,13 @@ impl ShardReader<'_> {
                 })
                 .await?
             }
-            None => self.read_state(move |machine| report.compute_results(machine.shard().book())).await?,
+            None => self
+                .read_state(move |machine| {
+                    let book = machine.shard().book();
+                    report.check_against(book).map(|()| report.compute_results(book))
+                })
+                .await?
+                .map_err(|error| ServeError::invalid_field(&error.field, error.reason))?,
         };
         respond(found.into_documents(), |found| Ok(encode_protobuf(&to_wire_documents(found))))
     }

@@ -7,6 +7,8 @@ use crate::{
 };
 use fen_book::{RecordNumber, TransferId};
 use fen_json::command::ExecCommand;
+use fen_json::reply::format_response;
+use fen_json::report::{Report, ReportResults};
 use fen_ledger::export::{self, ExportPageRequest, ExportRequest, LINES_MAX};
 use fen_ledger::past::HistorySource as _;
 use fen_ledger::search::{self, Bounds};
@@ -16,6 +18,12 @@ use fen_ledger::{
 };
 
 type ConnectionResult<T> = Result<T, ConnectionError>;
+
+fn run_report(ledger: &Ledger, report: Report) -> ConnectionResult<ReportResults> {
+    let results =
+        ledger.look(move |book| report.check_against(book).map(|()| report.compute_results(book)))?;
+    results.map_err(|error| ConnectionError::invalid_request(format!("{}: {}", error.field, error.reason)))
+}
 
 impl Connection for Ledger {
     fn submit(&self, command: Body) -> ConnectionResult<PendingReply> {
@@ -27,9 +35,7 @@ impl Connection for Ledger {
             Query::Accounts { ids } => QueryResponse::Accounts(self.lookup_accounts(&ids)?),
             Query::Positions { ids } => QueryResponse::Positions(self.lookup_positions(&ids)?),
             Query::Transfers { ids } => QueryResponse::Transfers(self.lookup_transfers(&ids)?),
-            Query::Report { request } => {
-                QueryResponse::Report(self.look(move |book| request.compute_results(book))?)
-            }
+            Query::Report { request } => QueryResponse::Report(run_report(self, request)?),
             Query::Moved { loan, events } => QueryResponse::Moved(loan_event_amounts(self, loan, &events)?),
             Query::AccountTransfers { filter } => {
                 QueryResponse::AccountTransfers(Ledger::account_transfers(self, &filter)?)
@@ -93,6 +99,10 @@ impl Connection for Ledger {
     }
 
     fn execute_parsed(&self, _line: &str, command: ExecCommand) -> ConnectionResult<String> {
+        if let ExecCommand::Report(report) = command {
+            let op = report.operation_name();
+            return Ok(format_response(op, &run_report(self, report)?.into_documents()));
+        }
         Ok(crate::execute_command(self, command)?)
     }
 

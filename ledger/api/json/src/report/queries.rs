@@ -369,6 +369,14 @@ reports! {
 }
 
 impl Report {
+    /// Checks that the report has a meaning for this book. Call it before [`Self::compute_results`].
+    ///
+    /// # Errors
+    /// Returns an error if the report would compare amounts in different currencies.
+    pub fn check_against(&self, book: &Book) -> Result<(), FieldError> {
+        if let Self::OverdueLoans(query) = self { query.require_one_currency(book) } else { Ok(()) }
+    }
+
     /// Returns the selection of a report whose result combines many loans. Such a result cannot be filtered
     /// afterwards, so a gateway narrows the selection to the caller's grants.
     #[allow(

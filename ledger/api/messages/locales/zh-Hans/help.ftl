@@ -481,7 +481,7 @@ help-fen-collections-list = 列出逾期贷款及借款人的联系方式，逾�
     .arg-officer = 只看此客户经理的贷款；"" 表示未分配
     .arg-branch = 只看此网点的贷款；"" 表示未分配
     .arg-amount-min = 只看未还本金不少于此金额的贷款，如 500.00
-    .arg-currency = --amount-min 的币种，ISO 4217 代码
+    .arg-currency = --amount-min 的币种，ISO 4217 代码 [默认：贷款的币种]
     .arg-by-amount = 未还本金最多的在前
     .arg-limit = 每页的贷款笔数
     .arg-after = { -after }
@@ -773,7 +773,7 @@ help-fen-deposit = 计息账户：储蓄、活期、定期存款
           fen deposit close 1001 --data ./books
 
         `fen day-end run` 在产品规定的结息日将利息入账。产品文件含 `fen interest` 的字段、编号和币种，
-        金额以元表示；见 docs/deposit-terms.md。
+        金额须带小数点；见 docs/deposit-terms.md。
         退出码：0 已完成，1 被拒绝或未找到，3 账务无法打开。
 
 help-fen-deposit-product = 使存款产品或其新版本生效
@@ -986,7 +986,7 @@ help-fen-gl-close = 月末、季末或年末结账，此后不能再计入该期
         会计年度从一月开始，或从科目表中 `year_begins` 所写的月份开始；2026 指始于 2026 年的年度。
         写明首月和末月时长度不限。收入和支出转入未分配利润，在当前营业日期入账。
         可以安全地重复执行：届时结转上次以后补记的分录。外币损益并入外汇头寸，按 --rates 中各日汇率折算后转入未分配利润。
-        疑似遗漏的事项会指出，如外汇重估。
+        有外汇头寸时须指定 --rates：期末缺少的外汇重估会先行入账。余额方向异常的科目会列出。
         退出码：0 已结账，1 不能结账。
     .arg-PERIOD = 期间，如 2026-11、2026-Q4、2026 或 2026-04..2027-03
     .arg-chart = { -file }

@@ -107,6 +107,11 @@ impl Loans {
         self.products.get(&id).map(ProductVersions::current)
     }
 
+    /// Returns the current version of every product.
+    pub fn current_products(&self) -> impl Iterator<Item = &Product> {
+        self.products.values().map(ProductVersions::current)
+    }
+
     /// Returns whether an account is a control account of any product.
     #[inline]
     pub fn is_control_account(&self, account: AccountId) -> bool {

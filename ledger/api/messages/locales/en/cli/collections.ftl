@@ -43,3 +43,4 @@ cli-collections-vintage = vintage
 cli-collections-months-on-book = months on book
 cli-collections-bad-30 = 30+ and written off
 cli-collections-bad-90 = 90+ and written off
+cli-collections-loans-are-in-currency = the selected loans are in { $currency }: omit --currency, or select other products

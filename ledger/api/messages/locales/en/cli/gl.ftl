@@ -31,7 +31,10 @@ cli-gl-was-already-closed = { $year } was already closed; nothing was posted aga
 cli-gl-nothing-was-posted = Nothing was posted: this is a preview.
 cli-gl-label-of-year-amount-currency = { $label } of { $year }: { $amount } { $currency }
 cli-gl-has-no-income-and-no-expense = { $year } has no income and no expense: there is nothing to close.
-cli-gl-to-book-it-into-all-same = To book it into { $account } all the same: fen gl reopen { $period }{ $books }, fen gl revalue --on { $last } --rates FILE{ $same_books }, then this command again.
+cli-gl-positions-need-rates = the bank had currency positions on { $last }, which must be valued before the period is closed
+cli-gl-pass-rates-to-revalue = pass --rates FILE; a missing revaluation is then posted
+cli-gl-reopen-to-revalue = a revaluation on { $last } is missing; if the period is closed, run `fen gl reopen { $period }` and then this command again
+cli-gl-positions-were-revalued = Posted the missing revaluation of { $last }.
 cli-gl-possibly-missed = Possibly missed:
 cli-gl-closed-to-value-dates-up =
     Closed { $first } to { $last }: value dates up to { $through } are no longer accepted.

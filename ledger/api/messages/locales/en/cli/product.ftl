@@ -23,4 +23,4 @@ cli-product-json-prints-it-as-it-came = --json prints it as it came
 cli-product-product-has-terms-that-this-version = the product has terms that this version of fen does not support
 cli-product-fen-portfolio-lists-products-in-force = `fen portfolio` lists the products in force
 cli-product-bare-amounts = amounts without a decimal point are in minor units ({ $amounts }); write a decimal point to state major units
-cli-product-bare-deposit-amounts = amounts without a decimal point are in major units here, but in minor units in a loan product; write a decimal point
+cli-product-bare-deposit-amount = { $file }: { $field } has no decimal point, so its unit is unclear: write "{ $amount }" if it is in major units

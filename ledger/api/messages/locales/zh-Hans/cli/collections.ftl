@@ -43,3 +43,4 @@ cli-collections-vintage = 放款月
 cli-collections-months-on-book = 账龄（月）
 cli-collections-bad-30 = 逾期 30+ 及核销
 cli-collections-bad-90 = 逾期 90+ 及核销
+cli-collections-loans-are-in-currency = 所选贷款的币种是 { $currency }：请去掉 --currency，或选择其他产品

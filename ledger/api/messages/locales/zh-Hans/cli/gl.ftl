@@ -22,7 +22,10 @@ cli-gl-was-already-closed = { $year } 先前已结转；没有重复入账。
 cli-gl-nothing-was-posted = 没有入账：仅为预览。
 cli-gl-label-of-year-amount-currency = { $year } { $label }：{ $amount } { $currency }
 cli-gl-has-no-income-and-no-expense = { $year } 没有收入和支出：无需结转。
-cli-gl-to-book-it-into-all-same = 如仍要计入 { $account }：fen gl reopen { $period }{ $books }，fen gl revalue --on { $last } --rates FILE{ $same_books }，然后再次执行此命令。
+cli-gl-positions-need-rates = { $last } 有外汇头寸，结账前须先估值
+cli-gl-pass-rates-to-revalue = 请指定 --rates FILE；缺少的外汇重估会随之入账
+cli-gl-reopen-to-revalue = 缺少 { $last } 的外汇重估；如该期间已结账，请先执行 `fen gl reopen { $period }`，再执行此命令
+cli-gl-positions-were-revalued = 已补记 { $last } 的外汇重估。
 cli-gl-possibly-missed = 疑似遗漏：
 cli-gl-closed-to-value-dates-up =
     已结账 { $first } 至 { $last }：起息日不能再早于或等于 { $through }。

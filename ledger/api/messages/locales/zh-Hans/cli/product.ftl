@@ -23,4 +23,4 @@ cli-product-json-prints-it-as-it-came = --json 可原样输出
 cli-product-product-has-terms-that-this-version = 产品含有此版本 fen 无法识别的条款
 cli-product-fen-portfolio-lists-products-in-force = `fen portfolio` 列出已生效的产品
 cli-product-bare-amounts = 不带小数点的金额按最小货币单位计（{ $amounts }）；如按主单位计，请写出小数点
-cli-product-bare-deposit-amounts = 此处不带小数点的金额按主单位计，而贷款产品中按最小货币单位计；请写出小数点
+cli-product-bare-deposit-amount = { $file }：{ $field } 没有小数点，单位不明确；如按主单位计，请写成 "{ $amount }"
