@@ -265,7 +265,12 @@ impl Drop for CallAuditGuard<'_> {
                 CANCELLED_CALL_REASON.clone_into(&mut notes.rejection_reason);
             }
         }
-        self.access.audit_call(self.caller, self.is_enforced, &self.api_call, self.outcome.unwrap_or("unavailable"));
+        self.access.audit_call(
+            self.caller,
+            self.is_enforced,
+            &self.api_call,
+            self.outcome.unwrap_or("unavailable"),
+        );
     }
 }
 
