@@ -16,7 +16,7 @@ mod standing;
 mod statement;
 mod submit;
 
-pub(crate) use location::{LedgerWithPaymentFiles, PaymentFilesLocation};
+pub(crate) use location::{DEFAULT_PAYMENT_FILES_DIR, LedgerWithPaymentFiles, PaymentFilesLocation};
 
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_stdout};

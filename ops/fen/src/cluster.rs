@@ -22,7 +22,7 @@ mod split;
 mod status;
 mod status_tables;
 
-pub(crate) use backup::backup_key_notice;
+pub(crate) use backup::{BackupKeyArguments, backup_key_notice};
 
 use crate::connect::{ClusterArgs, block_on, client_failure};
 use crate::exit::{Exit, Failure, print_stdout};

@@ -11,7 +11,7 @@ use fen_workflows::order::CommandError;
 use std::path::Path;
 
 /// The file that marks a directory as a ledger's data directory.
-const LEDGER_MARKER_FILE: &str = "FORMAT";
+pub(crate) const LEDGER_MARKER_FILE: &str = "FORMAT";
 /// Entries found in a node's data directory or in one of its shard directories.
 const NODE_DIRECTORY_ENTRIES: [&str; 4] = ["shards", "journal", "log", "checkpoint"];
 

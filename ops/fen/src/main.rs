@@ -60,6 +60,7 @@ mod access;
 mod account;
 mod archive;
 mod argument_error;
+mod backup;
 mod batch;
 mod bench;
 mod books;
@@ -166,6 +167,7 @@ enum Command {
     Approve(access::proposals::ApproveProposalArguments),
     Archive(archive::Arguments),
     Audit(access::audit::Arguments),
+    Backup(backup::BackupArguments),
     Batch(batch::Arguments),
     Bench(Box<bench::Arguments>),
     Cost(cost::Arguments),
@@ -205,6 +207,7 @@ enum Command {
     Receivable(receivable::Arguments),
     Relay(relay::RelayArguments),
     Reserve(transfer::ReserveArguments),
+    Restore(backup::RestoreArguments),
     Reverse(transfer::ReverseArguments),
     Rule(rule::Arguments),
     Schedule(schedule::Arguments),
@@ -272,6 +275,7 @@ fn writes_private_files(command: &Command) -> bool {
         command,
         Command::Account(_)
             | Command::Archive(_)
+            | Command::Backup(_)
             | Command::Batch(_)
             | Command::Cluster(_)
             | Command::Collections(_)
@@ -296,6 +300,7 @@ fn writes_private_files(command: &Command) -> bool {
             | Command::Collateral(_)
             | Command::Receivable(_)
             | Command::Reserve(_)
+            | Command::Restore(_)
             | Command::Reverse(_)
             | Command::Rule(_)
             | Command::Start(_)
@@ -310,6 +315,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Approve(arguments) => access::proposals::run_approve(arguments, fen.json),
         Command::Archive(arguments) => archive::run(arguments, fen.json),
         Command::Audit(arguments) => access::audit::run(arguments, fen.json),
+        Command::Backup(arguments) => backup::back_up(arguments, fen.json),
         Command::Batch(arguments) => batch::run(arguments, fen.json),
         Command::Bench(arguments) => bench::run(arguments, fen.json),
         Command::Cost(arguments) => cost::run(arguments, fen.json),
@@ -348,6 +354,7 @@ fn run(fen: &Cli) -> Result<Exit, Failure> {
         Command::Receivable(arguments) => receivable::run(arguments, fen.json),
         Command::Relay(_) => relay::run(),
         Command::Reserve(arguments) => transfer::run_reserve(arguments, fen.json),
+        Command::Restore(arguments) => backup::restore(arguments, fen.json),
         Command::Reverse(arguments) => transfer::run_reverse(arguments, fen.json),
         Command::Rule(arguments) => rule::run(arguments, fen.json),
         Command::Schedule(arguments) => schedule::run(arguments),

@@ -9,7 +9,7 @@ use std::fs;
 use std::path::Path;
 
 /// Creates a ledger with 70,000 transfers, enough to seal one segment. Each amount equals the transfer's id.
-fn create_ledger(data: &Path) {
+pub(crate) fn create_ledger(data: &Path) {
     let mut lines = vec![
         r#"{"op":"create_accounts","events":[{"id":1,"ledger":156,"code":1},{"id":2,"ledger":156,"code":1}]}"#
             .to_owned(),

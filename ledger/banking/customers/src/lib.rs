@@ -16,6 +16,7 @@
 //! | `names`, `bigram_filter`, `search` | the name index, in memory only |
 //! | `request` | the requests, which are the same for a local directory and a cluster |
 //! | `import` | CSV import of customers |
+//! | `erasures` | the erasures of an embedded ledger, which a restore repeats |
 //! | `backup` | restores the separate customer backups of earlier releases |
 //!
 //! **Invariants.** A later version of a customer replaces an earlier one regardless of arrival order, so
@@ -27,6 +28,7 @@ mod contact_notes;
 mod details;
 mod entries;
 mod entry_table;
+mod erasures;
 mod import;
 mod names;
 mod request;
@@ -36,6 +38,7 @@ mod store;
 
 pub use contact_notes::{ContactNote, ContactNoteError};
 pub use details::{CONTACT_NOTES_MAX, CustomerDetails, DetailError, DetailField};
+pub use erasures::{ErasureList, RecordErasure};
 pub use import::{CustomerImport, HeaderError, ImportedRow, RowError};
 pub use request::{
     ClusterCustomerRequest, CustomerFile, CustomerMatches, CustomerReply, CustomerRequest, CustomerSearchHit,

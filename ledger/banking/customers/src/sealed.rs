@@ -10,6 +10,7 @@
 use crate::details::CustomerDetails;
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SecureRandom as _, SystemRandom};
+use serde::{Deserialize, Serialize};
 use std::io;
 
 /// An entry's encryption key.
@@ -23,7 +24,8 @@ pub const TOTAL_BUCKET_COUNT: usize = 8_192;
 pub(crate) const HEADER_BYTES: usize = 53;
 
 /// The subject of an entry.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
 pub enum EntryKind {
     /// A customer, keyed by customer number.
     Customer,

@@ -7,12 +7,13 @@
 use crate::details::{CustomerDetails, DetailField};
 use crate::entries::EncryptedEntryStore;
 use crate::entry_table;
+use crate::erasures::{ErasureList, RecordErasure};
 use crate::request::{CustomerFile, CustomerReply, CustomerRequest, CustomerSearchHit, ErasureGuard};
 use crate::sealed::{EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use crate::search::RESULTS_MAX;
 use data_encoding::BASE64;
 use fen_connection::{ConnectionError, ErrorCause, ErrorCode, RejectedRequest};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::PathBuf;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -25,6 +26,7 @@ const _: () =
 pub struct CustomerStore {
     customers: EncryptedEntryStore,
     payment_purposes: EncryptedEntryStore,
+    erasures: ErasureList,
     /// Held by a change of an embedded ledger from its first read to its write, so that it cannot overwrite an erasure.
     change_lock: Mutex<()>,
 }
@@ -43,8 +45,8 @@ impl CustomerStore {
     pub fn new(directory: impl Into<PathBuf>, node: u64) -> Self {
         let directory = directory.into();
         let payment_purposes = EncryptedEntryStore::new(EntryKind::Payment, directory.join("payments"), node);
-        let customers = EncryptedEntryStore::new(EntryKind::Customer, directory, node);
-        Self { customers, payment_purposes, change_lock: Mutex::default() }
+        let customers = EncryptedEntryStore::new(EntryKind::Customer, directory.clone(), node);
+        Self { customers, payment_purposes, erasures: ErasureList(directory), change_lock: Mutex::default() }
     }
 
     fn store_for_kind(&self, kind: EntryKind) -> &EncryptedEntryStore {
@@ -192,6 +194,49 @@ impl CustomerStore {
         errors.map(|error| format!("customer records cannot be read: {error}")).collect()
     }
 
+    /// Returns the erasures of an embedded ledger.
+    ///
+    /// # Errors
+    /// Returns an error if their list cannot be read.
+    pub fn erasures(&self) -> io::Result<BTreeSet<RecordErasure>> {
+        let mut erasures = self.erasures.read()?;
+        // An erasure is listed before it is executed, and may have failed.
+        erasures.retain(|erasure| !self.has_key_of(erasure).unwrap_or(false));
+        Ok(erasures)
+    }
+
+    fn has_key_of(&self, erasure: &RecordErasure) -> io::Result<bool> {
+        let entries = self.sealed_entries(erasure.kind, &[erasure.number])?;
+        Ok(entries.iter().any(|entry| RecordErasure::of(entry) == *erasure))
+    }
+
+    /// Erases the records that another copy of this customer file has erased, and returns their count.
+    ///
+    /// # Errors
+    /// Returns an error if the files cannot be accessed.
+    pub fn repeat_erasures(&self, erasures: &BTreeSet<RecordErasure>) -> io::Result<usize> {
+        let _changing = self.lock_changes();
+        let mut tombstones = Vec::new();
+        for erasure in erasures {
+            if self.has_key_of(erasure)? {
+                tombstones.extend(self.store_for_kind(erasure.kind).prepare_erasure(erasure.number, 0)?);
+            }
+        }
+        self.list_erasures_and_store(tombstones)
+    }
+
+    /// Stores the entries of an embedded ledger, after it has listed the keys that their tombstones destroy.
+    fn list_erasures_and_store(&self, entries: Vec<SealedEntry>) -> io::Result<usize> {
+        let mut erasures = Vec::new();
+        for tombstone in entries.iter().filter(|entry| entry.is_erased()) {
+            erasures.extend(
+                self.sealed_entries(tombstone.kind, &[tombstone.subject_id])?.iter().map(RecordErasure::of),
+            );
+        }
+        self.erasures.append(&erasures)?;
+        self.store_if_newer(entries)
+    }
+
     fn lock_changes(&self) -> MutexGuard<'_, ()> {
         self.change_lock.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -204,7 +249,7 @@ impl CustomerStore {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_micros();
         let result = self
             .prepare_entries(request, u64::try_from(now).unwrap_or(u64::MAX >> 8))
-            .and_then(|customers| self.store_if_newer(customers))
+            .and_then(|entries| self.list_erasures_and_store(entries))
             .and_then(|_| self.query(request));
         result.map_err(|error| to_connection_error(&error))
     }

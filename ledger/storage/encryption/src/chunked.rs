@@ -118,6 +118,16 @@ pub fn is_encrypted(file: &File) -> io::Result<bool> {
     Ok(file.read_at(&mut magic, 0)? == magic.len() && magic == *MAGIC)
 }
 
+/// Returns whether an encrypted file's first chunk names a key that is not among `keys`.
+///
+/// # Errors
+/// Returns an error if the file cannot be read or is truncated.
+pub fn lacks_key_for(file: &File, keys: &Keys) -> io::Result<bool> {
+    let mut header = [0; crate::keys::HEADER_BYTES];
+    file.read_exact_at(&mut header, HEADER_BYTES)?;
+    Ok(keys.lacks_key_for(&header))
+}
+
 impl FileContentReader {
     /// Opens a file. `keys` is called only if the file is encrypted.
     ///

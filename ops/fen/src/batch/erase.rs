@@ -5,6 +5,7 @@
 
 use super::location::PaymentFilesLocation;
 use super::{find_batch_entry, registered_file_failure};
+use crate::backup::TextErasure;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_workflows::files::EraseRemittanceTextsResult;
@@ -43,6 +44,10 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
     }
     let erased = bank.payment_files().erase_remittance_texts(&entry, arguments.item.as_deref());
     let erased = erased.map_err(|error| registered_file_failure(&entry, error))?;
+    if erased.had_texts {
+        TextErasure::of_file(&entry.file, arguments.item.clone())
+            .record(arguments.location.data_directory())?;
+    }
     print_erasure_result(
         &erased,
         ("message_id", &arguments.message_id),

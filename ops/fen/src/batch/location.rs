@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 /// The default directory for files that are submitted to a cluster.
-pub(super) const DEFAULT_PAYMENT_FILES_DIR: &str = "batches";
+pub(crate) const DEFAULT_PAYMENT_FILES_DIR: &str = "batches";
 
 /// The location of the ledger and its payment files.
 #[derive(Args, Clone, Debug)]
@@ -93,6 +93,11 @@ impl PaymentFilesLocation {
     /// Opens an existing ledger.
     pub(crate) fn open_existing(&self) -> Result<LedgerWithPaymentFiles, Failure> {
         self.connect(open_existing)
+    }
+
+    /// Returns the data directory of an embedded ledger.
+    pub(super) fn data_directory(&self) -> Option<&Path> {
+        self.at.data_directory()
     }
 
     /// Returns whether other processes may execute files concurrently. A data directory is opened

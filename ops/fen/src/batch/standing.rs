@@ -6,6 +6,7 @@ use super::{
     PaymentFilesLocation, file_failure, load_processing_rules, payment_files_failure, show_progress,
 };
 use crate::argument_error::ArgumentError;
+use crate::backup::TextErasure;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, user_name_parser};
@@ -177,11 +178,12 @@ pub(super) fn run(arguments: &Arguments, json: bool) -> Result<Exit, Failure> {
             Ok(Exit::Success)
         }
         StandingInstructionCommand::Erase { name, location } => {
-            let erased = location
-                .open_existing()?
-                .payment_files()
-                .erase_standing_instruction_texts(name)
-                .map_err(payment_files_failure)?;
+            let bank = location.open_existing()?;
+            let erased =
+                bank.payment_files().erase_standing_instruction_texts(name).map_err(payment_files_failure)?;
+            if erased.had_texts {
+                TextErasure::Instruction { name: name.clone() }.record(location.data_directory())?;
+            }
             print_erasure_result(
                 &erased,
                 ("name", name),

@@ -17,7 +17,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 /// The keys of encrypted backups.
 #[derive(Args, Debug)]
-pub(super) struct BackupKeyArguments {
+pub(crate) struct BackupKeyArguments {
     /// The file with the backup key [default: backup.key next to the certificates]. Older keys can follow on further lines.
     #[arg(long, value_name = "FILE")]
     key: Option<PathBuf>,
@@ -28,7 +28,7 @@ pub(super) struct BackupKeyArguments {
 
 impl BackupKeyArguments {
     /// Loads the keys that were specified and those that the environment names, or else those in `default_file`.
-    fn load(&self, default_file: Option<&Path>) -> Result<Option<Keys>, Failure> {
+    pub(crate) fn load(&self, default_file: Option<&Path>) -> Result<Option<Keys>, Failure> {
         let specified = self.key.as_deref().map(Keys::from_file);
         let specified = specified.or_else(|| self.key_command.as_deref().map(Keys::from_command));
         let environment = backup_key_path_from_environment().map(|file| Keys::from_file(&file));
@@ -61,19 +61,31 @@ impl BackupKeyArguments {
                 "specify the cluster's key with --key: it is backup.key in the CA's directory, where `fen cluster issue` creates it",
             ));
         }
-        let files =
-            [self.key.clone(), backup_key_path_from_environment(), default_file].into_iter().flatten();
-        let mut files = files.filter_map(|file| file.canonicalize().ok());
-        if let Some(file) =
-            path.canonicalize().ok().and_then(|folder| files.find(|file| file.starts_with(&folder)))
+        self.key_files_outside(path, default_file.as_deref())?;
+        Ok(BackupDirectory::from(path).with_encryption_keys(keys))
+    }
+
+    /// Returns the canonical paths of the key files, none of which may be inside the backup directory.
+    pub(crate) fn key_files_outside(
+        &self,
+        folder: &Path,
+        default_file: Option<&Path>,
+    ) -> Result<Vec<PathBuf>, Failure> {
+        let files = [self.key.clone(), backup_key_path_from_environment(), default_file.map(Path::to_owned)];
+        let files: Vec<PathBuf> =
+            files.into_iter().flatten().filter_map(|file| file.canonicalize().ok()).collect();
+        match folder
+            .canonicalize()
+            .ok()
+            .and_then(|folder| files.iter().find(|file| file.starts_with(&folder)))
         {
-            return Err(Failure::usage(format!(
+            Some(file) => Err(Failure::usage(format!(
                 "the backup key {} is inside the backup directory",
                 file.display()
             ))
-            .with_help("back up to another directory, or move the key"));
+            .with_help("back up to another directory, or move the key")),
+            None => Ok(files),
         }
-        Ok(BackupDirectory::from(path).with_encryption_keys(keys))
     }
 }
 

@@ -342,7 +342,7 @@ impl BackupDirectories {
     }
 }
 
-/// Restore a backup of the customer file that an earlier release wrote with `fen customer backup`.
+/// Restore the separate backup of the customer file that an earlier release wrote.
 #[derive(Args, Debug)]
 #[command(after_help = "Example:
   fen customer restore /backup/customers --keys /safe/customers --data ./books

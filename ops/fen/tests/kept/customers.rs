@@ -33,6 +33,24 @@ fn restore(directory: &Path, backup: &str, data: &str) {
     run(directory, &format!("customer restore {source} --data {data}"));
 }
 
+/// Releases up to 0.4.0 backed up the customer file separately.
+fn has_separate_backups(release: &Path) -> bool {
+    release.join("customers-restored.txt").exists()
+}
+
+/// Restores the ledger's latest backup, and the one from before the erasure.
+fn assert_ledger_backups_are_restored(release: &Path, directory: &Path) {
+    let restore = "restore ledger-backups --key backup.key";
+    run(directory, &format!("{restore} --data latest"));
+    assert_records(&release.join("customers-ledger.txt"), directory, &["--data", "latest"]);
+    let names = std::fs::read_dir(directory.join("ledger-backups")).unwrap();
+    let oldest = names.map(|entry| entry.unwrap().file_name()).min().unwrap();
+    run(directory, &format!("{restore} --backup {} --data oldest", oldest.display()));
+    let find = |text: &str| query(directory, &format!("customer find {text}"), &["--data", "oldest"]);
+    assert!(find("muller").contains("Anna"));
+    assert_eq!(find("vergessen"), "");
+}
+
 #[test]
 fn released_ledger_keeps_its_customer_records() {
     for release in release_directories() {
@@ -43,7 +61,7 @@ fn released_ledger_keeps_its_customer_records() {
 
 #[test]
 fn older_released_backup_undoes_neither_a_change_nor_an_erasure() {
-    for release in release_directories() {
+    for release in release_directories().into_iter().filter(|release| has_separate_backups(release)) {
         let directory = unpack_fixture_to_temp_dir(&release, "customers");
         restore(directory.path(), "ledger-before", "ledger");
         assert_records(&release.join("customers-ledger.txt"), directory.path(), &["--data", "ledger"]);
@@ -54,6 +72,10 @@ fn older_released_backup_undoes_neither_a_change_nor_an_erasure() {
 fn released_customer_backups_are_restored() {
     for release in release_directories() {
         let directory = unpack_fixture_to_temp_dir(&release, "customers");
+        if !has_separate_backups(&release) {
+            assert_ledger_backups_are_restored(&release, directory.path());
+            continue;
+        }
         for backup in ["ledger-after", "cluster-after"] {
             let data = format!("restored-{backup}");
             run(directory.path(), &format!("exec --data {data}"));

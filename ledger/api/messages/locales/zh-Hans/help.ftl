@@ -126,6 +126,8 @@ help-fen-audit = 查看审计记录：谁做了什么，什么被拒绝
     .arg-endpoint = { -endpoint }
     .arg-certificates = { -certificates }
 
+help-fen-backup = 把嵌入式账本连同客户档案和付款文件备份为一个加密文件
+
 help-fen-batch = 付款和贷款文件：检查、提交、跟踪、报告结果
     .after-help =
         示例：
@@ -692,7 +694,7 @@ help-fen-customer-import = 从 CSV 录入或更新客户资料
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
 
-help-fen-customer-restore = 恢复早期版本用 `fen customer backup` 写出的客户档案备份
+help-fen-customer-restore = 恢复早期版本单独写出的客户档案备份
     .after-help =
         示例：
           fen customer restore /backup/customers --keys /safe/customers --data ./books
@@ -1984,6 +1986,8 @@ help-fen-reserve = 为一笔付款预留金额，之后用 `fen post` 付出，�
     .arg-endpoint = { -account-endpoint }
     .arg-certificates = { -account-certificates }
     .arg-hours = 多少小时后自动释放 [默认：不自动释放]
+
+help-fen-restore = 把嵌入式账本的备份恢复到空目录
 
 help-fen-reverse = 冲正一笔付款，或一笔贷款业务，如还款、放款或收费
     .after-help =
