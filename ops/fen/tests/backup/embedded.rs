@@ -90,7 +90,7 @@ impl Work {
     fn contents(&self, data: &str) -> String {
         let queries = (1001..=1005).flat_map(|id| [format!("customer {id}"), format!("statement {id}")]);
         let queries = queries.chain(["batch standing list".to_owned(), "batch result first".to_owned()]);
-        let shown: String = queries.map(|query| self.ok(&format!("{query} --json --data {data}"))).collect();
+        let shown: String = queries.map(|query| self.ok(&format!("{query} --data {data}"))).collect();
         let purposes = self.customers(data).query(&CustomerRequest::ReadPaymentPurposes(vec![9])).unwrap();
         format!("{shown}{purposes:?}")
             + self.json(&format!("verify --data {data}"))["digest"].as_str().unwrap()
