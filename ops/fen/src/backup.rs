@@ -1,6 +1,6 @@
 //! `fen backup` and `fen restore`: encrypted backups of an embedded ledger.
 //!
-//! A backup is one file with the whole data directory ([`file`]). Its header lists the ledger's erasures, and a restore
+//! A backup is one file with the whole data directory ([`mod@file`]). Its header lists the ledger's erasures, and a restore
 //! repeats those of the ledger's other backups in the same directory.
 //!
 //! **Invariants.** A backup has its name only once it is complete and durable. No backup contains its key.
