@@ -117,7 +117,7 @@ pub(crate) struct CallContext {
     wants_consistent_snapshot: bool,
     /// Whether a transfer lookup is to report the ids that rejections have consumed.
     wants_id_states: bool,
-    /// Whether a day-end may close days after today.
+    /// Whether a day-end or the first business date may be after today.
     allows_future_days: bool,
     /// Set if a client's lookup may omit the shards that are down.
     partial_lookup: Option<PartialLookup>,

@@ -1,7 +1,7 @@
 //! The owned events of a command, as they pass from the caller through the log to the book.
 
-use crate::error::{InvalidRequest, LedgerError, LedgerResult};
-use crate::future_days;
+use crate::error::{LedgerError, LedgerResult};
+use crate::future_days::{check_day_to_close, check_first_date, deposit_opening_dates};
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::loan::command::LoanCommand;
@@ -96,9 +96,33 @@ impl Body {
         decoded.map_err(|reason| LedgerError::Unreadable(Arc::from(reason)))
     }
 
-    /// Rejects a day-end that would close days after today.
-    pub(crate) fn check_day_to_close(&self) -> Result<(), InvalidRequest> {
-        let Body::Loans(body) = self else { return Ok(()) };
-        LoanCommand::day_end_through(body).map_or(Ok(()), future_days::check_day_to_close)
+    /// Rejects a day-end that would close days after today, and a first business date after today. The ledger is
+    /// queried only for such a date.
+    pub(crate) fn check_future_days(
+        &self,
+        has_business_date: impl FnOnce() -> LedgerResult<bool>,
+    ) -> LedgerResult<()> {
+        let first_date = if let Body::Loans(body) = self {
+            match LoanCommand::decode(body) {
+                Ok(LoanCommand::DayEnd { through, .. }) => return Ok(check_day_to_close(through)?),
+                Ok(LoanCommand::Orders(events)) => {
+                    check_first_date(events.iter().map(|event| event.effective_on))
+                }
+                Ok(LoanCommand::PutProduct(_)) | Err(_) => Ok(()),
+            }
+        } else if let Body::Agreements(body) = self {
+            match AgreementCommand::decode(body) {
+                Ok(AgreementCommand::Orders(operations)) => {
+                    check_first_date(deposit_opening_dates(&operations))
+                }
+                Ok(AgreementCommand::Lend(loans)) => {
+                    check_first_date(loans.iter().map(|loan| loan.order.effective_on))
+                }
+                Ok(AgreementCommand::PutProduct(_)) | Err(_) => Ok(()),
+            }
+        } else {
+            Ok(())
+        };
+        if first_date.is_err() && has_business_date()? { Ok(()) } else { Ok(first_date?) }
     }
 }

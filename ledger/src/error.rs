@@ -68,6 +68,17 @@ pub enum InvalidRequest {
         /// The local date.
         today: Day,
     },
+    /// A ledger's first business date would be after today. See [`future_days`](crate::future_days).
+    #[error(
+        "{first} is after today, {today}, and would become the first business date, which cannot be moved back: check the \
+         date and the time zone; FEN_ALLOW_FUTURE=1 permits it for tests and simulations"
+    )]
+    FutureFirstDate {
+        /// The date of the loan or deposit.
+        first: Day,
+        /// The local date.
+        today: Day,
+    },
     /// The transfer at this index posts a reservation with the default amount.
     #[error(
         "transfer {0} posts a reservation without an amount: use Amount::MAX to pay in full, or void the reservation"

@@ -1,10 +1,12 @@
-//! Keeps day-end from closing days after today. A closed day cannot be reopened, so a mistyped year would be permanent.
+//! Keeps day-end from closing days after today, and a new ledger's first loan or deposit from starting it on such a day.
+//! The business date never moves back, so a mistyped year would be permanent.
 //!
 //! The book has no clock, so the check runs where a request is admitted, before it is logged. Replay never runs it.
 //! Today is the date in the time zone of the process: `TZ`, or else the machine's.
 
 use crate::error::InvalidRequest;
 use fen_book::BusinessDate;
+use fen_book::agreement::command::{AgreementAction, AgreementOperation};
 use fen_terms::Day;
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -32,6 +34,27 @@ pub fn are_future_days_allowed() -> bool {
 /// Returns [`InvalidRequest::FutureDay`] for a day after today, unless future days are allowed.
 pub fn check_day_to_close(through: BusinessDate) -> Result<(), InvalidRequest> {
     if are_future_days_allowed() { Ok(()) } else { check_day_at(through, &jiff::Zoned::now()) }
+}
+
+/// Checks the dates of operations, any of which would become the business date of a ledger that has none.
+///
+/// # Errors
+/// Returns [`InvalidRequest::FutureFirstDate`] for a day after today, unless future days are allowed. The caller ignores
+/// it if the ledger has a business date, because the book then checks the operations against that.
+pub fn check_first_date(dates: impl Iterator<Item = BusinessDate>) -> Result<(), InvalidRequest> {
+    match dates.filter(|date| !date.is_zero()).max().map(check_day_to_close) {
+        Some(Err(InvalidRequest::FutureDay { through, today })) => {
+            Err(InvalidRequest::FutureFirstDate { first: through, today })
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Returns the dates of the deposit openings. No other agreement operation sets a business date.
+pub fn deposit_opening_dates(operations: &[AgreementOperation]) -> impl Iterator<Item = BusinessDate> {
+    let openings =
+        operations.iter().filter(|operation| matches!(operation.act, AgreementAction::OpenDeposit { .. }));
+    openings.map(|operation| operation.effective_on)
 }
 
 fn check_day_at(through: BusinessDate, now: &jiff::Zoned) -> Result<(), InvalidRequest> {

@@ -284,7 +284,7 @@ impl Ledger {
         body.check()?;
         match &self.backend {
             Backend::Durable(durable) => {
-                body.check_day_to_close()?;
+                body.check_future_days(|| Ok(self.business_date()?.is_some()))?;
                 let receiver = durable.submit(body, actor.cloned())?;
                 Ok(Ticket { receiver, stop_reason: durable.stop_reason().clone() })
             }
@@ -316,7 +316,7 @@ impl Ledger {
             return self.submit_as_actor(actor, body).map(Ok);
         };
         body.check()?;
-        body.check_day_to_close()?;
+        body.check_future_days(|| Ok(self.business_date()?.is_some()))?;
         let submitted = durable.try_submit(body, actor.cloned())?;
         Ok(submitted.map(|receiver| Ticket { receiver, stop_reason: durable.stop_reason().clone() }))
     }

@@ -130,8 +130,8 @@ pub const TIMEOUT_METADATA_KEY: &str = "fen-timeout-ms";
 /// it. The caller must wait before it retries. Earlier releases ignore the key.
 pub const FAIL_FAST_METADATA_KEY: &str = "fen-fail-fast";
 
-/// The request metadata key whose value `true` permits a day-end to close days after today, for tests and simulations. The
-/// client sends it after [`allow_future_days`].
+/// The request metadata key whose value `true` permits a day-end or a first business date after today, for tests and
+/// simulations. The client sends it after [`allow_future_days`].
 pub const ALLOW_FUTURE_METADATA_KEY: &str = "fen-allow-future";
 
 /// The metadata key with which a setting or a change to customer records is applied at most once, from behaviour version 6. A node

@@ -33,6 +33,7 @@ use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{AccountId, Behaviour};
 use fen_json::report::Report;
+use fen_ledger::future_days::deposit_opening_dates;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -148,6 +149,7 @@ impl Gateway {
         for group in shards_assumed_unsplit(directory, operations) {
             self.confirm_slots_of_shard(directory, group, call).await?;
         }
+        self.check_first_date(directory, deposit_opening_dates(operations).collect(), call).await?;
         let is_sharded = directory.shards.len() > 1;
         if is_sharded && let Some(debtor) = self.bank_debtor_of_new_command(operations, call).await? {
             return Err(bank_account_error(debtor, ""));
@@ -339,6 +341,8 @@ impl Gateway {
         loans: &[DecidedLoan],
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
+        self.check_first_date(directory, loans.iter().map(|loan| loan.order.effective_on).collect(), call)
+            .await?;
         let is_sharded = directory.shards.len() > 1;
         let runs =
             if is_sharded { split_at_id_conflicts(loans, ids_created_by_decided_loan) } else { vec![loans] };

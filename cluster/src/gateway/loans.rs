@@ -162,6 +162,8 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<Vec<wire::Result>, ServeError> {
         let directory = self.node_context.shard_router.directory();
+        self.check_first_date(&directory, orders.iter().map(|order| order.effective_on).collect(), call)
+            .await?;
         let is_sharded = directory.shards.len() > 1;
         let runs =
             if is_sharded { split_at_id_conflicts(orders, id_created_by_loan_event) } else { vec![orders] };

@@ -8,7 +8,7 @@
 //! `Fen-Timeout-Ms` sets the timeout. `Fen-Read: member` lets any replica serve a read, and the response then
 //! carries `Fen-Age-Ms`. `Fen-Read: snapshot` makes `lookup_accounts` show one point in time across shards.
 //! `Fen-Priority: bulk` lets cross-shard transfers wait for others, and `Fen-Fail-Fast: true` limits waiting for a lost shard.
-//! `Fen-Allow-Future: true` lets day-end close days after today.
+//! `Fen-Allow-Future: true` permits a day-end or a first business date after today.
 //! `Fen-Numbers: text` encodes integers that can exceed 2^53 as strings.
 
 mod access;

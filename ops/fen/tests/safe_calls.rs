@@ -1,6 +1,7 @@
 //! Tests that the obvious call is safe through each interface: new customers, omitted amounts, day-end after today, and
 //! the size of errors.
 
+use crate::bank::PRODUCT;
 use crate::fen::{code, fen, run, stderr_text, stdout_text, text};
 use crate::nodes::Nodes;
 use crate::rest::request;
@@ -15,10 +16,14 @@ const ERROR_BYTES_MAX: usize = 16_384;
 
 /// Starts a node with two shards that does not allow future days, and returns its address.
 fn start_cluster() -> (Nodes, String) {
+    start_cluster_with_shards("2")
+}
+
+fn start_cluster_with_shards(shards: &str) -> (Nodes, String) {
     let mut nodes = Nodes::new();
     nodes.write_config(1, "c0ffee");
     nodes.start_with(1, &[], &[(ALLOW_FUTURE_VARIABLE, "0"), ("TZ", "UTC0")]);
-    nodes.run_ok(&["cluster", "init", "--shards", "2", "node-1.toml"]);
+    nodes.run_ok(&["cluster", "init", "--shards", shards, "node-1.toml"]);
     let address = nodes.endpoints(&[1]).remove(0);
     (nodes, address)
 }
@@ -59,6 +64,38 @@ fn day_end_rejects_days_after_today() {
         // The business date is now in the future, and the ledger replays its day-end without the permission.
         assert_rejected(run(&["day-end", "run"], ""));
         assert!(stdout_text(&run(&["day-end", "status"], "")).contains(&format!("Closed through {future}")));
+    }
+}
+
+#[test]
+fn first_loan_or_deposit_cannot_start_a_ledger_after_today() {
+    let ((nodes, single), (_nodes, sharded)) = (start_cluster_with_shards("1"), start_cluster());
+    let data = nodes.directory().join("books");
+    let loan = |id: u64, on: &str| {
+        json!({"op": "disburse", "id": id, "loan_id": id, "product_id": 102, "account_id": 1001, "amount": 900,
+               "annual_rate": "12", "periods": 3, "effective_on": on}).to_string()
+    };
+    let (today, future) = (date_in_hours(0), date_in_hours(48));
+    let deposit = json!({"op": "open_deposit", "account_id": 1001, "product_id": 7, "effective_on": future});
+    let account = json!({"op": "create_accounts", "events": [{"id": 1001, "ledger": 156, "code": 1}]});
+    let set_up = format!("{account}\n{}", PRODUCT.replace("ID", "102").replace("LEDGER", "156"));
+    for books in [["--data", text(&data)], ["--endpoint", &single], ["--endpoint", &sharded]] {
+        let run =
+            |words: &[&str], line: &str| stdout_text(&run_in_zone("UTC0", &[words, &books].concat(), line));
+        assert_eq!(run(&["exec"], &set_up).matches("created").count(), 2);
+        for line in [loan(1, &future), deposit.to_string()] {
+            let reply = run(&["exec"], &line);
+            assert!(reply.contains("would become the first business date"), "{reply}");
+            if let ["--endpoint", address] = books {
+                let (status, _, reply) = request(address, "POST", "/v1/commands", "", &line);
+                assert!(status == 400 && reply.contains("\"field\":\"effective_on\""), "{reply}");
+            }
+        }
+        assert!(run(&["day-end", "status"], "").contains("no business date yet"));
+        assert!(run(&["exec"], &loan(1, &today)).contains("created"));
+        // Once day-end has run, the business date itself is after today.
+        run(&["day-end", "run", "--through", &date_in_hours(24), "--allow-future"], "");
+        assert!(run(&["exec"], &loan(2, &future)).contains("created"));
     }
 }
 

@@ -19,13 +19,14 @@ use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::reads::{FirstDatingOperation, decode_business_date};
 use bytes::Bytes;
-use fen_api::wire;
+use fen_api::{ErrorCause, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::loan::bank_days::calendar_day;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_book::loan::status::LoanStatus;
 use fen_book::{Behaviour, BusinessDate, Timestamp};
+use fen_ledger::future_days;
 use fen_raft::GroupId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -51,6 +52,24 @@ fn explicit_date(date: BusinessDate) -> Option<BusinessDate> {
 }
 
 impl Gateway {
+    /// Rejects operations whose dates could give the cluster a first business date after this node's today, unless the
+    /// caller or the node's process allows it.
+    pub(in crate::gateway) async fn check_first_date(
+        &self,
+        directory: &Directory,
+        dates: Vec<BusinessDate>,
+        call: &CallContext,
+    ) -> Result<(), ServeError> {
+        if call.allows_future_days || (directory.shards.len() > 1 && directory.last_closed_day.is_some()) {
+            return Ok(());
+        }
+        let Err(error) = future_days::check_first_date(dates.into_iter()) else { return Ok(()) };
+        if Box::pin(self.earliest_business_date(&call.with_leader_only_reads())).await?.is_some() {
+            return Ok(());
+        }
+        Err(ServeError::invalid(ErrorCause::for_field_path("effective_on"), error))
+    }
+
     /// Sets the first business date from the first of these events that its shard in `shards` would accept.
     pub(super) async fn set_first_date_from_loans(
         &self,
