@@ -116,7 +116,8 @@ impl Client {
         Self::with_token(None, addresses, options)
     }
 
-    /// Creates a client that sends a bearer token with each call. A client certificate is then optional.
+    /// Creates a client that sends a bearer token with each call. A client certificate is then optional. Without
+    /// TLS, it rejects addresses other than loopback, and ignores leader hints to them.
     pub fn with_token(
         token: Option<Token>,
         addresses: &[String],
@@ -125,7 +126,7 @@ impl Client {
         if addresses.is_empty() {
             return Err(ClientError::Setup("no node address specified".to_owned()));
         }
-        let nodes = NodePool::from_addresses(addresses, options.security.as_ref())?;
+        let nodes = NodePool::from_addresses(addresses, options.security.as_ref(), token.is_some())?;
         Ok(Self::from_parts(nodes, options, token, true))
     }
 

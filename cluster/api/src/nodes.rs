@@ -3,6 +3,7 @@
 use crate::error::ClientError;
 use crate::security::ClientSecurity;
 use std::collections::{BTreeMap, BTreeSet};
+use std::net::IpAddr;
 use std::time::Duration;
 use tokio::time::Instant;
 use tonic::transport::{Certificate, Channel, ClientTlsConfig, Endpoint, Identity};
@@ -36,9 +37,12 @@ impl NodePool {
     pub(crate) fn from_addresses(
         addresses: &[String],
         security: Option<&ClientSecurity>,
+        has_token: bool,
     ) -> Result<Self, ClientError> {
-        let channels =
-            addresses.iter().map(|address| create_channel(address, security)).collect::<Result<_, _>>()?;
+        let channels = addresses
+            .iter()
+            .map(|address| create_channel(address, security, has_token))
+            .collect::<Result<_, _>>()?;
         Ok(Self::new(addresses.to_vec(), channels))
     }
 
@@ -134,7 +138,7 @@ impl NodePool {
         }
     }
 
-    pub(crate) fn prefer_leader(&mut self, leader: &str, security: Option<&ClientSecurity>) {
+    pub(crate) fn prefer_leader(&mut self, leader: &str, security: Option<&ClientSecurity>, has_token: bool) {
         if let Some(index) = self.addresses.iter().position(|address| address == leader) {
             if self
                 .last_unreachable_at
@@ -143,7 +147,7 @@ impl NodePool {
             {
                 self.preferred_node_index = index;
             }
-        } else if let Ok(channel) = create_channel(leader, security) {
+        } else if let Ok(channel) = create_channel(leader, security, has_token) {
             self.addresses.push(leader.to_owned());
             self.channels.push(channel);
             self.preferred_node_index = self.channels.len() - 1;
@@ -151,7 +155,15 @@ impl NodePool {
     }
 }
 
-fn create_channel(address: &str, security: Option<&ClientSecurity>) -> Result<Channel, ClientError> {
+fn is_loopback(host: &str) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+fn create_channel(
+    address: &str,
+    security: Option<&ClientSecurity>,
+    has_token: bool,
+) -> Result<Channel, ClientError> {
     let setup_error = |error: &dyn std::fmt::Display| ClientError::Setup(format!("{address}: {error}"));
     let scheme = if security.is_some() { "https" } else { "http" };
     let mut endpoint =
@@ -165,6 +177,8 @@ fn create_channel(address: &str, security: Option<&ClientSecurity>) -> Result<Ch
             tls = tls.identity(Identity::from_pem(&security.certificate, &security.key));
         }
         endpoint = endpoint.tls_config(tls).map_err(|error| setup_error(&error))?;
+    } else if has_token && !endpoint.uri().host().is_some_and(is_loopback) {
+        return Err(setup_error(&"a token needs TLS, except on loopback: specify the certificates"));
     }
     Ok(endpoint
         .connect_timeout(CONNECT_TIMEOUT)
@@ -183,7 +197,7 @@ mod tests {
     #[tokio::test]
     async fn all_nodes_are_probed_only_while_none_is_responsive() {
         let addresses = [1, 2, 3].map(|port| format!("127.0.0.1:{port}"));
-        let mut nodes = NodePool::from_addresses(&addresses, None).unwrap();
+        let mut nodes = NodePool::from_addresses(&addresses, None, false).unwrap();
         let candidates = |nodes: &NodePool| -> Vec<usize> {
             nodes.probe_candidates(1).into_iter().map(|(index, _)| index).collect()
         };
@@ -195,15 +209,32 @@ mod tests {
     #[tokio::test]
     async fn hints_to_an_unreachable_leader_are_ignored_until_it_responds() {
         // Channels connect lazily, so nothing is sent to these addresses.
-        let mut nodes = NodePool::from_addresses(&["127.0.0.1:1".to_owned()], None).unwrap();
-        nodes.prefer_leader("127.0.0.1:2", None);
+        let mut nodes = NodePool::from_addresses(&["127.0.0.1:1".to_owned()], None, false).unwrap();
+        nodes.prefer_leader("127.0.0.1:2", None, false);
         assert_eq!(nodes.preferred_channel().0, 1);
         nodes.mark_unreachable(1);
         nodes.mark_failed_and_prefer_next(1);
-        nodes.prefer_leader("127.0.0.1:2", None);
+        nodes.prefer_leader("127.0.0.1:2", None, false);
         assert_eq!(nodes.preferred_channel().0, 0);
         nodes.record_response(1, None);
-        nodes.prefer_leader("127.0.0.1:2", None);
+        nodes.prefer_leader("127.0.0.1:2", None, false);
         assert_eq!(nodes.preferred_channel().0, 1);
+    }
+
+    #[tokio::test]
+    async fn token_without_tls_stays_on_loopback() {
+        // Channels connect lazily, so nothing is sent to these addresses.
+        let pool =
+            |address: &str, has_token| NodePool::from_addresses(&[address.to_owned()], None, has_token);
+        let mut nodes = pool("127.0.0.1:1", true).unwrap();
+        for address in ["node.invalid:1", "192.0.2.1:1", "127.0.0.1.invalid:1", "localhost:1@node.invalid:1"]
+        {
+            assert!(pool(address, true).is_err_and(|error| error.to_string().contains("a token needs TLS")));
+            assert!(pool(address, false).is_ok());
+            nodes.prefer_leader(address, None, true);
+        }
+        nodes.prefer_leader("localhost:2", None, true);
+        nodes.prefer_leader("[::1]:3", None, true);
+        assert_eq!(nodes.addresses(), ["127.0.0.1:1", "localhost:2", "[::1]:3"]);
     }
 }

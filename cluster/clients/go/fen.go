@@ -27,7 +27,7 @@ type Options struct {
 	// Certificates is the directory written by `fen cluster issue`, with authority.pem, client.pem and client.key. Without it the
 	// connection is not encrypted.
 	Certificates string
-	// Token returns the current bearer token of one principal.
+	// Token returns the current bearer token of one principal. It needs Certificates, except on loopback.
 	Token func() string
 	// Timeout ends a call that gets no response. The default is 30 seconds.
 	Timeout time.Duration

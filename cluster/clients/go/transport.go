@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -86,6 +87,8 @@ type call struct {
 
 func newCall() *call { return &call{started: time.Now()} }
 
+var loopbackAddress = regexp.MustCompile(`^(localhost|\[::1\]|127(\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}):[0-9]+$`)
+
 // transport sends HTTP requests to a cluster, with failover between nodes, leader hints, and retries until the timeout. Retries are safe
 // because each event's id is an idempotency key: an event that was already applied returns "exists".
 type transport struct {
@@ -150,8 +153,18 @@ func newTransport(addresses string, options Options) (*transport, error) {
 		t.scheme, pool.TLSClientConfig = "https://", config
 		pool.DialContext = (&net.Dialer{Timeout: connectTimeout}).DialContext
 	}
-	t.http = &http.Client{Transport: pool}
+	for _, address := range t.addresses {
+		if t.wouldExposeToken(address) {
+			return nil, fmt.Errorf("%s: a token needs TLS, except on loopback: specify the certificates", address)
+		}
+	}
+	// A node never redirects, and a redirect could take the token to a URL without TLS.
+	t.http = &http.Client{Transport: pool, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 	return t, nil
+}
+
+func (t *transport) wouldExposeToken(address string) bool {
+	return t.token != nil && t.scheme == "http://" && !loopbackAddress.MatchString(address)
 }
 
 // plaintextConn fails with errTLSRequired if the first byte from the node starts a TLS alert.
@@ -378,7 +391,7 @@ func (t *transport) exchange(ctx context.Context, address string, req request, s
 func (t *transport) followHint(leader string) {
 	t.lock.Lock()
 	defer t.lock.Unlock()
-	if leader == t.preferred || time.Now().Before(t.nextProbe[leader]) {
+	if leader == t.preferred || t.wouldExposeToken(leader) || time.Now().Before(t.nextProbe[leader]) {
 		return
 	}
 	t.nextProbe[leader] = time.Now().Add(hintInterval)

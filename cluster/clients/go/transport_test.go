@@ -198,3 +198,35 @@ func TestAllAttemptsOfACustomerChangeHaveOneRequestID(t *testing.T) {
 		t.Errorf("request ids are %q, expected %q", node.requestIDs, expected)
 	}
 }
+
+// redirectingNode replaces a client's HTTP transport. It reports each request's host, and redirects the request.
+type redirectingNode chan string
+
+func (hosts redirectingNode) RoundTrip(request *http.Request) (*http.Response, error) {
+	hosts <- request.URL.Host
+	header := http.Header{"Location": {"http://node.invalid:1/"}}
+	return &http.Response{StatusCode: http.StatusTemporaryRedirect, Header: header, Body: http.NoBody}, nil
+}
+
+func TestTokenWithoutTLSStaysOnLoopback(t *testing.T) {
+	options := Options{Token: func() string { return "a.b.c" }}
+	client, err := NewClient("127.0.0.1:1,[::1]:1", options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	hosts := make(redirectingNode, 100)
+	client.transport.http.Transport = hosts
+	if !client.transport.responds(context.Background(), "127.0.0.1:1") || <-hosts != "127.0.0.1:1" || len(hosts) > 0 {
+		t.Fatal("a redirect was followed")
+	}
+	for _, address := range []string{"node.invalid:1", "192.0.2.1:1", "127.0.0.1.invalid:1", "127.0.0.256:1", "localhost:1@node.invalid:1"} {
+		if _, err := NewClient("127.0.0.1:1,"+address, options); err == nil || !strings.Contains(err.Error(), "a token needs TLS") {
+			t.Errorf("%s: the error is %v", address, err)
+		}
+		client.transport.followHint(address)
+	}
+	client.transport.followHint("localhost:2")
+	if host := <-hosts; host != "localhost:2" || len(client.transport.nextProbe) != 1 {
+		t.Errorf("the probed hints are %v", client.transport.nextProbe)
+	}
+}

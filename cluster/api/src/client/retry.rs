@@ -397,7 +397,8 @@ impl Client {
     fn apply_leader_and_retry_hints(&self, metadata: &tonic::metadata::MetadataMap) -> Option<Duration> {
         let leader = metadata.get(LEADER_ADDRESS_METADATA_KEY).filter(|_| self.shared.follows_leader_hints);
         if let Some(leader) = leader.and_then(|value| value.to_str().ok()) {
-            self.with_node_pool(|nodes| nodes.prefer_leader(leader, self.shared.options.security.as_ref()));
+            let (security, has_token) = (self.shared.options.security.as_ref(), self.shared.token.is_some());
+            self.with_node_pool(|nodes| nodes.prefer_leader(leader, security, has_token));
         }
         let retry_delay = metadata.get(RETRY_DELAY_METADATA_KEY).and_then(|value| value.to_str().ok());
         retry_delay.and_then(|retry_delay| retry_delay.parse().ok()).map(Duration::from_millis)

@@ -117,6 +117,7 @@ public final class Unit {
                 Unit::waitingCallsOccupyNoWorker,
                 Unit::callThatIsCancelledWhileItWaitsIsNotRetried,
                 Unit::interruptEndsAWait,
+                Unit::tokenWithoutTlsStaysOnLoopback,
                 Unit::scheduledRetryReportsTheCallsOwnException,
                 Unit::errorInAScheduledRetryCompletesTheFuture,
                 Unit::errorInABlockingCallIsNotWrapped,
@@ -376,6 +377,30 @@ public final class Unit {
             slow.orTimeout(1, TimeUnit.MILLISECONDS);
             Client.check(results.get(20, TimeUnit.SECONDS));
         }
+    }
+
+    private void tokenWithoutTlsStaysOnLoopback() {
+        for (String address : List.of("node.invalid:1", "192.0.2.1:1", "127.0.0.1.invalid:1", "localhost:1@node.invalid:1")) {
+            try {
+                Client.to("127.0.0.1:1," + address).token(() -> "a.b.c").connect().close();
+                throw new AssertionError(address + " was accepted");
+            } catch (IllegalArgumentException error) {
+                expect(error.getMessage().contains("a token needs TLS"), "the error is " + error);
+            }
+        }
+        int port = nodes.get(0).getAddress().getPort();
+        nodes.get(0).createContext("/hint", exchange -> {
+            exchange.getResponseHeaders().set("Fen-Leader", exchange.getRequestURI().getQuery() + ":" + port);
+            exchange.sendResponseHeaders(200, -1);
+            exchange.close();
+        });
+        AtomicLong tokens = new AtomicLong();
+        Transport withToken = new Transport("127.0.0.1:" + port, null, () -> "a.b." + tokens.incrementAndGet(), TIMEOUT);
+        // Both hints lead to the mock node, but only the second counts as loopback. Its probe takes a further token.
+        withToken.send(Transport.Request.get("/hint?%5B::ffff:127.0.0.1%5D"), new Call());
+        expectEqual(tokens.get(), 1L);
+        withToken.send(Transport.Request.get("/hint?localhost"), new Call());
+        expectEqual(tokens.get(), 3L);
     }
 
     /** A client whose token supplier throws an {@link Error} after this many requests. The first request fetches the status names. */

@@ -53,11 +53,12 @@ const CUSTOMER_CHANGE_PATH = /^\/v1\/(customers\/(?!search$).+|transfers\/[^/]+\
 export const NEW_REQUEST_ID = "new";
 /** The response to `NEW_REQUEST_ID`, which has an id. A node of release 0.3.0 executes the request instead. */
 const REQUEST_ID_STATUS = 428;
+const LOOPBACK_ADDRESS = /^(localhost|\[::1\]|127(\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}):[0-9]+$/;
 
 export interface Security {
   /** The directory written by `fen cluster issue`, with `authority.pem`, `client.pem` and `client.key`. */
   certificates?: string;
-  /** A bearer token, or a function that returns the current token of one principal. */
+  /** A bearer token, or a function that returns the current token of one principal. It needs `certificates`, except on loopback. */
   token?: string | (() => string);
 }
 
@@ -207,6 +208,10 @@ export class Transport {
     this.preferred = first;
     const [directory, pool] = [security.certificates, { keepAlive: true, maxSockets: CONNECTIONS_PER_NODE_MAX }];
     this.usesTls = directory !== undefined;
+    const exposed = this.addresses.find((address) => this.wouldExposeToken(address));
+    if (exposed !== undefined) {
+      throw new FenError(`${exposed}: a token needs TLS, except on loopback: specify the certificates`);
+    }
     this.agent = directory === undefined ? new http.Agent(pool) : new https.Agent({ ...pool, ...readCertificates(directory) });
   }
 
@@ -414,9 +419,13 @@ export class Transport {
     return [...this.addresses.slice(index + 1), ...this.addresses.slice(0, Math.max(index, 0))];
   }
 
+  private wouldExposeToken(address: string): boolean {
+    return this.security.token !== undefined && !this.usesTls && !LOOPBACK_ADDRESS.test(address);
+  }
+
   /** Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here. */
   private async followHint(leader: string): Promise<void> {
-    if (leader !== this.preferred && performance.now() >= (this.nextProbe.get(leader) ?? 0)) {
+    if (leader !== this.preferred && !this.wouldExposeToken(leader) && performance.now() >= (this.nextProbe.get(leader) ?? 0)) {
       this.nextProbe.set(leader, performance.now() + HINT_MS);
       if (await this.responds(leader)) {
         this.preferred = leader;

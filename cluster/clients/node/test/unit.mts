@@ -374,3 +374,24 @@ testWithCluster("waiting calls occupy no connection", async (client) => {
   controller.abort();
   await Promise.all(stranded);
 });
+
+test("a token without TLS stays on loopback", async (context) => {
+  for (const address of ["node.invalid:1", "192.0.2.1:1", "127.0.0.1.invalid:1", "127.0.0.256:1", "localhost:1@node.invalid:1"]) {
+    assert.throws(() => new Client(["127.0.0.1:1", address], { token: "a.b.c" }), /a token needs TLS/);
+    new Client(address).close();
+  }
+  let leader = "";
+  const node = createServer((_request, response) => response.writeHead(200, { "fen-leader": leader }).end('{"results":[]}'));
+  await once(node.listen(0, "127.0.0.1"), "listening");
+  context.after(() => node.close());
+  const { port } = node.address() as AddressInfo;
+  // Both hints lead to the mock node, but only the second counts as loopback. Its probe takes a second token.
+  for (const [host, expected] of [["[::ffff:127.0.0.1]", 1] as const, ["localhost", 2] as const]) {
+    leader = `${host}:${port}`;
+    const token = context.mock.fn(() => "a.b.c");
+    const client = new Client(`127.0.0.1:${port}`, { token });
+    context.after(() => client.close());
+    await client.execute("lookup_accounts", { ids: [] });
+    assert.equal(token.mock.callCount(), expected);
+  }
+});

@@ -19,7 +19,7 @@ from fen_client.aio import _REQUESTS_MAX
 from fen_client.records import RECORD_BYTES, RESULT_BYTES, pack_only
 from fen_client.steps import run
 from fen_client.submit import Submission
-from fen_client.transport import ATTEMPT_SECONDS, Call
+from fen_client.transport import ATTEMPT_SECONDS, Call, Transport
 
 TIMEOUT_SECONDS = 3600
 HEALTHY = 2
@@ -301,6 +301,20 @@ class OutageTest(unittest.TestCase):
             self.client.query_transfers(code=7)
         self.assertEqual(execute.call_count, 3)
         execute.assert_called_with("query_transfers", filter={"limit": 100, "code": 7})
+
+
+class TokenTest(unittest.TestCase):
+    def test_token_without_tls_stays_on_loopback(self) -> None:
+        transport = Transport("127.0.0.1:1", None, "a.b.c", TIMEOUT_SECONDS)
+        with mock.patch.object(transport, "_probe") as probe:
+            for address in ("node.invalid:1", "192.0.2.1:1", "127.0.0.1.invalid:1", "localhost:1@node.invalid:1"):
+                with self.assertRaisesRegex(ValueError, "a token needs TLS"):
+                    Client(["127.0.0.1:1", address], token="a.b.c")
+                Client(address).close()
+                transport._follow_hint(address)
+            transport._follow_hint("localhost:2")
+            transport._follow_hint("[::1]:3")
+        self.assertEqual(probe.call_args_list, [mock.call("localhost:2"), mock.call("[::1]:3")])
 
 
 class FrozenNodeTest(unittest.TestCase):

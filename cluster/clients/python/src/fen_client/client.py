@@ -35,8 +35,8 @@ class Client(Operations):
 
     `addresses` are the client addresses of one or more nodes as `host:port`, in a list or separated by commas. `certificates` is
     the directory written by `fen cluster issue`, with `authority.pem`, `client.pem` and `client.key`; without it the connection
-    is not encrypted. `token` is a bearer token, or a function that returns the current token of one principal. A call that gets
-    no response within `timeout` seconds raises `Unreachable`.
+    is not encrypted. `token` is a bearer token, or a function that returns the current token of one principal. It needs
+    `certificates`, except on loopback. A call that gets no response within `timeout` seconds raises `Unreachable`.
     """
 
     def __init__(

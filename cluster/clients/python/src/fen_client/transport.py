@@ -68,6 +68,7 @@ REQUEST_ID_STATUS = 428
 NETWORK_ERRORS = (OSError, http.client.HTTPException)
 TLS_CLOSED = (ssl.SSLEOFError, ssl.SSLZeroReturnError, ssl.SSLSyscallError)
 """The peer closed the connection. It may have rejected the certificate, or it may be stopping or overloaded."""
+LOOPBACK_ADDRESS = re.compile(r"(localhost|\[::1\]|127(\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}):[0-9]+")
 
 Token = str | Callable[[], str]
 
@@ -184,6 +185,8 @@ class Transport:
             raise ValueError("at least one node address is required, as host:port")
         self._tls = None if certificates is None else _tls_context(Path(certificates))
         self._token = token
+        if address := next(filter(self._would_expose_token, self._addresses), None):
+            raise ValueError(f"{address}: a token needs TLS, except on loopback: specify the certificates")
         self._timeout = timeout
         self.preferred = self._addresses[0]
         self._idle: PerProcess[dict[str, deque[http.client.HTTPConnection]]] = PerProcess(dict)
@@ -361,9 +364,12 @@ class Transport:
         # Without an identity there are no approval requests, so a node of any release will do.
         return (self._tls is None and self._token is None) or bool(self._accepts_merged.get(address))
 
+    def _would_expose_token(self, address: str) -> bool:
+        return self._token is not None and self._tls is None and not LOOPBACK_ADDRESS.fullmatch(address)
+
     def _follow_hint(self, leader: str) -> None:
         """Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable."""
-        if leader == self.preferred or time.monotonic() < self._next_probe.get(leader, 0.0):
+        if leader == self.preferred or self._would_expose_token(leader) or time.monotonic() < self._next_probe.get(leader, 0.0):
             return
         self._next_probe[leader] = time.monotonic() + HINT_SECONDS
 

@@ -68,7 +68,7 @@ public final class Client extends Operations implements AutoCloseable {
             return this;
         }
 
-        /** Supplies the current bearer token of one principal. */
+        /** Supplies the current bearer token of one principal. It needs certificates, except on loopback. */
         public Builder token(Supplier<String> token) {
             this.token = token;
             return this;

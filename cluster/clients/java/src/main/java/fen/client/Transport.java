@@ -75,6 +75,8 @@ final class Transport {
     private static final Set<Integer> RETRYABLE_STATUSES = Set.of(429, 500, 502, 503, 504);
     /** A POST to these paths needs an id from a node to be applied only once. */
     private static final Pattern CUSTOMER_CHANGE_PATH = Pattern.compile("/v1/customers/(?!search$).+|/v1/transfers/[^/]+/description");
+    private static final Pattern LOOPBACK_ADDRESS =
+            Pattern.compile("(localhost|\\[::1\\]|127(\\.(25[0-5]|2[0-4][0-9]|1[0-9][0-9]|[1-9]?[0-9])){3}):[0-9]+");
     static final String NEW_REQUEST_ID = "new";
     /** The response to {@link #NEW_REQUEST_ID}, which has an id. A node of release 0.3.0 executes the request instead. */
     private static final int REQUEST_ID_STATUS = 428;
@@ -322,6 +324,11 @@ final class Transport {
         this.http = builder.build();
         this.usesTls = certificates != null;
         this.token = token;
+        for (String address : this.addresses) {
+            if (wouldExposeToken(address)) {
+                throw new IllegalArgumentException(address + ": a token needs TLS, except on loopback: specify the certificates");
+            }
+        }
         this.timeoutMs = timeout.toMillis();
         this.preferred = this.addresses.get(0);
         this.pauseClockNs = pauseClockNs;
@@ -549,10 +556,14 @@ final class Transport {
         }
     }
 
+    private boolean wouldExposeToken(String address) {
+        return token != null && !usesTls && !LOOPBACK_ADDRESS.matcher(address).matches();
+    }
+
     /** Prefers the leader once it has responded to a probe. No call waits for that: the address may be unreachable from here. */
     private void followHint(String leader) {
         Long probedAt = probedAtNs.get(leader);
-        if (leader.equals(preferred) || probedAt != null && System.nanoTime() - probedAt < HINT_NS) {
+        if (leader.equals(preferred) || wouldExposeToken(leader) || probedAt != null && System.nanoTime() - probedAt < HINT_NS) {
             return;
         }
         probedAtNs.put(leader, System.nanoTime());
