@@ -254,6 +254,21 @@ async fn add_shard_with_a_shard_number_is_idempotent() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn add_shard_during_a_split_repeats_its_number() {
+    let cluster = ZonedCluster::start("1", "").await;
+    cluster.run("rebalance --pause");
+    cluster.run("add-node node-4.toml");
+    // A file in place of the shards' directory keeps node 4 from copying a shard, which stalls the split.
+    std::fs::write(cluster.nodes.directory().join("node-4/shards"), "").unwrap();
+    cluster.run("add-shard --nodes 4,2,3 --detach");
+    wait_until("the split has started", async || cluster.client.status().await.unwrap().split.is_some())
+        .await;
+    let output = cluster.run("add-shard --nodes 4,2,3 --detach");
+    assert!(output.contains("adding shard 2;"), "{output}");
+    assert_eq!(cluster.client.status().await.unwrap().shards_last, 2);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn add_shard_warns_of_fewer_replicas_and_does_not_wait_for_an_unrelated_move() {
     let mut cluster = ZonedCluster::start("2", "").await;
     cluster.run("rebalance --pause");

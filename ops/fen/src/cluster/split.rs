@@ -30,10 +30,10 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
     block_on(async {
         let client = options.watch.reach.create_client()?;
         let status = client.status().await.map_err(client_failure)?;
-        let requested = options.shard.unwrap_or(status.shards_last + 1);
+        let requested = options.shard.unwrap_or_else(|| default_shard_number(&status));
         let in_progress = status.split.as_ref().map(|split| split.shard);
         // The directory accepts any shard number as a retry of the split in progress.
-        if let Some(earlier) = in_progress.filter(|shard| options.shard.is_some() && *shard < requested) {
+        if let Some(earlier) = in_progress.filter(|shard| *shard < requested) {
             let message = format!("shard {earlier} is being created: wait until the split completes");
             return Err(Failure::rejected(message));
         }
@@ -44,16 +44,16 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
             let overview = Box::pin(fetch_cluster_status(&options.watch.reach)).await.unwrap_or_default();
             warning = fewer_replicas_warning(&overview.groups, options.from, options.nodes.len());
         }
+        // Printed first, because the cluster may record a request that times out.
+        if !json && options.shard.is_none() {
+            print_stderr(format_args!(
+                "adding shard {requested}; to resume waiting without adding another shard, repeat this command with \
+                 --shard {requested}\n"
+            ));
+        }
         client.add_shard(requested, options.nodes.clone(), options.from).await.map_err(client_failure)?;
         if let Some(warning) = warning {
             print_stderr(format_args!("fen: warning: {warning}\n"));
-        }
-        let first = options.shard.or(in_progress).unwrap_or(requested);
-        if !json && options.shard.is_none() {
-            print_stderr(format_args!(
-                "adding shard {first}; to resume waiting without adding another shard, repeat this command with \
-                 --shard {first}\n"
-            ));
         }
         if options.watch.detach {
             return print_change_in_progress(json);
@@ -61,12 +61,12 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
         // The first branch prints the progress, and ends the wait if the cluster reports no placement.
         tokio::select! {
             result = Box::pin(wait_for_pending_changes(&client, json)) => result?,
-            () = Box::pin(wait_for_split_end(&client, first)) => {}
+            () = Box::pin(wait_for_split_end(&client, requested)) => {}
         }
         // The split may have been cancelled, or restarted on other nodes. Earlier versions report no placement.
         let nodes = match client.rebalance_plan().await {
             Ok(plan) => {
-                let added = plan.shards.into_iter().find(|shard| shard.shard >= first);
+                let added = plan.shards.into_iter().find(|shard| shard.shard >= requested);
                 let aborted = || Failure::rejected("the split was cancelled or aborted: no shard was added");
                 added.ok_or_else(aborted)?.replicas
             }
@@ -74,6 +74,12 @@ pub(super) fn add_shard(options: &AddShardArguments, json: bool) -> Result<(), F
         };
         print_change_completed(json, &format!("the new shard is serving its customers on nodes {nodes:?}"))
     })
+}
+
+/// Returns the number of the shard that is being added, or else the next one. The request then remains a retry even if
+/// the split completes before it is executed, for example while it waits for approval.
+fn default_shard_number(status: &wire::StatusReply) -> u32 {
+    status.split.as_ref().map_or(status.shards_last + 1, |split| split.shard)
 }
 
 /// Returns a warning if a new shard with `replica_count` replicas has fewer than its parent. If `from` is 0, the
