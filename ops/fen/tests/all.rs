@@ -27,6 +27,7 @@ mod gl;
 mod import;
 mod import_exported;
 mod import_forms;
+mod interbank_roles;
 mod interest;
 mod kept;
 mod languages;

@@ -32,7 +32,7 @@ pub(crate) const PRODUCT: &str = "{\"op\":\"put_product\",\"id\":\"ID\",\"ledger
 pub(crate) struct Bank {
     nodes: Nodes,
     /// The client address of the first node, and of the second if there is one.
-    address: String,
+    pub(crate) address: String,
     second_node_address: Option<String>,
     console_address: String,
     pub(crate) users: BTreeMap<String, User>,
