@@ -61,6 +61,11 @@ pub(super) enum StandbyError {
     )]
     AlreadyTakenOver { site: String },
     #[error(
+        "the fence is incomplete and may be another standby's, so this site remains a standby. If no other one is being \
+         promoted, check that the archive has free space, and delete the file `fence` in the cluster's directory of the archive"
+    )]
+    IncompleteFence,
+    #[error(
         "shard {group} has replicated more of the other site's log than the other shards: the archive \
          must stay available until the replication round completes"
     )]

@@ -46,12 +46,11 @@ pub(super) struct FenceFile {
 }
 
 impl FenceFile {
-    /// Returns whether this fence names another standby than `own` does.
+    /// Returns whether this fence may be another standby's. An incomplete one names no site, and its writer may still be
+    /// running.
     pub(super) fn is_from_another_standby(&self, own: &Self) -> bool {
-        let site = &self.fence.new_primary_site;
-        !site.is_empty()
-            && (*site != own.fence.new_primary_site
-                || (self.promoted_at.is_some() && self.promoted_at != own.promoted_at))
+        self.fence.new_primary_site != own.fence.new_primary_site
+            || (self.promoted_at.is_some() && self.promoted_at != own.promoted_at)
     }
 }
 
@@ -77,29 +76,18 @@ fn encode(value: &impl Serialize) -> Vec<u8> {
     bytes
 }
 
-/// Writes a fence to a cluster's archive and returns it. The write is conditional: if another site has already
-/// fenced the cluster, returns that site's fence.
+/// Writes a fence to a cluster's archive and returns it. If the file exists, returns that fence instead, even an incomplete
+/// one: only the exclusive creation keeps two standbys from both taking over.
 pub(super) fn write_site_fence(
     disk: &dyn Disk,
     cluster: u128,
     fence: &FenceFile,
-    writer: u64,
 ) -> Result<FenceFile, ArchiveError> {
     let path = cluster_dir(cluster).join(FENCE_FILE_NAME);
-    let created = fen_objects::create_exclusive(disk, &path, &encode(fence));
-    if created.is_ok() {
-        return Ok(fence.clone());
-    }
-    match read::<FenceFile>(disk, &path) {
-        Ok(Some(existing)) if !existing.fence.new_primary_site.is_empty() => Ok(existing),
-        Ok(None) => created
-            .map(|()| fence.clone())
-            .map_err(|source| ArchiveError::Io { file: path.display().to_string(), source }),
-        // An empty file is left by a writer that crashed.
-        Err(error) if log_archive::read_file(disk, &path)?.is_none_or(|bytes| !bytes.is_empty()) => {
-            Err(error)
-        }
-        Ok(Some(_)) | Err(_) => write(disk, &path, fence, writer).map(|()| fence.clone()),
+    match fen_objects::create_exclusive(disk, &path, &encode(fence)) {
+        Ok(()) => Ok(fence.clone()),
+        Err(source) => read_site_fence(disk, cluster)?
+            .ok_or_else(|| ArchiveError::Io { file: path.display().to_string(), source }),
     }
 }
 

@@ -299,3 +299,22 @@ async fn an_empty_fence_file_fences_the_primary() {
     })
     .await;
 }
+
+#[tokio::test]
+async fn an_empty_fence_file_blocks_a_takeover_until_it_is_deleted() {
+    let mut sites = PrimaryAndStandbySites::new().await;
+    sites.follow("archive");
+    // Another standby has created the file, and has yet to write its name.
+    fs::write(sites.fence_path(), b"").unwrap();
+    let standby = sites.client(STANDBY_NODE);
+    standby.promote("north").await.unwrap();
+    wait_until("the promotion is blocked", async || {
+        let status = standby.status().await.unwrap().standby.expect("the standby must not take over");
+        status.fault.contains("the fence is incomplete")
+    })
+    .await;
+    assert_eq!(fs::read(sites.fence_path()).unwrap(), b"");
+    fs::remove_file(sites.fence_path()).unwrap();
+    wait_until("the standby takes over", async || standby.status().await.unwrap().takeover.is_some()).await;
+    assert!(sites.has_credits_posted(STANDBY_NODE, 1));
+}

@@ -19,6 +19,11 @@ use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;
 
+fn foreign_fence_error(existing: FenceFile) -> StandbyError {
+    let site = existing.fence.new_primary_site;
+    if site.is_empty() { StandbyError::IncompleteFence } else { StandbyError::AlreadyTakenOver { site } }
+}
+
 impl StandbyReplicator {
     /// Takes over if the promotion allows it. `entered` says whether this round has applied entries.
     pub(super) async fn take_over_if_allowed(
@@ -99,22 +104,22 @@ impl StandbyReplicator {
         };
         let disk = disk.clone();
         if self.fence_attempted_at.is_some() && self.fence_error.is_empty() {
-            // An empty fence file is replaced unconditionally, so another standby may have overwritten this fence.
+            // An operator may have deleted this fence, and another standby may have written its own.
             let disk = disk.clone();
             match self.run_blocking(move || fence::read_site_fence(&*disk, cluster)).await {
                 Ok(Some(existing)) if existing.is_from_another_standby(&new_fence) => {
                     self.fence_attempted_at = None;
-                    return Err(StandbyError::AlreadyTakenOver { site: existing.fence.new_primary_site });
+                    return Err(foreign_fence_error(existing));
                 }
                 Ok(Some(_)) | Err(_) => return Ok(()),
                 // A deleted fence is written again.
                 Ok(None) => {}
             }
         }
-        let (fence, writer) = (new_fence.clone(), self.router.node().0);
-        match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence, writer)).await {
+        let fence = new_fence.clone();
+        match self.run_blocking(move || fence::write_site_fence(&*disk, cluster, &fence)).await {
             Ok(existing) if existing.is_from_another_standby(&new_fence) => {
-                return Err(StandbyError::AlreadyTakenOver { site: existing.fence.new_primary_site });
+                return Err(foreign_fence_error(existing));
             }
             Ok(_fence) => self.fence_error.clear(),
             Err(error) => {
