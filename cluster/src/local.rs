@@ -551,7 +551,8 @@ impl LocalCluster {
     /// Returns an error if none of them responds.
     pub async fn bootstrap_nodes(&self, nodes: Vec<wire::Node>, shards: u32) -> Result<(), LocalError> {
         let security = self.first_node()?.config.read_pem_credentials()?.map(|pem| pem.client_security());
-        let administrator = security.iter().map(|_| format!("service/{LOCAL_ADMINISTRATOR}")).collect();
+        let administrator =
+            if security.is_some() { format!("service/{LOCAL_ADMINISTRATOR}") } else { String::new() };
         let endpoints: Vec<String> = nodes.iter().map(|node| node.client_address.clone()).collect();
         let client = Client::new(&endpoints, ClientOptions { security, ..ClientOptions::default() })?;
         client.init_with(wire::InitClusterRequest { nodes, shards, replicas: 0, administrator }).await?;

@@ -144,13 +144,8 @@ impl Node {
             .with_handshake_context(peer_versions);
         let peer_listener = builder.start_directory_group(machine, listener).await?;
         let context = build_node_context(&builder, cluster, credentials.clone())?;
-        let sites = standby::start(
-            context.shard_router.clone(),
-            &builder.environment,
-            cluster.0,
-            builder.config.backup_key_path(),
-        )
-        .await;
+        let (router, backup_key) = (builder.router.clone(), builder.config.backup_key_path());
+        let sites = standby::start(router.clone(), &builder.environment, cluster.0, backup_key).await;
         let gateway = Gateway::new(context.clone());
         let client_listener = match builder.environment.client_listener_mode {
             ClientListenerMode::Network => {
@@ -160,7 +155,6 @@ impl Node {
             ClientListenerMode::InProcess => None,
         };
         let config_sender = watch::Sender::new(builder.config.clone());
-        let router = builder.router.clone();
         let certificates = certificate_renewal::watch_certificate_files(
             config_sender.subscribe(),
             credentials,

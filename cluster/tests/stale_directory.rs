@@ -130,7 +130,10 @@ async fn cross_shard_batch_needs_the_current_slot_count(cluster: &TestCluster, p
         let events = wrap_batch(records.clone(), Some(u32::from(slot_count)));
         let batch = CrossShardBatch { events, fails_fast: false };
         let request = PeerRequest::SubmitCrossShardBatch(batch, Priority::Normal);
-        assert_eq!(request_from_parent(cluster, request).await, expected);
+        let principal: fen_access::Principal = "service/operator".parse().unwrap();
+        let gateway = cluster.nodes[0].as_ref().unwrap().gateway();
+        let sent = gateway.run_as_principal(&principal, Box::pin(request_from_parent(cluster, request)));
+        assert_eq!(sent.await, expected);
         assert_eq!(cluster.balance(payee).await, balance);
     }
 }

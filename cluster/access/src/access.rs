@@ -201,7 +201,7 @@ impl AccessControl {
                 self.apply_access_command(command, by, at, proposal)?;
             }
             AccessChange::AppointAdministrator { principal, by, at } => {
-                self.appoint_administrator(principal, by, at)?
+                self.appoint_administrator(principal, by, at)?;
             }
             AccessChange::EnforceGrants { by, at } => self.close(by, at)?,
             AccessChange::RevokeCertificates { lists, by: _, at: _ } => {
@@ -472,7 +472,9 @@ impl AccessControl {
                 converted.push(grant.principal.clone());
             }
         }
-        converted.into_iter().for_each(|principal| self.mark_permissions_changed(principal));
+        for principal in converted {
+            self.mark_permissions_changed(principal);
+        }
         *self = Self::from(std::mem::take(&mut self.persisted_state));
     }
 

@@ -292,7 +292,7 @@ impl Gateway {
             .map(|name| name.parse::<Principal>());
         let named = named
             .transpose()
-            .map_err(|error| ServeError::invalid_field("administrator", &error.to_string()))?;
+            .map_err(|error| ServeError::invalid_field("administrator", error.to_string()))?;
         if named.as_ref().is_some_and(|principal| principal.kind() == PrincipalKind::Node) {
             return Err(ServeError::invalid_field("administrator", "must be a person or a service"));
         }
@@ -305,7 +305,7 @@ impl Gateway {
         self.node_context.bootstrap(request, call.deadline).await?;
         let appointed = self.node_context.appoint_first_administrator(named, call.deadline).await?;
         Self::set_audit_subject(|| {
-            appointed.iter().map(|name| format!("{name} becomes administrator")).collect()
+            appointed.as_ref().map_or_else(String::new, |name| format!("{name} becomes administrator"))
         });
         Ok(appointed)
     }

@@ -265,7 +265,8 @@ impl TestCluster {
         let account = |id: &AccountId| Account {
             id: *id,
             ledger: CNY,
-            code: Code::new(if *id == BANK { 1001 } else { 1 }),
+            // Where roles apply, tellers can use the bank's account only if it is cash.
+            code: Code::new(if *id == BANK && self.configs[0].security.is_some() { 1001 } else { 1 }),
             flags: if *id == BANK {
                 AccountFlags::NONE
             } else {

@@ -38,7 +38,7 @@ fn bundle_has_diagnostics_and_nothing_private() {
     run("customer 7741990231 --name Xanthippe --email xanthippe@example.com");
     // The node logs this change with the principal's name.
     run("access grant xanthippe teller");
-    run("cluster backup backup");
+    run("cluster backup backup --key authority/backup.key");
     let located: serde_json::Value = serde_json::from_str(&run("cluster locate 7741990231 --json")).unwrap();
     assert_eq!(located["accounts"][0]["shard"], 1, "{located}");
 

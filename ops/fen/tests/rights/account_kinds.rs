@@ -23,7 +23,7 @@ fn account_places(value: &Value, pointer: &str) -> Vec<String> {
             (0..).zip(items).flat_map(|(index, value)| child(format!("{index}"), value)).collect()
         }
         _ if pointer.ends_with("account_id") || pointer == "/to" => vec![pointer.to_owned()],
-        _ => Vec::new(),
+        Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Vec::new(),
     }
 }
 

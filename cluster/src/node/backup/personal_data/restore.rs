@@ -96,7 +96,7 @@ impl<'a> PersonalDataRestore<'a> {
             match listing.map_or(Ok(()), |chunk| restore.add_erasures(&backup_dir.read_listing(&chunk)?)) {
                 Ok(()) => drop(restore.related_clusters.insert(other.source_cluster_id)),
                 Err(error) => {
-                    restore.lacks.push(format!("the erasures that only {other_name} records: {error}"))
+                    restore.lacks.push(format!("the erasures that only {other_name} records: {error}"));
                 }
             }
         }

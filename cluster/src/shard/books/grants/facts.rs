@@ -109,7 +109,7 @@ impl AuthorisationFacts for ShardLedger {
 
     fn bank_account(&self, account: AccountId) -> Option<BankAccount> {
         let accounts = self.storage.book().accounts();
-        BankAccount::of(&accounts.get(accounts.slot_of(account)?))
+        BankAccount::of(accounts.get(accounts.slot_of(account)?))
     }
 
     fn reservation_payers(&self, pending: TransferId, whole_chain: bool) -> Vec<AccountId> {
