@@ -1,9 +1,4 @@
 # Prometheus alert rules. Each alert has a runbook of the same name in ops/runbooks.
-#
-# Load either this file or the deprecated fen.yml, never both. Make every change in both files.
-#
-# The expressions use the released metric names, including deprecated ones, because nodes and relays of 0.3.0 export
-# only those and the alerts must work during a rolling upgrade.
 groups:
   - name: fen
     rules:
@@ -22,20 +17,20 @@ groups:
           summary: '{{ if eq $labels.group "0" }}the cluster directory cannot commit: payments continue, but the cluster cannot be reconfigured{{ else }}shard {{ $labels.group }} cannot commit: its customers cannot pay{{ end }}'
           runbook: ops/runbooks/FenCannotCommit.md
       - alert: FenCommandSkipped
-        expr: max by (group) (increase(fen_commands_passed_over[1d])) > 0
+        expr: max by (group) (increase(fen_commands_skipped[1d])) > 0
         labels: { severity: ticket }
         annotations:
           summary: "group {{ $labels.group }}: a command failed an assertion and was skipped; the caller received an error"
           runbook: ops/runbooks/FenCommandSkipped.md
       - alert: FenPeerRejected
-        expr: max by (peer) (fen_peer_refused) == 1
+        expr: max by (peer) (fen_peer_rejected) == 1
         for: 30s
         labels: { severity: page }
         annotations:
           summary: "node {{ $labels.peer }} is rejected by its peers: check whether its disk was restored"
           runbook: ops/runbooks/FenPeerRejected.md
       - alert: FenReplicaStopped
-        expr: max by (node, group) (fen_member_stopped) == 1
+        expr: max by (node, group) (fen_replica_stopped) == 1
         for: 30s
         labels: { severity: page }
         annotations:
@@ -43,7 +38,7 @@ groups:
           runbook: ops/runbooks/FenReplicaStopped.md
       - alert: FenNoLeader
         # Prometheus may not be scraping the leader, but a group that can commit must have one.
-        expr: max by (group) (fen_group_leads) == 0 unless max by (group) (fen_group_can_commit) == 1
+        expr: max by (group) (fen_group_is_leader) == 0 unless max by (group) (fen_group_can_commit) == 1
         for: 10s
         labels: { severity: page }
         annotations:
@@ -64,7 +59,7 @@ groups:
           summary: "shard {{ $labels.group }} lacks {{ $value }} of its replicas and tolerates fewer node failures"
           runbook: ops/runbooks/FenUnderReplicated.md
       - alert: FenReplicaLagging
-        expr: fen_member_lag_entries > 10000
+        expr: fen_replica_lag_entries > 10000
         for: 2m
         labels: { severity: ticket }
         annotations:
@@ -91,14 +86,14 @@ groups:
           summary: "{{ $labels.instance }} is overloaded and is rejecting client calls"
           runbook: ops/runbooks/FenOverloaded.md
       - alert: FenConnectionsRejected
-        expr: increase(fen_connections_refused_total{reason=~"stranger|refused|garbled|too_large"}[10m]) > 10
+        expr: increase(fen_connections_rejected_total{reason=~"stranger|refused|garbled|too_large"}[10m]) > 10
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.instance }} rejected {{ $value }} connections ({{ $labels.reason }})"
           runbook: ops/runbooks/FenConnectionsRejected.md
       - alert: FenDiskFilling
         # Ignore the trend of the past hours once enough space has been freed.
-        expr: fen_disk_free_bytes / fen_disk_bytes < 0.1 or fen_disk_free_bytes / fen_disk_bytes < 0.5 and predict_linear(fen_disk_free_bytes[6h], 86400) < 0
+        expr: fen_disk_free_bytes / fen_disk_size_bytes < 0.1 or fen_disk_free_bytes / fen_disk_size_bytes < 0.5 and predict_linear(fen_disk_free_bytes[6h], 86400) < 0
         for: 10m
         labels: { severity: ticket }
         annotations:
@@ -119,13 +114,13 @@ groups:
           summary: "shard {{ $labels.group }}: payment timestamps are {{ $value }} s ahead of the clock"
           runbook: ops/runbooks/FenTimeAhead.md
       - alert: FenCertificateExpiring
-        expr: fen_certificate_days < 21
+        expr: fen_certificate_expiry_days < 21
         labels: { severity: ticket }
         annotations:
           summary: "node {{ $labels.node }}: its certificate expires in {{ $value }} days"
           runbook: ops/runbooks/FenCertificateExpiring.md
       - alert: FenBackupOld
-        expr: time() - max(fen_backup_timestamp_seconds) > 172800 or max(fen_backup_checked) == 0 or absent(fen_backup_timestamp_seconds)
+        expr: time() - max(fen_backup_timestamp_seconds) > 172800 or max(fen_backup_verified) == 0 or absent(fen_backup_timestamp_seconds)
         for: 1h
         labels: { severity: ticket }
         annotations:
@@ -180,7 +175,7 @@ groups:
           summary: "{{ $labels.target }} is {{ $value }} s behind on event delivery"
           runbook: ops/runbooks/FenRelayBehind.md
       - alert: FenRelayDeadLetters
-        expr: max by (target) (fen_relay_set_aside_events) > 0
+        expr: max by (target) (fen_relay_dead_letter_events) > 0
         labels: { severity: ticket }
         annotations:
           summary: "{{ $labels.target }} did not accept {{ $value }} events; they are dead-lettered until replayed"

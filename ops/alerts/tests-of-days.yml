@@ -8,15 +8,15 @@ tests:
     input_series:
       - series: fen_disk_free_bytes{instance="a"}
         values: 900-10x60
-      - series: fen_disk_bytes{instance="a"}
+      - series: fen_disk_size_bytes{instance="a"}
         values: 1000x60
       - series: fen_disk_free_bytes{instance="b"}
         values: 900x60
-      - series: fen_disk_bytes{instance="b"}
+      - series: fen_disk_size_bytes{instance="b"}
         values: 1000x60
       - series: fen_disk_free_bytes{instance="c"}
         values: 900x30 50x12 850x18
-      - series: fen_disk_bytes{instance="c"}
+      - series: fen_disk_size_bytes{instance="c"}
         values: 1000x60
     alert_rule_test:
       - eval_time: 8h
@@ -32,7 +32,7 @@ tests:
     input_series:
       - series: fen_backup_timestamp_seconds{node="1"}
         values: 0x80
-      - series: fen_backup_checked{node="1"}
+      - series: fen_backup_verified{node="1"}
         values: 1x80
     alert_rule_test:
       - eval_time: 2d

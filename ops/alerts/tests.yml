@@ -42,9 +42,9 @@ tests:
   - name: the leader of shard 1 is not scraped, and shard 2 has no leader
     interval: 10s
     input_series:
-      - series: fen_group_leads{node="1",group="1"}
+      - series: fen_group_is_leader{node="1",group="1"}
         values: 0x12
-      - series: fen_group_leads{node="1",group="2"}
+      - series: fen_group_is_leader{node="1",group="2"}
         values: 0x12
       - series: fen_group_can_commit{node="1",group="1"}
         values: 1x12
@@ -82,7 +82,7 @@ tests:
   - name: a command is skipped
     interval: 15s
     input_series:
-      - series: fen_commands_passed_over{node="1",group="2"}
+      - series: fen_commands_skipped{node="1",group="2"}
         values: 0x4 1x20
     alert_rule_test:
       - eval_time: 1m
@@ -98,9 +98,9 @@ tests:
   - name: a certificate is about to expire
     interval: 1m
     input_series:
-      - series: fen_certificate_days{node="1"}
+      - series: fen_certificate_expiry_days{node="1"}
         values: 21 20 20
-      - series: fen_certificate_days{node="2"}
+      - series: fen_certificate_expiry_days{node="2"}
         values: 300x3
     alert_rule_test:
       - eval_time: 0m
@@ -116,9 +116,9 @@ tests:
   - name: two peers reject a node that runs on an outdated copy of its disk
     interval: 10s
     input_series:
-      - series: fen_peer_refused{node="2",peer="1"}
+      - series: fen_peer_rejected{node="2",peer="1"}
         values: _ 1x8
-      - series: fen_peer_refused{node="3",peer="1"}
+      - series: fen_peer_rejected{node="3",peer="1"}
         values: _ 1x8
     alert_rule_test:
       - eval_time: 20s
@@ -170,7 +170,7 @@ tests:
   - name: a replica has stopped itself
     interval: 10s
     input_series:
-      - series: fen_member_stopped{node="3",group="1"}
+      - series: fen_replica_stopped{node="3",group="1"}
         values: _ 1x8
     alert_rule_test:
       - eval_time: 1m
@@ -188,7 +188,7 @@ tests:
         values: 1 61 121 181 241 301 361 421
       - series: fen_relay_lag_seconds{target="kafka"}
         values: 1x7
-      - series: fen_relay_set_aside_events{target="shop"}
+      - series: fen_relay_dead_letter_events{target="shop"}
         values: 0x6 8
     alert_rule_test:
       - eval_time: 5m

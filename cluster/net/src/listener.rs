@@ -183,7 +183,7 @@ impl PeerListener {
 }
 
 fn count_rejected_connection(reason: &'static str) {
-    metrics::counter!("fen_connections_refused_total", "door" => "peers", "reason" => reason).increment(1);
+    metrics::counter!("fen_connections_rejected_total", "door" => "peers", "reason" => reason).increment(1);
 }
 
 /// Serves one connection from the handshake until it closes.

@@ -105,7 +105,8 @@ mod tests {
 
     #[test]
     fn amounts_are_removed_from_metrics() {
-        let metrics = "fen_crossings_open{group=\"1\"} 1\nfen_in_flight_minor_units{ledger=\"156\"} 4711\n";
-        assert_eq!(strip_amount_metrics(metrics), "fen_crossings_open{group=\"1\"} 1\n");
+        let metrics =
+            "fen_cross_shard_transfers_open{group=\"1\"} 1\nfen_in_flight_minor_units{ledger=\"156\"} 4711\n";
+        assert_eq!(strip_amount_metrics(metrics), "fen_cross_shard_transfers_open{group=\"1\"} 1\n");
     }
 }

@@ -1,10 +1,7 @@
 //! A node's metrics endpoint: Prometheus counters, histograms and health gauges.
 //!
 //! Counters are updated where the events occur. Group state, such as replica lag, is read at scrape time.
-//! There is one recorder per process. Metrics are recorded under their released names; [`aliases`] adds the
-//! standard names of those that were renamed.
-
-mod aliases;
+//! There is one recorder per process.
 
 use super::gauges::{GaugeWriter, format_extra_label, format_ms_as_seconds};
 use crate::node::{NodeContext, payment_latency};
@@ -76,13 +73,13 @@ fn register_metric_descriptions() {
     metrics::describe_counter!("fen_peer_sent_frames_total", "Frames that this node has sent to other nodes");
     metrics::describe_counter!("fen_peer_sent_bytes_total", "Size of those frames, before encryption");
     metrics::describe_counter!("fen_archive_bytes_total", "Bytes of log that this node has archived");
-    metrics::describe_counter!("fen_archive_faults_total", "Archiving rounds that failed");
+    metrics::describe_counter!("fen_archive_errors_total", "Archiving rounds that failed");
     metrics::describe_counter!(
         "fen_archive_gaps_total",
         "Log ranges that were purged before they were archived"
     );
     metrics::describe_counter!(
-        "fen_connections_refused_total",
+        "fen_connections_rejected_total",
         "Peer and client connections that were rejected or aborted, by listener (label door) and reason"
     );
     // Alerts use the increase of these counters. Prometheus misses the first increase unless the counter was
@@ -91,7 +88,7 @@ fn register_metric_descriptions() {
     metrics::counter!("fen_calls_shed_total").increment(0);
     for listener in ["peers", "clients"] {
         for reason in ["stranger", "refused", "garbled", "too_large"] {
-            metrics::counter!("fen_connections_refused_total", "door" => listener, "reason" => reason)
+            metrics::counter!("fen_connections_rejected_total", "door" => listener, "reason" => reason)
                 .increment(0);
         }
     }
@@ -108,7 +105,7 @@ pub(crate) fn record_completed_call(call: String, started: Instant, outcome: &'s
 
 /// Counts a client connection that was rejected or aborted.
 pub(crate) fn count_rejected_connection(reason: &'static str) {
-    metrics::counter!("fen_connections_refused_total", "door" => "clients", "reason" => reason).increment(1);
+    metrics::counter!("fen_connections_rejected_total", "door" => "clients", "reason" => reason).increment(1);
 }
 
 fn group_label(group: u32) -> String {
@@ -136,7 +133,7 @@ pub(crate) async fn render_prometheus_metrics(context: &NodeContext) -> String {
     );
     write_cross_shard_gauges(context, &mut gauges).await;
     super::process_metrics::write_process_metrics(&mut gauges.prometheus_text);
-    aliases::with_standard_names(&gauges.prometheus_text)
+    gauges.prometheus_text
 }
 
 /// Writes the gauges of this node's replicas.
@@ -149,7 +146,7 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
             groups.iter().map(|status| (group_label(status.group), value(status))),
         );
     };
-    put_each("fen_group_leads", "1 if this node is the group's leader", &|group| {
+    put_each("fen_group_is_leader", "1 if this node is the group's leader", &|group| {
         u64::from(group.leader == node)
     });
     put_each("fen_group_has_leader", "1 if this node knows a leader of the group", &|group| {
@@ -193,7 +190,7 @@ fn write_group_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
             .map(|lag| (group_label(status.group) + &format_extra_label("member", lag.node), lag.entries))
     });
     gauges.write_gauge(
-        "fen_member_lag_entries",
+        "fen_replica_lag_entries",
         "On the leader: the number of entries by which a replica lags",
         lags,
     );
@@ -204,7 +201,7 @@ fn write_shard_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let directory = context.shard_router.directory();
     let shards = directory.shards.iter().map(|shard| shard.group);
     gauges.write_gauge(
-        "fen_commands_passed_over",
+        "fen_commands_skipped",
         "Commands in the shard's log that are skipped because they failed an assertion on a quorum \
          of replicas",
         shards.map(|shard| (group_label(shard), directory.skipped_commands_of_shard(shard).len())),
@@ -262,7 +259,11 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
             "Free space on the node's data disk",
             health.disk_free_bytes,
         );
-        gauges.write_single_gauge("fen_disk_bytes", "Total size of the node's data disk", health.disk_bytes);
+        gauges.write_single_gauge(
+            "fen_disk_size_bytes",
+            "Total size of the node's data disk",
+            health.disk_bytes,
+        );
     }
     gauges.write_single_gauge(
         "fen_clock_ahead_seconds",
@@ -276,7 +277,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         clocks.map(|(peer, ms)| (format_extra_label("peer", peer), format_ms_as_seconds(ms))),
     );
     gauges.write_gauge(
-        "fen_member_stopped",
+        "fen_replica_stopped",
         "1 if this node's replica of the group has stopped because its log or ledger diverges from \
          the others",
         context.stopped_replicas().into_iter().map(|(stopped, _)| (group_label(stopped), 1)),
@@ -284,7 +285,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
     let rejected: BTreeSet<u64> =
         context.shard_router.rejected_peers().into_iter().map(|(peer, ..)| peer).collect();
     gauges.write_gauge(
-        "fen_peer_refused",
+        "fen_peer_rejected",
         "1 for a peer that this node rejects because its disk is stale or different, or because it \
          was replaced or restored differently",
         rejected.into_iter().map(|peer| (format_extra_label("peer", peer), 1)),
@@ -301,7 +302,11 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
         context.key_archive_errors().into_keys().map(|group| (group_label(group.0), 1)),
     );
     if let Some(days) = health.certificate_days {
-        gauges.write_single_gauge("fen_certificate_days", "Days until the node's certificate expires", days);
+        gauges.write_single_gauge(
+            "fen_certificate_expiry_days",
+            "Days until the node's certificate expires",
+            days,
+        );
     }
     if let Some(at_ms) = health.backup_at_ms {
         gauges.write_single_gauge(
@@ -310,7 +315,7 @@ async fn write_health_gauges(context: &NodeContext, gauges: &mut GaugeWriter) {
             at_ms / 1_000,
         );
         gauges.write_single_gauge(
-            "fen_backup_checked",
+            "fen_backup_verified",
             "1 if the last backup passed its consistency check",
             u8::from(health.backup_is_checked),
         );
@@ -344,7 +349,7 @@ async fn write_cross_shard_gauges(context: &NodeContext, gauges: &mut GaugeWrite
         counts.push((shard, open));
     }
     gauges.write_gauge(
-        "fen_crossings_open",
+        "fen_cross_shard_transfers_open",
         "On the leader: transfers to other shards that are in flight or pending",
         counts,
     );

@@ -153,14 +153,13 @@ def check_rules(texts: list[str]) -> None:
         expect(pod_template(text)["spec"]["initContainers"][0]["args"][5] == command, f"the pods run `{command}` first")
 
 
-def check_alert_names() -> None:
-    """Checks that the chart installs the released alert names unless the standard ones are selected."""
+def check_alert_rules() -> None:
+    """Checks that the chart installs the project's alert rules."""
     import yaml
 
-    for setting, file in (("", "fen.yml"), (",monitoring.standardAlertNames=true", "rules.yml")):
-        installed = documents(rendered(["--set", f"monitoring.enabled=true{setting}"]), "PrometheusRule")
-        rules = yaml.safe_load((CHART.parents[1] / "alerts" / file).read_text())
-        expect([one["spec"] for one in installed] == [rules], f"`monitoring.standardAlertNames` selects {file}")
+    installed = documents(rendered(["--set", "monitoring.enabled=true"]), "PrometheusRule")
+    rules = yaml.safe_load((CHART.parents[1] / "alerts" / "rules.yml").read_text())
+    expect([one["spec"] for one in installed] == [rules], "`monitoring.enabled` installs rules.yml")
 
 
 def ends_job(job: RENDERED, code: int) -> bool:
@@ -174,7 +173,7 @@ def check(fen: Path) -> None:
     texts = [rendered(values) for values in VALUES]
     count = sum(check_schemas(text) for text in texts)
     check_rules(texts)
-    check_alert_names()
+    check_alert_rules()
     with tempfile.TemporaryDirectory() as folder:
         file = Path(folder) / "node.toml"
         for resources in texts:

@@ -124,7 +124,6 @@ interbank:
 monitoring:
   enabled: false
   labels: {}                  # the labels by which your Prometheus selects monitors and rules
-  standardAlertNames: false   # true installs ops/alerts/rules.yml; false keeps the deprecated alert names of fen.yml
 
 # A membership change, requested by every `helm upgrade` while it is set. See "Replace a node" in README.md.
 change:

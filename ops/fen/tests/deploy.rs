@@ -4,7 +4,7 @@
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
 use crate::fen;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 fn ops_dir() -> PathBuf {
@@ -43,39 +43,11 @@ fn every_alert_has_a_runbook_and_every_runbook_an_alert() {
     }
 }
 
-/// Returns the lines of an alert rule file after its header comment.
-fn rule_lines(file: &str) -> Vec<String> {
-    let rules = text(&ops_dir().join("alerts").join(file));
-    rules.lines().skip_while(|line| line.starts_with('#')).map(str::to_owned).collect()
-}
-
-/// Returns the new name for each old alert name, from the table in the runbooks' README.
-fn renamed_alerts() -> BTreeMap<String, String> {
-    let readme = text(&ops_dir().join("runbooks/README.md"));
-    let (_, section) = readme.split_once("## Deprecated alert names").unwrap();
-    let rows = section.lines().filter_map(|line| line.strip_prefix("| `")?.split_once("` | ["));
-    rows.map(|(old, link)| (old.to_owned(), link.split_once(']').unwrap().0.to_owned())).collect()
-}
-
-#[test]
-fn deprecated_rule_file_differs_only_in_alert_names() {
-    let mut renamed = renamed_alerts();
-    let (deprecated, primary) = (rule_lines("fen.yml"), rule_lines("rules.yml"));
-    for (line, expected) in deprecated.iter().zip(&primary) {
-        let names = line.trim().strip_prefix("- alert: ").and_then(|old| renamed.remove_entry(old));
-        let line = names.map_or_else(|| line.clone(), |(old, new)| line.replace(&old, &new));
-        assert_eq!(&line, expected, "fen.yml differs from rules.yml");
-    }
-    assert_eq!(deprecated.len(), primary.len(), "fen.yml and rules.yml differ in length");
-    assert!(renamed.is_empty(), "fen.yml lacks these released alert names: {renamed:?}");
-}
-
 #[test]
 fn dashboards_and_alerts_only_query_exposed_metrics() {
     let cluster = ops_dir().join("../cluster");
     let exposed: BTreeSet<String> = [
         "src/gateway/metrics_page.rs",
-        "src/gateway/metrics_page/aliases.rs",
         "src/gateway/sites.rs",
         "raft/src/state_machine.rs",
         "raft/src/log_writer/worker.rs",

@@ -122,7 +122,7 @@ fn assert_history_endpoints(address: &str) {
     assert!(
         request(address, "GET", "/metrics", "", "")
             .2
-            .contains("fen_crossings_open{node=\"1\",group=\"1\"} 0")
+            .contains("fen_cross_shard_transfers_open{node=\"1\",group=\"1\"} 0")
     );
 }
 

@@ -14,9 +14,6 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 /// feed every one or two seconds.
 const UP_TO_DATE_LAG_SECONDS_MAX: u64 = 5;
 
-/// The standard name and the deprecated, released name of each renamed metric. Both are exported.
-const RENAMED_METRICS: [(&str, &str); 1] = [("fen_relay_dead_letter_events", "fen_relay_set_aside_events")];
-
 /// The status of all targets of this process.
 #[derive(Default)]
 pub(crate) struct StatusRegistry {
@@ -135,18 +132,12 @@ impl StatusRegistry {
             }),
         ];
         for (name, kind, help, value) in definitions {
-            let mut write_metric = |name: &str, help: &str| {
-                let mut lines = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
-                for target in &report.targets {
-                    let result = writeln!(lines, "{name}{{target=\"{}\"}} {}", target.target, value(target));
-                    debug_assert!(result.is_ok(), "writing to a string cannot fail");
-                }
-                out.push_str(&lines);
-            };
-            write_metric(name, help);
-            if let Some((_, released)) = RENAMED_METRICS.iter().find(|(standard, _)| *standard == name) {
-                write_metric(released, &format!("Deprecated: use {name}"));
+            let mut lines = format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
+            for target in &report.targets {
+                let result = writeln!(lines, "{name}{{target=\"{}\"}} {}", target.target, value(target));
+                debug_assert!(result.is_ok(), "writing to a string cannot fail");
             }
+            out.push_str(&lines);
         }
         out
     }
@@ -281,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn both_names_of_a_renamed_metric_have_the_same_samples() {
+    fn metrics_have_a_sample_for_each_target() {
         let registry = StatusRegistry::default();
         registry.register_target("shop").set_dead_lettered(3);
         registry.register_target("kafka");
@@ -289,9 +280,5 @@ mod tests {
         let samples =
             |name: &str| page.lines().filter_map(|line| line.strip_prefix(name)).collect::<Vec<_>>();
         assert_eq!(samples("fen_relay_dead_letter_events"), ["{target=\"shop\"} 3", "{target=\"kafka\"} 0"]);
-        for (standard, released) in RENAMED_METRICS {
-            assert_eq!(samples(released), samples(standard));
-            assert!(page.contains(&format!("# HELP {released} Deprecated: use {standard}\n")), "{page}");
-        }
     }
 }

@@ -332,8 +332,8 @@ class Bank:
 
     def leader(self) -> Machine:
         """Returns the machine that leads the customers' shard."""
-        until("somebody leads", lambda: 1 in self.shard_metrics("fen_group_leads").values())
-        leads = self.shard_metrics("fen_group_leads")
+        until("somebody leads", lambda: 1 in self.shard_metrics("fen_group_is_leader").values())
+        leads = self.shard_metrics("fen_group_is_leader")
         return self.machines[max(leads, key=lambda node: leads[node])]
 
     def follower(self) -> Machine:

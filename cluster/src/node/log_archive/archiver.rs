@@ -218,7 +218,7 @@ impl LogArchiver {
             }
         }
         if !error.is_empty() {
-            metrics::counter!("fen_archive_faults_total").increment(1);
+            metrics::counter!("fen_archive_errors_total").increment(1);
         }
         state.failing_since = (!error.is_empty()).then(|| state.failing_since.unwrap_or_else(Instant::now));
         let unarchived_since = state.first_unarchived.map(|(_, since)| since);

@@ -30,9 +30,5 @@ metadata:
   name: {{ $name }}
   labels: {{- merge (include "fen.labels" . | fromYaml) .Values.monitoring.labels | toYaml | nindent 4 }}
 spec:
-  {{- if .Values.monitoring.standardAlertNames }}
   {{- .Files.Get "rules.yml" | nindent 2 }}
-  {{- else }}
-  {{- .Files.Get "alerts.yml" | nindent 2 }}
-  {{- end }}
 {{- end }}
