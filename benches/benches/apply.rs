@@ -21,7 +21,7 @@ fn book_with_accounts(accounts: u64) -> (Book, u64) {
     let all: Vec<Account> = (0..accounts).map(build_account).collect();
     for batch in all.chunks(EVENTS_MAX) {
         clock += batch.len() as u64;
-        book.apply(&Command::CreateAccounts(batch), Timestamp::new(clock), &Prefetch::nothing());
+        book.apply(&Command::CreateAccounts(batch), Timestamp::new(clock), &Prefetch::empty());
     }
     (book, clock)
 }
@@ -62,8 +62,8 @@ fn open_deposits(book: &mut Book, mut clock: u64, accounts: u64) -> u64 {
     let mut apply_agreement = |command: AgreementCommand| {
         let body = command.encode();
         let command = Command::Agreements(&body);
-        clock += command.stamp_count() as u64;
-        book.apply(&command, Timestamp::new(clock), &Prefetch::nothing());
+        clock += command.timestamp_count() as u64;
+        book.apply(&command, Timestamp::new(clock), &Prefetch::empty());
     };
     apply_agreement(AgreementCommand::PutProduct(Box::new(product)));
     let first = BusinessDate::new(Day::from_ymd(2026, 1, 1).expect("a day").number());
@@ -85,7 +85,7 @@ fn bench_interest_bearing_transfers(criterion: &mut Criterion) {
     for accounts in [10_000u64, 1_000_000] {
         for earns in [false, true] {
             let (mut book, mut clock) = book_with_accounts(accounts);
-            book.behave(Behaviour::NEWEST);
+            book.set_behaviour_version(Behaviour::NEWEST);
             clock = open_deposits(&mut book, clock, if earns { accounts } else { 1 });
             let (mut random, mut next_id) = (WorkloadRng::new(7), 1u128);
             let name = BenchmarkId::new(if earns { "both earn" } else { "plain" }, accounts);
@@ -106,7 +106,7 @@ fn bench_interest_bearing_transfers(criterion: &mut Criterion) {
 
 fn post_batch(book: &mut Book, batch: &[Transfer], clock: u64) -> u64 {
     let clock = clock + batch.len() as u64;
-    let reply = book.apply(&Command::CreateTransfers(batch), Timestamp::new(clock), &Prefetch::nothing());
+    let reply = book.apply(&Command::CreateTransfers(batch), Timestamp::new(clock), &Prefetch::empty());
     assert!(matches!(reply, Reply::Transfers(_)));
     let full: Vec<u32> = book.journal_tail().full_chunks().map(|chunk| chunk.number).collect();
     for number in full {

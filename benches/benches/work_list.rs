@@ -24,7 +24,7 @@ fn bench_overdue_work_list(criterion: &mut Criterion) {
     let configured = std::env::var("FEN_LOANS").ok().and_then(|text| text.parse().ok());
     let loans: u64 = configured.unwrap_or(1_000_000);
     let mut bank = LendingBank::without_penalties();
-    bank.book.behave(Behaviour::NEWEST);
+    bank.book.set_behaviour_version(Behaviour::NEWEST);
     bank.disburse_loans_over_march(loans);
     bank.close_days_through(date_after_march_1(59));
     let start = Instant::now();
@@ -58,7 +58,7 @@ fn bench_overdue_work_list(criterion: &mut Criterion) {
 /// Creates a bank, has `lend` disburse its loans on 1 March, and closes the days up to the first due date.
 fn bank_at_first_due_date(lend: fn(&mut LendingBank)) -> LendingBank {
     let mut bank = LendingBank::new(false);
-    bank.book.behave(Behaviour::NEWEST);
+    bank.book.set_behaviour_version(Behaviour::NEWEST);
     bank.open_borrower_accounts(0..2 * ACTIVE_CUSTOMER_COUNT);
     bank.close_days_through(BusinessDate::new(date_after_march_1(0).get() - 1));
     lend(&mut bank);

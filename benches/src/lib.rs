@@ -48,7 +48,7 @@ pub fn full_chunks(count: usize, accounts: u64, ids: IdScheme) -> Vec<FullChunk>
     let mut clock = 1_000_000_000u64;
     let mut post = |book: &mut Book, command: &Command<'_>| {
         clock += command.event_count() as u64;
-        book.apply(command, Timestamp::new(clock), &Prefetch::nothing());
+        book.apply(command, Timestamp::new(clock), &Prefetch::empty());
     };
     let numbers: Vec<u64> = (0..accounts).collect();
     for batch in numbers.chunks(EVENTS_MAX) {

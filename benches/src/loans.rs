@@ -110,8 +110,8 @@ impl LendingBank {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock += self.book.stamp_count(command) as u64;
-        let reply = self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing());
+        self.clock += self.book.timestamp_count(command) as u64;
+        let reply = self.book.apply(command, Timestamp::new(self.clock), &Prefetch::empty());
         let full: Vec<u32> = self.book.journal_tail().full_chunks().map(|chunk| chunk.number).collect();
         for number in full {
             self.book.evict_sealed_chunk(number);

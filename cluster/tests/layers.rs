@@ -10,8 +10,7 @@
 //! descendants. To break any other cycle, move the shared item into a file of its own.
 //!
 //! **Limits.** The sources are read as tokens, so method calls and macro expansions are not seen, nor is a
-//! function named like a child module. Test code and the deprecated aliases in
-//! `released.rs` and `deprecated.rs` are not read.
+//! function named like a child module. Test code is not read.
 
 #![allow(clippy::unwrap_used, reason = "tests report failures by panicking")]
 

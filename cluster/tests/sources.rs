@@ -20,13 +20,11 @@ pub(crate) fn collect_crates(workspace: &Path, directory: &Path, found: &mut Vec
     Ok(())
 }
 
-/// Collects all Rust files under a directory, except tests and deprecated aliases.
+/// Collects all Rust files under a directory, except tests.
 fn collect_rust_files(directory: &Path, found: &mut Vec<PathBuf>) -> io::Result<()> {
     for entry in fs::read_dir(directory)? {
         let path = entry?.path();
-        if path.file_stem().is_some_and(|name| {
-            ["tests", "testing", "released", "deprecated"].iter().any(|skipped| name == *skipped)
-        }) {
+        if path.file_stem().is_some_and(|name| ["tests", "testing"].iter().any(|skipped| name == *skipped)) {
             continue;
         }
         if path.is_dir() {

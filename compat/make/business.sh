@@ -89,7 +89,7 @@ restrict_spending() {
 trade_receivables() {
     run pay 1 8101 500000.00 --id 50201
     run receivable confirm 8101 8102 300000.00 --due 2026-07-31 --id 8201
-    run receivable pass 8201 8102 8103 120000.00 --id 8211
+    run receivable assign 8201 8102 8103 120000.00 --id 8211
     run receivable sell 8201 8103 1 50000.00 --rate 3.6 --recourse --id 8212
     run receivable confirm 9102 8102 40000.00 --due 2026-07-31 --penalty-rate 18 --id 8202
     run receivable confirm 9102 8103 20000.00 --due 2026-08-31 --overdue-product 108 --id 8203
@@ -113,7 +113,7 @@ END
 # A future-dated file with remittance information, standing orders, and a directory of encrypted files.
 submit_files() {
     run batch submit "$story/payments/wages.xml" --by clerk-1 --files "$files"
-    run batch standing give "$story/payments/rents.csv" --every month --from 2026-07-15 --until 2026-10-15 --by clerk-1 --files "$files"
+    run batch standing create "$story/payments/rents.csv" --every month --from 2026-07-15 --until 2026-10-15 --by clerk-1 --files "$files"
     "$fen" batch encrypt --key-command "$key_command" --files "$sealed" --json
     run batch submit "$story/payments/sealed.csv" --message-id SEALED-1 --by clerk-1 --files "$sealed"
 }

@@ -4,10 +4,10 @@
 //! The human-readable table is in `docs/storage.md`.
 
 use fen_book::Behaviour;
-use fen_book::image::IMAGE_VERSION;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::{Product, SpecifiedTerms};
+use fen_book::snapshot::SNAPSHOT_VERSION;
 use fen_ledger::shard::CHECKPOINT_VERSION;
 use fen_ledger::{Account, AccountId, Amount, BusinessDate, Clock, Code, Ledger, LedgerCode, Options};
 use fen_ledger::{Timestamp, Transfer, TransferFlags, TransferId};
@@ -154,8 +154,10 @@ fn written_formats() -> Vec<(String, Vec<u8>)> {
     // A behaviour version is activated by a log entry and stored in checkpoints.
     let behaviour = Behaviour::NEWEST;
     let log_number = format!("log {}.{}.{behaviour}", fen_ledger::DATA_FORMAT, format_version(&log));
-    let checkpoint =
-        format!("checkpoint {}.{CHECKPOINT_VERSION}.{IMAGE_VERSION}.{behaviour}", format_version(&manifest));
+    let checkpoint = format!(
+        "checkpoint {}.{CHECKPOINT_VERSION}.{SNAPSHOT_VERSION}.{behaviour}",
+        format_version(&manifest)
+    );
     vec![
         (log_number, log),
         (checkpoint, [manifest, pages].concat()),

@@ -262,7 +262,3 @@ fn search_sealed_for_caller(
         (None, Some(error)) => Err(corruption_error(error)),
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{LOCAL_CALLER_NAME as LOCAL, requested_by as asked_by};

@@ -99,12 +99,3 @@ impl Ledger {
         self.look(move |book| book.receivables_of(account))
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AGREEMENT_OPERATIONS_MAX as AGREEMENT_ORDERS_MAX, AccountHold as Held, AccountRestrictions as Standing,
-    AgreementAction as AgreementAct, AgreementOperation as AgreementOrder, AssignmentView as HandoverView,
-    InterestPostingSchedule as Posting, LatePaymentTerms as LateTerms, ReceivableAction as ReceivableAct,
-    ReceivableAssignment as Passing, ReceivableHolding as Holding, ReceivableOperation as ReceivableOrder,
-};

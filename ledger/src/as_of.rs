@@ -135,6 +135,3 @@ pub fn read_as_of<T: Send + 'static>(
 pub fn accounts_as_of(history: &impl HistorySource, date: BusinessDate) -> LedgerResult<Vec<Account>> {
     read_as_of(history, date, |as_of| as_of.accounts().collect())
 }
-
-#[doc(hidden)]
-pub use self::read_as_of as look_as_of;

@@ -327,7 +327,3 @@ impl Iterator for Export<'_> {
         }
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{ExportPageRequest as PageAsked, ExportRequest as ExportAsked};

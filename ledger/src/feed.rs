@@ -465,10 +465,3 @@ pub fn page(past: &impl HistorySource, request: &FeedRequest) -> LedgerResult<Fe
     let tail_page = past.look(move |book| read_feed_tail(book, &from))?;
     build_feed_page(past.journal(), tail_page, request)
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::FeedRequest as FeedAsked;
-
-#[doc(hidden)]
-pub use self::RECORDS_SCANNED_PER_PAGE_MAX as LOOKED_AT_MAX;

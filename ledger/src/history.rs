@@ -11,13 +11,6 @@ use fen_book::{
 use fen_lookup::Lookup;
 use fen_store::journal::Journal;
 
-// Names from the first release.
-#[doc(hidden)]
-pub use {
-    TailPart as YoungPart, tail_balances as young_balances, tail_lookup as young_lookup,
-    tail_query as young_query, tail_transfers as young_transfers,
-};
-
 /// An account's entries in the book's tail, and where its history continues in the journal.
 pub struct TailPart<T> {
     entries: Vec<T>,
@@ -208,7 +201,3 @@ pub fn lookup_records(
 pub fn without_rejected_ids(found: Vec<Option<Transfer>>) -> Vec<Option<Transfer>> {
     found.into_iter().map(|record| record.filter(Transfer::is_money_transfer)).collect()
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::without_rejected_ids as only_transfers;

@@ -35,11 +35,3 @@ pub use fen_terms::{
     PeriodUnit, Rate, RateBasis, Rounding, RoundingMode,
 };
 pub use requests::{LendingError, LoanNumber, LoanRequest, NewLoan, ProductNumber};
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    ALL_AMOUNTS_DUE as DUE, AllocationTarget as Target, LOAN_OPERATIONS_MAX as ORDERS_MAX,
-    LendingLimits as Limits, LoanAction as LoanAct, LoanOperation as LoanOrder, OriginationData as Facts,
-    SpecifiedTerms as StatedTerms,
-};

@@ -112,7 +112,6 @@ pub mod past;
 pub mod proof;
 mod queries;
 mod recovery;
-mod released;
 pub mod reports;
 mod retired;
 mod seal;
@@ -178,12 +177,9 @@ pub use turnover::{Turnover, TurnoverGranularity, TurnoverQuery, Turnovers};
 // Used by the cluster and the tools, which run the engine's parts on their own threads.
 #[doc(hidden)]
 pub use self::{
-    AccountWithReservations as Position, BalancesAfterEntry as BalanceLine, BatchOperation as BatchOrder,
-    StandingInstructionListing as Instructions, TimestampedStatus as Outcome,
-    TransferOutcomeWithBalances as Receipt,
-    audit::{AUDIT_BATCH_LOANS, AUDIT_BATCH_LOANS as LIVES, AuditPosition, SealedAudit},
+    audit::{AUDIT_BATCH_LOANS, AuditPosition, SealedAudit},
     deposit_postings::{deposit_posting, deposit_role, receivable_posting},
-    recovery::CHECKPOINT_DIRECTORY as CHECKPOINT_FOLDER,
+    recovery::CHECKPOINT_DIRECTORY,
 };
 
 enum Backend {
@@ -404,13 +400,3 @@ impl Ledger {
         Ok(count)
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AuditPosition as AuditPlace, FeedRequest as FeedAsked, InstructionFilter as Which,
-    LOCAL_CALLER_NAME as LOCAL, LedgerError as Fault, LedgerResult as Answer,
-    MalformedEntry as UnreadableEntry, RejectedEvents as Refused, ReplyFuture as Coming,
-    SkippedCommand as PassedOver, StatementQuery as StatementAsked, TIMESTAMP_MAX as STAMP_MAX,
-    Timestamp as Stamp, TurnoverGranularity as Split, TurnoverQuery as TurnoverAsked, skipped as passed_over,
-};

@@ -54,7 +54,3 @@ impl HistorySource for Ledger {
         }
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::HistorySource as Past;

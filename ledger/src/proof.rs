@@ -461,7 +461,3 @@ impl Subtrees for RecordTree<'_> {
             .expect("a complete tree contains all of its subtrees"))
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::HistoryHeadContent as Content;

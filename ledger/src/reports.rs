@@ -182,7 +182,3 @@ impl FromIterator<Account> for TrialBalance {
         balance
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::{AGEING_BUCKETS as AGEING, LoanGroupTotals as Slice};

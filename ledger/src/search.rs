@@ -443,9 +443,3 @@ fn search_account_entries(
     found.truncate(usize::try_from(search.capped_limit()).unwrap_or(usize::MAX));
     Ok(FoundTransfers { transfers: found, faults: dedup_messages(errors) })
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AccountOwnerFilter as Holders, SEARCH_LIMIT_MAX as FOUND_MAX, booking_timestamp_bounds as booked_in,
-};

@@ -572,7 +572,3 @@ pub fn touched_ids(chunk: &Chunk) -> Vec<AccountId> {
     assert!(ids.len() == chunk.touches.len(), "every opening balance belongs to a record, in order");
     ids
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{FIRST_NON_BOOK_TABLE as OTHER_TABLES, Repairer as Mender};

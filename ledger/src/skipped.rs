@@ -22,7 +22,7 @@ use crate::error::{LedgerError, LedgerResult, error_message};
 use data_encoding::HEXLOWER;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::loan::command::LoanCommand;
-use fen_book::{Command, DayEndItem, DayEndTask};
+use fen_book::{Command, DayEndTask};
 use fen_store::disk::Disk;
 use sha2::{Digest, Sha256};
 use std::io::ErrorKind;
@@ -52,9 +52,6 @@ pub struct SkippedCommand {
     /// For a day-end, the one quarantined task and its client id. For any other command, `None`: the whole
     /// command was skipped.
     pub quarantined_task: Option<(DayEndTask, u128)>,
-    /// The form of `quarantined_task` in release 0.3.0, which cannot represent later kinds of task.
-    #[doc(hidden)]
-    pub set_aside: Option<(DayEndItem, u128)>,
     /// The SHA-256 of the command's kind and bytes.
     pub(crate) digest: [u8; 32],
 }
@@ -63,7 +60,7 @@ impl SkippedCommand {
     /// Describes a logged command before it is known to fail.
     pub(crate) fn new(entry: u64, command: &Command<'_>) -> Self {
         let (op, digest) = (op(command).to_owned(), hash_command(command));
-        Self { entry, op, reason: String::new(), quarantined_task: None, set_aside: None, digest }
+        Self { entry, op, reason: String::new(), quarantined_task: None, digest }
     }
 
     /// Records how the command failed: the assertion message and the item that a day-end was
@@ -72,12 +69,7 @@ impl SkippedCommand {
         let reason: String = reason.chars().map(|c| if c.is_control() { ' ' } else { c }).collect();
         let end = reason.floor_char_boundary(SKIP_REASON_BYTES_MAX.min(reason.len()));
         let quarantined_task = task.filter(|_| self.op == DAY_END_OPERATION);
-        Self {
-            reason: reason[..end].trim().to_owned(),
-            quarantined_task,
-            set_aside: to_legacy_day_end_item(quarantined_task),
-            ..self
-        }
+        Self { reason: reason[..end].trim().to_owned(), quarantined_task, ..self }
     }
 
     /// Returns whether the ledger can continue without the command. For a day-end, the failing item must be
@@ -110,14 +102,9 @@ impl SkippedCommand {
             op: op.to_owned(),
             reason: reason.to_owned(),
             quarantined_task,
-            set_aside: to_legacy_day_end_item(quarantined_task),
             digest,
         })
     }
-}
-
-fn to_legacy_day_end_item(quarantined: Option<(DayEndTask, u128)>) -> Option<(DayEndItem, u128)> {
-    quarantined.and_then(|(task, id)| Some((task.item()?, id)))
 }
 
 /// One ledger's list of skipped commands. Clones share the same state.
@@ -276,10 +263,6 @@ const fn agreement_operation_name(action: &AgreementAction) -> &'static str {
     if action.receivable().is_some() { "receivable" } else { action.operation().name() }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::SkippedCommand as PassedOver;
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -291,10 +274,9 @@ mod tests {
             op: op.to_owned(),
             reason: "a, b: left == right, 7".to_owned(),
             quarantined_task,
-            set_aside: to_legacy_day_end_item(quarantined_task),
             digest: [7; 32],
         };
-        let loan = of("day_end", Some((DayEndItem::Loan(3).into(), u128::MAX)));
+        let loan = of("day_end", Some((DayEndTask::Loan(3), u128::MAX)));
         let borrower = of("day_end", Some((DayEndTask::Borrower(4), 9)));
         assert!(borrower.to_line().starts_with("entry 8 of day_end, borrower 4 named 9, "));
         for listed in [of("write_off", None), loan, borrower] {

@@ -406,7 +406,3 @@ impl StatementPageBuilder {
         self.lines.last().map(|last| Cursor::after(request.account_id, request.direction, last))
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::StatementQuery as StatementAsked;

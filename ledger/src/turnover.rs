@@ -240,7 +240,3 @@ fn account_turnover(
     }
     Ok(tally.into_report(errors))
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{TurnoverGranularity as Split, TurnoverQuery as TurnoverAsked};

@@ -1,7 +1,7 @@
 //! Submits a payment file and executes it, as `fen batch submit` does.
 
 use crate::error::{LoadError, LoadResult};
-use fen_book::batches::{BatchFile, BatchOperation, BatchProgress};
+use fen_book::payment_files::{BatchFile, BatchOperation, BatchProgress};
 use fen_payments::file_store::{FileStore, Submission};
 use fen_payments::ledger::PaymentLedger;
 use fen_payments::rules::PaymentFileRules;

@@ -313,8 +313,7 @@ fn run_workspace_tool(
 }
 
 fn run_simulator(arguments: &[String]) -> Result<(), ExitCode> {
-    let with_mutations =
-        arguments.iter().any(|argument| argument == "--mutations" || argument == "--planted");
+    let with_mutations = arguments.iter().any(|argument| argument == "--mutations");
     let features: &[&str] = if with_mutations { &["--features", "mutations"] } else { &[] };
     run_workspace_tool("fen-sim", "fen-sim", features, arguments)
 }
@@ -540,7 +539,7 @@ fn main() -> ExitCode {
         "pgo" => pgo::build_optimised_program(),
         "keep" => record_compatibility_fixtures(rest),
         "mutants" => run_mutation_tests(rest),
-        "money-mutations" | "planted" => run_money_mutations(rest),
+        "money-mutations" => run_money_mutations(rest),
         "sim" => run_simulator(rest),
         "chaos" => run_chaos_test(rest),
         "fuzz" => run_fuzzer(rest),

@@ -3,9 +3,6 @@
 //! Each Raft group (the replicas of one shard, or of the cluster's metadata) is reported from its leader's view.
 //! Unresponsive nodes are listed, and do not prevent reporting on the other nodes.
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
-pub use crate::deprecated::Answer;
-
 use crate::{compat_0_2_0_3, wire};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -197,16 +194,6 @@ impl ClusterStatus {
         })
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    ClusterStatus as Standing, NodeStatusResponse as StatusAnswer, group_display_name as name,
-    replica_stopped_prefix as has_stopped,
-};
-
-#[doc(hidden)]
-pub use self::replica_stop_reason as stop_of;
 
 #[cfg(test)]
 mod tests {

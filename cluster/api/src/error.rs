@@ -220,10 +220,6 @@ pub const fn error_code_for_grpc_code(status: tonic::Code) -> ErrorCode {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::ClientError as ClientFault;
-
 #[cfg(test)]
 mod tests {
     use super::*;

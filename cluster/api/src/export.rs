@@ -71,13 +71,6 @@ impl Client {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    decode_export_line as export_line, decode_shard_export_request as export_asked,
-    encode_export_request as export_message, encode_shard_export_page as export_part_message,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -213,12 +213,6 @@ impl Feed {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    decode_feed_change as change, decode_feed_request as feed_asked, encode_feed_page as feed_page_message,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -17,7 +17,6 @@ pub mod compat_0_2_0_3;
 mod connection;
 mod customer_accounts;
 mod customers;
-mod deprecated;
 mod diagnostics;
 mod drain;
 pub mod error;
@@ -36,7 +35,6 @@ pub mod problems;
 pub mod proofs;
 mod rebalance;
 pub mod records;
-mod released;
 pub mod replies;
 pub mod reports;
 #[doc(hidden)]
@@ -50,7 +48,6 @@ pub mod statements;
 pub mod texts;
 mod tls_diagnosis;
 mod token;
-mod unary;
 
 /// The metadata key for the reason and reference of a call that may need maker-checker approval (approval by a second
 /// user). The value is UTF-8.
@@ -91,8 +88,6 @@ pub use batching_delay::{BATCHING_DELAY_TIMEOUT, BatchingDelay};
 pub use client::{Client, ClientFuture, ClientOptions};
 pub use cluster_status::ClusterStatus;
 pub use connection::ClusterConnection;
-#[allow(deprecated, reason = "programs written for earlier releases use these names")]
-pub use deprecated::{Asked, COMPANY_PATIENCE, Company};
 pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_error_code};
 pub use feed::Feed;
 pub use fen_ledger::{NewAccount, OpenedAccount, allow_future_days};
@@ -176,14 +171,3 @@ pub const PRIORITY_METADATA_KEY: &str = "fen-priority";
 
 /// The metadata key under which a replica returns how stale its response may be, in milliseconds.
 pub const RESPONSE_AGE_METADATA_KEY: &str = "fen-age-ms";
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    APPROVAL_REASON_METADATA_KEY as REASON_KEY, BATCHING_DELAY_TIMEOUT as BATCHING_DELAY_PATIENCE,
-    ClientError as ClientFault, ClusterConnection as Network, ClusterStatus as Standing,
-    FILE_DESCRIPTOR_SET as DESCRIPTORS, LEADER_ADDRESS_METADATA_KEY as LEADER_KEY,
-    READ_CONSISTENCY_METADATA_KEY as READ_KEY, RESPONSE_AGE_METADATA_KEY as AGE_KEY,
-    RETRY_DELAY_METADATA_KEY as RETRY_KEY, cluster_status as standing, error as fault,
-    node_reports as report, payment_files as batches, problems as troubles, replies as answers,
-};

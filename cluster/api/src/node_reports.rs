@@ -3,9 +3,6 @@
 //! These messages are internal to the cluster and not part of the client protocol. If a node does not support them, the
 //! console shows that node without a report.
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
-pub use crate::deprecated::Told;
-
 use crate::cluster_status::ClusterStatus;
 use crate::wire;
 use prost::Message;
@@ -107,7 +104,3 @@ pub struct ClusterReport {
     /// Each node's own report, by node id, if its release provides one.
     pub reports: Vec<(u64, NodeReport)>,
 }
-
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::{MetricsSample as Sample, NodeEvent as Event};

@@ -306,16 +306,6 @@ impl Client {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    LoanEventAmounts as Moved, REGISTRY_ENTRIES_PER_PAGE_MAX as ENTRIES_MAX,
-    decode_payment_file_command as order, decode_payment_file_entry as entry,
-    decode_payment_file_reply as reply, decode_standing_instruction as instruction,
-    encode_payment_file_command as order_message, encode_payment_file_entry as entry_message,
-    encode_payment_file_reply as reply_message, encode_standing_instruction as instruction_message,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -11,12 +11,6 @@ pub use diagnosis::{Diagnosis, Problem};
 #[doc(hidden)]
 pub use key_archive::{key_archive_failure, log_archives};
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
-pub use crate::deprecated::Trouble;
-
-#[doc(hidden)]
-pub use crate::cluster_status::group_display_name as name;
-
 use crate::cluster_status::group_display_name;
 
 use crate::cluster_status::ClusterStatus;

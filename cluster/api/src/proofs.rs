@@ -144,12 +144,6 @@ impl Client {
     }
 }
 
-#[doc(hidden)]
-pub use self::{
-    decode_merkle_path as path, decode_tree_hash as hash, decode_tree_head as head,
-    encode_ledger_totals as totals_message, encode_tree_head as head_message,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

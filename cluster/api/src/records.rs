@@ -253,19 +253,3 @@ fn packed_result_to_wire(result: PackedResult, name: impl Fn(u16) -> Option<&'st
         name: name(result.status).unwrap_or("unknown").to_owned(),
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    decode_account as account, decode_account_filter as account_filter, decode_account_opening as opening,
-    decode_account_position as position, decode_balance_history_entry as balance_line,
-    decode_chain_resolution as chain_end, decode_limit_change as limit_change,
-    decode_open_pending_transfer as open_pending, decode_query_filter as query_filter,
-    decode_transfer as transfer, encode_account as account_message,
-    encode_account_filter as account_filter_message, encode_account_opening as opening_message,
-    encode_account_position as position_message, encode_account_results as account_results,
-    encode_balance_history_entry as balance_message, encode_chain_resolution as chain_end_message,
-    encode_open_pending_transfer as pending_message, encode_query_filter as query_filter_message,
-    encode_transfer as transfer_message, encode_transfer_results as transfer_results, u128_from_wire as wide,
-    u128_to_wire as halves,
-};

@@ -250,14 +250,6 @@ pub fn decode_chain_result(message: &wire::PendingChainResult) -> Option<ChainOu
     Some(ChainOutcome { outcome, members: message.members })
 }
 
-#[doc(hidden)]
-pub use self::{
-    decode_account_opening_result as opening, decode_agreement_result as deposit,
-    decode_balances as balances, decode_chain_result as chain, decode_limit_change_result as limit,
-    decode_loan_reply as loan_reply, decode_transfer_receipt as receipt, encode_balances as balances_message,
-    encode_reply as pack,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -227,15 +227,6 @@ impl Client {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    decode_day_end_status as day_end, decode_general_ledger_line as line, decode_portfolio as portfolio,
-    encode_day_end_status as day_end_message, encode_general_ledger_line as line_message,
-    encode_portfolio as portfolio_message, merge_day_end_status as include_day_end,
-    merge_portfolio as include_portfolio, try_decode_general_ledger_line as read_line,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

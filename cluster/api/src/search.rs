@@ -213,15 +213,6 @@ impl Client {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    decode_account_search as account_search, decode_transfer_search as transfer_search,
-    decode_turnover_request as turnover_asked, decode_turnover_totals as turnovers,
-    encode_account_search as account_search_message, encode_transfer_search as transfer_search_message,
-    encode_turnover_request as turnover_message, encode_turnover_totals as turnovers_message,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -164,15 +164,6 @@ impl Client {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    decode_loan_postings as loan_postings, decode_loan_statement_request as loan_statement_asked,
-    decode_period as period, decode_statement as statement, decode_statement_line as statement_line,
-    decode_statement_request as statement_asked, encode_period as period_message,
-    encode_statement as statement_message, encode_statement_request as statement_request,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -177,7 +177,3 @@ impl RemittanceNodes for BlockingRemittanceTextClient {
             .missing)
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::TEXTS_CHUNK_BYTES_MAX as TEXTS_PIECE_BYTES_MAX;

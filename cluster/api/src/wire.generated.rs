@@ -354,8 +354,6 @@ pub struct HistoryPeriod {
 }
 /// Nested message and enum types in `Period`.
 pub mod period {
-    #[doc(hidden)]
-    pub use self::PeriodBounds as Of;
     /// The bounds of the period; absent means all time.
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum PeriodBounds {
@@ -671,8 +669,6 @@ pub struct FeedChange {
 }
 /// Nested message and enum types in `Change`.
 pub mod change {
-    #[doc(hidden)]
-    pub use self::ChangePayload as What;
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum ChangePayload {
         /// A newly opened account, as it was created, with zero balances.
@@ -1862,8 +1858,6 @@ pub struct BackupChunkRequest {
 }
 /// Nested message and enum types in `BackupPieceRequest`.
 pub mod backup_piece_request {
-    #[doc(hidden)]
-    pub use self::ChunkSelector as What;
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum ChunkSelector {
         /// Requests the backup snapshot's table of contents, starting at this byte offset.
@@ -2352,8 +2346,6 @@ pub struct PaymentFileCommand {
 }
 /// Nested message and enum types in `BatchOrder`.
 pub mod batch_order {
-    #[doc(hidden)]
-    pub use self::RegistryAction as Order;
     #[derive(Clone, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum RegistryAction {
         #[prost(message, tag = "1")]
@@ -2478,8 +2470,6 @@ pub struct PaymentFileProgressUpdate {
 }
 /// Nested message and enum types in `BatchReport`.
 pub mod batch_report {
-    #[doc(hidden)]
-    pub use self::NextStep as Next;
     #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Oneof)]
     pub enum NextStep {
         /// The day on which the payment file's remaining items are due.
@@ -2835,56 +2825,172 @@ pub mod ledger_client {
             &mut self,
             request: impl tonic::IntoRequest<super::CreateAccountsRequest>,
         ) -> std::result::Result<tonic::Response<super::Results>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/CreateAccounts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/CreateAccounts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "CreateAccounts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Posts transfers. Returns one result per transfer, in request order.
         pub async fn create_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateTransfersRequest>,
         ) -> std::result::Result<tonic::Response<super::Results>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/CreateTransfers", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/CreateTransfers",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "CreateTransfers"));
+            self.inner.unary(req, path, codec).await
         }
         /// The fast path for CreateAccounts and CreateTransfers. Records use the log's format and are not decoded in transit.
         pub async fn submit(
             &mut self,
             request: impl tonic::IntoRequest<super::PackedBatch>,
         ) -> std::result::Result<tonic::Response<super::PackedResults>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/Submit", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/Submit");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "Submit"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the current state of accounts. `found` has one entry per id; the entry is empty for an unknown id.
         pub async fn lookup_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::Accounts>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupAccounts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/LookupAccounts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "LookupAccounts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the transfers with the given ids.
         pub async fn lookup_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::Transfers>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupTransfers", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/LookupTransfers",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "LookupTransfers"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns an account's transfers.
         pub async fn get_account_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::AccountFilter>,
         ) -> std::result::Result<tonic::Response<super::Transfers>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetAccountTransfers", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetAccountTransfers",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetAccountTransfers"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns an account's balances after each of its transfers. The account must have the history flag.
         pub async fn get_account_balances(
             &mut self,
             request: impl tonic::IntoRequest<super::AccountFilter>,
         ) -> std::result::Result<tonic::Response<super::BalanceHistory>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetAccountBalances", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetAccountBalances",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetAccountBalances"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns an account's balances and its open pending transfers, read at one point in time.
         pub async fn get_position(
             &mut self,
             request: impl tonic::IntoRequest<super::AccountWithPendingTransfersRequest>,
         ) -> std::result::Result<tonic::Response<super::AccountWithPendingTransfers>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetPosition", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetPosition",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "GetPosition"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the balances and open pending transfers of several accounts.
         /// `found` has one entry per id; the entry is empty for an unknown id.
@@ -2892,49 +2998,148 @@ pub mod ledger_client {
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::AccountsWithPendingTransfers>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupPositions", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/LookupPositions",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "LookupPositions"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the accounts that match a filter, from all shards, in timestamp order.
         pub async fn query_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::QueryFilter>,
         ) -> std::result::Result<tonic::Response<super::Accounts>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/QueryAccounts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/QueryAccounts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "QueryAccounts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the transfers that match a filter, from all shards, in timestamp order.
         pub async fn query_transfers(
             &mut self,
             request: impl tonic::IntoRequest<super::QueryFilter>,
         ) -> std::result::Result<tonic::Response<super::Transfers>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/QueryTransfers", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/QueryTransfers",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "QueryTransfers"));
+            self.inner.unary(req, path, codec).await
         }
         /// Posts transfers like CreateTransfers. Each result adds both accounts' balances immediately after the transfer.
         pub async fn create_transfers_with_balances(
             &mut self,
             request: impl tonic::IntoRequest<super::CreateTransfersRequest>,
         ) -> std::result::Result<tonic::Response<super::TransferReceipts>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/CreateTransfersWithBalances", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/CreateTransfersWithBalances",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "CreateTransfersWithBalances"));
+            self.inner.unary(req, path, codec).await
         }
         /// Opens accounts with overdraft limits and opening balances.
         pub async fn open_accounts(
             &mut self,
             request: impl tonic::IntoRequest<super::OpenAccountsRequest>,
         ) -> std::result::Result<tonic::Response<super::AccountOpeningResults>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/OpenAccounts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/OpenAccounts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "OpenAccounts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Sets overdraft limits: how far an account may exceed the balance restriction set by its `*_must_not_exceed_*` flag.
         pub async fn set_limits(
             &mut self,
             request: impl tonic::IntoRequest<super::SetOverdraftLimitsRequest>,
         ) -> std::result::Result<tonic::Response<super::Results>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/SetLimits", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/SetLimits");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "SetLimits"));
+            self.inner.unary(req, path, codec).await
         }
         /// Posts or voids whole chains of pending transfers. A chain is a set of linked, all-or-nothing transfers.
         pub async fn end_chains(
             &mut self,
             request: impl tonic::IntoRequest<super::ResolvePendingChainsRequest>,
         ) -> std::result::Result<tonic::Response<super::PendingChainResults>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/EndChains", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/EndChains");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "EndChains"));
+            self.inner.unary(req, path, codec).await
         }
         /// The fast path for loan events, loan products and day-end processing, encoded in the log's binary format.
         /// Clients that do not encode this format send the same commands as JSON with Execute.
@@ -2942,35 +3147,100 @@ pub mod ledger_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PackedLoanCommand>,
         ) -> std::result::Result<tonic::Response<super::LoanCommandReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/Loans", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/Loans");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "Loans"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns loans as of the business date. `found` has one entry per id; the entry is empty for an unknown id.
         pub async fn lookup_loans(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::FoundLoans>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LookupLoans", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/LookupLoans",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "LookupLoans"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the ids of the given accounts' loans and credit lines, including undrawn ones.
         pub async fn loans_of(
             &mut self,
             request: impl tonic::IntoRequest<super::Ids>,
         ) -> std::result::Result<tonic::Response<super::Ids>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/LoansOf", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/LoansOf");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "LoansOf"));
+            self.inner.unary(req, path, codec).await
         }
         /// Runs any command of the `fen exec` CLI, given as JSON. The reply is the line that `fen exec` prints.
         pub async fn execute(
             &mut self,
             request: impl tonic::IntoRequest<super::JsonCommandRequest>,
         ) -> std::result::Result<tonic::Response<super::JsonCommandReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/Execute", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Ledger/Execute");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Ledger", "Execute"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the debit and credit totals of each ledger (currency) across all shards.
         pub async fn get_trial_balance(
             &mut self,
             request: impl tonic::IntoRequest<super::TrialBalanceRequest>,
         ) -> std::result::Result<tonic::Response<super::TrialBalance>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetTrialBalance", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetTrialBalance",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetTrialBalance"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns a page of an account's statement: the entries in a period, with the balance after each entry.
         /// A bank-owned account has a sub-account on every shard. The statement merges the sub-accounts' entries by
@@ -2979,35 +3249,110 @@ pub mod ledger_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StatementRequest>,
         ) -> std::result::Result<tonic::Response<super::Statement>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetStatement", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetStatement",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetStatement"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the postings of one loan's events.
         pub async fn get_loan_statement(
             &mut self,
             request: impl tonic::IntoRequest<super::LoanStatementRequest>,
         ) -> std::result::Result<tonic::Response<super::LoanStatement>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetLoanStatement", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetLoanStatement",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetLoanStatement"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns account totals by ledger and code, either now or at the end of a business date.
         pub async fn get_general_ledger(
             &mut self,
             request: impl tonic::IntoRequest<super::GeneralLedgerRequest>,
         ) -> std::result::Result<tonic::Response<super::GeneralLedger>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetGeneralLedger", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetGeneralLedger",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetGeneralLedger"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the loan portfolio by product.
         pub async fn get_portfolio(
             &mut self,
             request: impl tonic::IntoRequest<super::PortfolioRequest>,
         ) -> std::result::Result<tonic::Response<super::Portfolio>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetPortfolio", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetPortfolio",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetPortfolio"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the progress of day-end (the closing of a business date) on the least advanced shard.
         pub async fn get_day_end_status(
             &mut self,
             request: impl tonic::IntoRequest<super::DayEndStatusRequest>,
         ) -> std::result::Result<tonic::Response<super::DayEndStatus>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Ledger/GetDayEndStatus", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Ledger/GetDayEndStatus",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Ledger", "GetDayEndStatus"));
+            self.inner.unary(req, path, codec).await
         }
         /// Streams ledger changes from any feed position, in order within each shard. A consumer that resumes from the
         /// position of its last processed change receives every change at least once. A slow consumer causes backpressure:
@@ -3267,87 +3612,1101 @@ pub mod ledger_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            let settings = crate::unary::ServerSettings {
-                accepted_compression: self.accept_compression_encodings,
-                sent_compression: self.send_compression_encodings,
-                request_bytes_max: self.max_decoding_message_size,
-                response_bytes_max: self.max_encoding_message_size,
-            };
             match req.uri().path() {
                 "/fen.v1.Ledger/CreateAccounts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.create_accounts(request))
+                    #[allow(non_camel_case_types)]
+                    struct CreateAccountsSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::CreateAccountsRequest>
+                    for CreateAccountsSvc<T> {
+                        type Response = super::Results;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateAccountsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::create_accounts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateAccountsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/CreateTransfers" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.create_transfers(request))
+                    #[allow(non_camel_case_types)]
+                    struct CreateTransfersSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::CreateTransfersRequest>
+                    for CreateTransfersSvc<T> {
+                        type Response = super::Results;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateTransfersRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::create_transfers(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateTransfersSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/Submit" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.submit(request))
+                    #[allow(non_camel_case_types)]
+                    struct SubmitSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::PackedBatch>
+                    for SubmitSvc<T> {
+                        type Response = super::PackedResults;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PackedBatch>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::submit(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SubmitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/LookupAccounts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_accounts(request))
+                    #[allow(non_camel_case_types)]
+                    struct LookupAccountsSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
+                    for LookupAccountsSvc<T> {
+                        type Response = super::Accounts;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Ids>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::lookup_accounts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LookupAccountsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/LookupTransfers" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_transfers(request))
+                    #[allow(non_camel_case_types)]
+                    struct LookupTransfersSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
+                    for LookupTransfersSvc<T> {
+                        type Response = super::Transfers;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Ids>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::lookup_transfers(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LookupTransfersSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetAccountTransfers" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_account_transfers(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetAccountTransfersSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::AccountFilter>
+                    for GetAccountTransfersSvc<T> {
+                        type Response = super::Transfers;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AccountFilter>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_account_transfers(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetAccountTransfersSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetAccountBalances" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_account_balances(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetAccountBalancesSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::AccountFilter>
+                    for GetAccountBalancesSvc<T> {
+                        type Response = super::BalanceHistory;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AccountFilter>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_account_balances(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetAccountBalancesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetPosition" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_position(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetPositionSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::AccountWithPendingTransfersRequest>
+                    for GetPositionSvc<T> {
+                        type Response = super::AccountWithPendingTransfers;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AccountWithPendingTransfersRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_position(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetPositionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/LookupPositions" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_positions(request))
+                    #[allow(non_camel_case_types)]
+                    struct LookupPositionsSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
+                    for LookupPositionsSvc<T> {
+                        type Response = super::AccountsWithPendingTransfers;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Ids>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::lookup_positions(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LookupPositionsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/QueryAccounts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.query_accounts(request))
+                    #[allow(non_camel_case_types)]
+                    struct QueryAccountsSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::QueryFilter>
+                    for QueryAccountsSvc<T> {
+                        type Response = super::Accounts;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::QueryFilter>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::query_accounts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = QueryAccountsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/QueryTransfers" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.query_transfers(request))
+                    #[allow(non_camel_case_types)]
+                    struct QueryTransfersSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::QueryFilter>
+                    for QueryTransfersSvc<T> {
+                        type Response = super::Transfers;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::QueryFilter>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::query_transfers(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = QueryTransfersSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/CreateTransfersWithBalances" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.create_transfers_with_balances(request))
+                    #[allow(non_camel_case_types)]
+                    struct CreateTransfersWithBalancesSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::CreateTransfersRequest>
+                    for CreateTransfersWithBalancesSvc<T> {
+                        type Response = super::TransferReceipts;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CreateTransfersRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::create_transfers_with_balances(
+                                        &inner,
+                                        request,
+                                    )
+                                    .await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CreateTransfersWithBalancesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/OpenAccounts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.open_accounts(request))
+                    #[allow(non_camel_case_types)]
+                    struct OpenAccountsSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::OpenAccountsRequest>
+                    for OpenAccountsSvc<T> {
+                        type Response = super::AccountOpeningResults;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::OpenAccountsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::open_accounts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = OpenAccountsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/SetLimits" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.set_limits(request))
+                    #[allow(non_camel_case_types)]
+                    struct SetLimitsSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::SetOverdraftLimitsRequest>
+                    for SetLimitsSvc<T> {
+                        type Response = super::Results;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::SetOverdraftLimitsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::set_limits(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SetLimitsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/EndChains" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.end_chains(request))
+                    #[allow(non_camel_case_types)]
+                    struct EndChainsSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::ResolvePendingChainsRequest>
+                    for EndChainsSvc<T> {
+                        type Response = super::PendingChainResults;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ResolvePendingChainsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::end_chains(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EndChainsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/Loans" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.loans(request))
+                    #[allow(non_camel_case_types)]
+                    struct LoansSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::PackedLoanCommand>
+                    for LoansSvc<T> {
+                        type Response = super::LoanCommandReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PackedLoanCommand>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::loans(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LoansSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/LookupLoans" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.lookup_loans(request))
+                    #[allow(non_camel_case_types)]
+                    struct LookupLoansSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
+                    for LookupLoansSvc<T> {
+                        type Response = super::FoundLoans;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Ids>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::lookup_loans(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LookupLoansSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/LoansOf" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.loans_of(request))
+                    #[allow(non_camel_case_types)]
+                    struct LoansOfSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::Ids>
+                    for LoansOfSvc<T> {
+                        type Response = super::Ids;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Ids>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::loans_of(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = LoansOfSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/Execute" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.execute(request))
+                    #[allow(non_camel_case_types)]
+                    struct ExecuteSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::JsonCommandRequest>
+                    for ExecuteSvc<T> {
+                        type Response = super::JsonCommandReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::JsonCommandRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::execute(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExecuteSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetTrialBalance" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_trial_balance(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetTrialBalanceSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::TrialBalanceRequest>
+                    for GetTrialBalanceSvc<T> {
+                        type Response = super::TrialBalance;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TrialBalanceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_trial_balance(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetTrialBalanceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetStatement" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_statement(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetStatementSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::StatementRequest>
+                    for GetStatementSvc<T> {
+                        type Response = super::Statement;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StatementRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_statement(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetStatementSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetLoanStatement" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_loan_statement(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetLoanStatementSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::LoanStatementRequest>
+                    for GetLoanStatementSvc<T> {
+                        type Response = super::LoanStatement;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::LoanStatementRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_loan_statement(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetLoanStatementSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetGeneralLedger" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_general_ledger(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetGeneralLedgerSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::GeneralLedgerRequest>
+                    for GetGeneralLedgerSvc<T> {
+                        type Response = super::GeneralLedger;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::GeneralLedgerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_general_ledger(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetGeneralLedgerSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetPortfolio" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_portfolio(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetPortfolioSvc<T: Ledger>(pub Arc<T>);
+                    impl<T: Ledger> tonic::server::UnaryService<super::PortfolioRequest>
+                    for GetPortfolioSvc<T> {
+                        type Response = super::Portfolio;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PortfolioRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_portfolio(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetPortfolioSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/GetDayEndStatus" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_day_end_status(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetDayEndStatusSvc<T: Ledger>(pub Arc<T>);
+                    impl<
+                        T: Ledger,
+                    > tonic::server::UnaryService<super::DayEndStatusRequest>
+                    for GetDayEndStatusSvc<T> {
+                        type Response = super::DayEndStatus;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::DayEndStatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Ledger>::get_day_end_status(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetDayEndStatusSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Ledger/Feed" => {
                     #[allow(non_camel_case_types)]
@@ -3534,7 +4893,22 @@ pub mod history_client {
             &mut self,
             request: impl tonic::IntoRequest<super::TransferSearch>,
         ) -> std::result::Result<tonic::Response<super::FoundTransfers>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.History/SearchTransfers", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.History/SearchTransfers",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.History", "SearchTransfers"));
+            self.inner.unary(req, path, codec).await
         }
         /// Searches accounts by any combination of fields and ranges. A bank-owned account is returned once, with the summed
         /// balances of its per-shard sub-accounts and the timestamp of the earliest sub-account.
@@ -3542,35 +4916,104 @@ pub mod history_client {
             &mut self,
             request: impl tonic::IntoRequest<super::AccountSearch>,
         ) -> std::result::Result<tonic::Response<super::FoundAccounts>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.History/SearchAccounts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.History/SearchAccounts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.History", "SearchAccounts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns transfer sums and counts by ledger and code, for a period or per day. A cross-shard transfer counts once.
         pub async fn get_turnover(
             &mut self,
             request: impl tonic::IntoRequest<super::TurnoverRequest>,
         ) -> std::result::Result<tonic::Response<super::TurnoverReport>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.History/GetTurnover", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.History/GetTurnover",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.History", "GetTurnover"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns a page of the history records in a range, shard by shard. All pages are as of the time of the first page.
         pub async fn export(
             &mut self,
             request: impl tonic::IntoRequest<super::ExportRequest>,
         ) -> std::result::Result<tonic::Response<super::ExportPage>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.History/Export", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.History/Export");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.History", "Export"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns each shard's Merkle tree head, the input for a signed hash (digest) of the history.
         pub async fn get_heads(
             &mut self,
             request: impl tonic::IntoRequest<super::TreeHeadsRequest>,
         ) -> std::result::Result<tonic::Response<super::MerkleTreeHeads>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.History/GetHeads", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.History/GetHeads");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.History", "GetHeads"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns a Merkle proof that a transfer is among the first `size` records of a shard's history.
         pub async fn prove_inclusion(
             &mut self,
             request: impl tonic::IntoRequest<super::InclusionProofRequest>,
         ) -> std::result::Result<tonic::Response<super::InclusionProofReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.History/ProveInclusion", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.History/ProveInclusion",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.History", "ProveInclusion"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns a Merkle proof that a shard's earlier history is a prefix of its later history.
         pub async fn prove_consistency(
@@ -3580,7 +5023,22 @@ pub mod history_client {
             tonic::Response<super::ConsistencyProofReply>,
             tonic::Status,
         > {
-            crate::unary::call(&mut self.inner, "/fen.v1.History/ProveConsistency", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.History/ProveConsistency",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.History", "ProveConsistency"));
+            self.inner.unary(req, path, codec).await
         }
     }
 }
@@ -3715,33 +5173,309 @@ pub mod history_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            let settings = crate::unary::ServerSettings {
-                accepted_compression: self.accept_compression_encodings,
-                sent_compression: self.send_compression_encodings,
-                request_bytes_max: self.max_decoding_message_size,
-                response_bytes_max: self.max_encoding_message_size,
-            };
             match req.uri().path() {
                 "/fen.v1.History/SearchTransfers" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.search_transfers(request))
+                    #[allow(non_camel_case_types)]
+                    struct SearchTransfersSvc<T: History>(pub Arc<T>);
+                    impl<T: History> tonic::server::UnaryService<super::TransferSearch>
+                    for SearchTransfersSvc<T> {
+                        type Response = super::FoundTransfers;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TransferSearch>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as History>::search_transfers(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SearchTransfersSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.History/SearchAccounts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.search_accounts(request))
+                    #[allow(non_camel_case_types)]
+                    struct SearchAccountsSvc<T: History>(pub Arc<T>);
+                    impl<T: History> tonic::server::UnaryService<super::AccountSearch>
+                    for SearchAccountsSvc<T> {
+                        type Response = super::FoundAccounts;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AccountSearch>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as History>::search_accounts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = SearchAccountsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.History/GetTurnover" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_turnover(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetTurnoverSvc<T: History>(pub Arc<T>);
+                    impl<T: History> tonic::server::UnaryService<super::TurnoverRequest>
+                    for GetTurnoverSvc<T> {
+                        type Response = super::TurnoverReport;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TurnoverRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as History>::get_turnover(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetTurnoverSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.History/Export" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.export(request))
+                    #[allow(non_camel_case_types)]
+                    struct ExportSvc<T: History>(pub Arc<T>);
+                    impl<T: History> tonic::server::UnaryService<super::ExportRequest>
+                    for ExportSvc<T> {
+                        type Response = super::ExportPage;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ExportRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as History>::export(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ExportSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.History/GetHeads" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_heads(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetHeadsSvc<T: History>(pub Arc<T>);
+                    impl<T: History> tonic::server::UnaryService<super::TreeHeadsRequest>
+                    for GetHeadsSvc<T> {
+                        type Response = super::MerkleTreeHeads;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TreeHeadsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as History>::get_heads(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetHeadsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.History/ProveInclusion" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.prove_inclusion(request))
+                    #[allow(non_camel_case_types)]
+                    struct ProveInclusionSvc<T: History>(pub Arc<T>);
+                    impl<T: History> tonic::server::UnaryService<super::InclusionProofRequest>
+                    for ProveInclusionSvc<T> {
+                        type Response = super::InclusionProofReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::InclusionProofRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as History>::prove_inclusion(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ProveInclusionSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.History/ProveConsistency" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.prove_consistency(request))
+                    #[allow(non_camel_case_types)]
+                    struct ProveConsistencySvc<T: History>(pub Arc<T>);
+                    impl<
+                        T: History,
+                    > tonic::server::UnaryService<super::ConsistencyProofRequest>
+                    for ProveConsistencySvc<T> {
+                        type Response = super::ConsistencyProofReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ConsistencyProofRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as History>::prove_consistency(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ProveConsistencySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 _ => {
                     Box::pin(async move {
@@ -3884,21 +5618,57 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::StatusRequest>,
         ) -> std::result::Result<tonic::Response<super::StatusReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Status", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Status");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Status"));
+            self.inner.unary(req, path, codec).await
         }
         /// Probes from the receiving node whether each Raft group can commit now, and reports the node's machine health.
         pub async fn health(
             &mut self,
             request: impl tonic::IntoRequest<super::HealthRequest>,
         ) -> std::result::Result<tonic::Response<super::HealthReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Health", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Health");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Health"));
+            self.inner.unary(req, path, codec).await
         }
         /// Initialises the cluster with the given nodes and shard count. Send the request once, to one node. Idempotent.
         pub async fn init(
             &mut self,
             request: impl tonic::IntoRequest<super::InitClusterRequest>,
         ) -> std::result::Result<tonic::Response<super::InitClusterReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Init", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Init");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Init"));
+            self.inner.unary(req, path, codec).await
         }
         /// Transfers a Raft group's leadership to another of the group's replicas. Any node accepts this call.
         pub async fn transfer_leader(
@@ -3908,56 +5678,166 @@ pub mod cluster_client {
             tonic::Response<super::TransferLeadershipReply>,
             tonic::Status,
         > {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/TransferLeader", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/TransferLeader",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "TransferLeader"));
+            self.inner.unary(req, path, codec).await
         }
         /// Adds a node to the cluster. The node must already be running with the cluster's id.
         pub async fn add_node(
             &mut self,
             request: impl tonic::IntoRequest<super::Node>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/AddNode", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/AddNode");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "AddNode"));
+            self.inner.unary(req, path, codec).await
         }
         /// Replaces a lost node with a new one. The lost node's id can never rejoin.
         pub async fn replace_node(
             &mut self,
             request: impl tonic::IntoRequest<super::ReplaceNodeRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ReplaceNode", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/ReplaceNode",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "ReplaceNode"));
+            self.inner.unary(req, path, codec).await
         }
         /// Moves all replicas off a running node and removes the node from the cluster permanently.
         pub async fn remove_node(
             &mut self,
             request: impl tonic::IntoRequest<super::RemoveNodeRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/RemoveNode", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/RemoveNode",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "RemoveNode"));
+            self.inner.unary(req, path, codec).await
         }
         /// Changes a node's addresses. The node must respond at the new addresses and not at the old ones.
         pub async fn move_node(
             &mut self,
             request: impl tonic::IntoRequest<super::Node>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/MoveNode", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/MoveNode");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "MoveNode"));
+            self.inner.unary(req, path, codec).await
         }
         /// Moves a replica of a Raft group to another node.
         pub async fn move_replica(
             &mut self,
             request: impl tonic::IntoRequest<super::MoveReplicaRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/MoveReplica", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/MoveReplica",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "MoveReplica"));
+            self.inner.unary(req, path, codec).await
         }
         /// Adds a shard on the given nodes by splitting an existing shard.
         pub async fn add_shard(
             &mut self,
             request: impl tonic::IntoRequest<super::AddShardRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/AddShard", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/AddShard");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "AddShard"));
+            self.inner.unary(req, path, codec).await
         }
         /// Cancels a shard split that has not taken effect yet. Requires behaviour version (cluster rule set) 6.
         pub async fn cancel_split(
             &mut self,
             request: impl tonic::IntoRequest<super::CancelShardSplitRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/CancelSplit", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/CancelSplit",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "CancelSplit"));
+            self.inner.unary(req, path, codec).await
         }
         /// Runs, pauses or resumes the balancing of replicas and leaders across nodes.
         /// Requires behaviour version (cluster rule set) 6.
@@ -3965,7 +5845,19 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RebalanceRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Rebalance", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Rebalance");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Rebalance"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the placement of replicas and leaders on nodes, and the moves that would balance the placement.
         /// Requires behaviour version (cluster rule set) 6.
@@ -3973,14 +5865,41 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RebalancePlanRequest>,
         ) -> std::result::Result<tonic::Response<super::RebalancePlan>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/GetRebalancePlan", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/GetRebalancePlan",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "GetRebalancePlan"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the remaining steps of pending cluster changes; none once the cluster has reached its desired state.
         pub async fn get_plan(
             &mut self,
             request: impl tonic::IntoRequest<super::PendingClusterChangesRequest>,
         ) -> std::result::Result<tonic::Response<super::PendingClusterChanges>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/GetPlan", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/GetPlan");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "GetPlan"));
+            self.inner.unary(req, path, codec).await
         }
         /// Verifies the ledger: every replica of every shard recomputes its state, except for loan histories.
         /// A replica applies no commands during its verification.
@@ -3988,7 +5907,19 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::VerifyLedgerRequest>,
         ) -> std::result::Result<tonic::Response<super::VerifyLedgerReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Verify", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Verify");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Verify"));
+            self.inner.unary(req, path, codec).await
         }
         /// Verifies some of one replica's loans by recomputing them from their events.
         /// Repeat the call until all loans are checked. Payments continue between calls.
@@ -3999,7 +5930,22 @@ pub mod cluster_client {
             tonic::Response<super::VerifyLoansReply>,
             tonic::Status,
         > {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/VerifyLoans", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/VerifyLoans",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "VerifyLoans"));
+            self.inner.unary(req, path, codec).await
         }
         /// Verifies one page of a shard's references to other shards: the ids of its loans, receivables and credit decisions,
         /// and the security of its loans. It checks nothing on a standby site or before behaviour version 6.
@@ -4010,14 +5956,41 @@ pub mod cluster_client {
             tonic::Response<super::VerifyReferencesReply>,
             tonic::Status,
         > {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/VerifyReferences", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/VerifyReferences",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "VerifyReferences"));
+            self.inner.unary(req, path, codec).await
         }
         /// Archives history: every shard replica moves its journal segment files older than a date to its `archive` directory.
         pub async fn archive(
             &mut self,
             request: impl tonic::IntoRequest<super::ArchiveJournalRequest>,
         ) -> std::result::Result<tonic::Response<super::ArchiveJournalReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Archive", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Archive");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Archive"));
+            self.inner.unary(req, path, codec).await
         }
         /// Archives old journal segment files like Archive, but from now on stores archives under the given path.
         /// The path must be a directory that exists on every node, such as another disk's mount point.
@@ -4025,14 +5998,38 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::ArchiveJournalToPathRequest>,
         ) -> std::result::Result<tonic::Response<super::ArchiveJournalReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ArchiveTo", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/ArchiveTo");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "ArchiveTo"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns each node's software release and the versions that the node supports.
         pub async fn releases(
             &mut self,
             request: impl tonic::IntoRequest<super::NodeVersionsRequest>,
         ) -> std::result::Result<tonic::Response<super::NodeVersionsReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Releases", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Releases");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Releases"));
+            self.inner.unary(req, path, codec).await
         }
         /// Upgrades the cluster's behaviour version (rule set) to the given one, or to the newest that the nodes support.
         /// If any nodes do not support the version, the call is rejected and names those nodes. GetPlan reports the progress.
@@ -4040,14 +6037,38 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::UpgradeRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Upgrade", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Upgrade");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Upgrade"));
+            self.inner.unary(req, path, codec).await
         }
         /// Restarts the receiving node, which responds, shuts down gracefully and starts the binary installed at that time.
         pub async fn restart(
             &mut self,
             request: impl tonic::IntoRequest<super::RestartRequest>,
         ) -> std::result::Result<tonic::Response<super::RestartReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Restart", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Restart");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Restart"));
+            self.inner.unary(req, path, codec).await
         }
         /// Promotes a standby site (a replicating cluster) to take over from its primary site. GetPlan reports the progress.
         /// If access control is enforced, a second user must send the same request. With the gRPC metadata
@@ -4056,14 +6077,38 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PromoteStandbyRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Promote", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Promote");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Promote"));
+            self.inner.unary(req, path, codec).await
         }
         /// Fences the receiving site: permanently stops its cluster from serving clients, because another site takes over.
         pub async fn fence(
             &mut self,
             request: impl tonic::IntoRequest<super::FenceSiteRequest>,
         ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Fence", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Fence");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Fence"));
+            self.inner.unary(req, path, codec).await
         }
         /// Identifies the payments lost in a failover: returns a page of the changes that the fenced (stopped) former primary
         /// site committed after a change feed position.
@@ -4071,14 +6116,38 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::FailoverLossRequest>,
         ) -> std::result::Result<tonic::Response<super::FailoverLossPage>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ListLost", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/ListLost");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "ListLost"));
+            self.inner.unary(req, path, codec).await
         }
         /// Runs a JSON access control command on role grants, the audit stream or pending approvals. See docs/access.md.
         pub async fn access(
             &mut self,
             request: impl tonic::IntoRequest<super::AccessCommandRequest>,
         ) -> std::result::Result<tonic::Response<super::AccessCommandReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/Access", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Cluster/Access");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "Access"));
+            self.inner.unary(req, path, codec).await
         }
         /// Takes a consistent snapshot of all shards and the cluster metadata for a backup.
         /// The snapshot is retained for ten minutes after its last read, or until a new snapshot replaces it.
@@ -4086,14 +6155,43 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::BackupRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/BeginBackup", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/BeginBackup",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("fen.v1.Cluster", "BeginBackup"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns a chunk of one shard's backup snapshot.
         pub async fn read_backup(
             &mut self,
             request: impl tonic::IntoRequest<super::BackupChunkRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupChunk>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/ReadBackup", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/ReadBackup",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "ReadBackup"));
+            self.inner.unary(req, path, codec).await
         }
         /// Records that a backup is complete, so that the node's metrics report the backup's age.
         /// The backup command calls this method on every node.
@@ -4101,7 +6199,21 @@ pub mod cluster_client {
             &mut self,
             request: impl tonic::IntoRequest<super::BackupCompletedRequest>,
         ) -> std::result::Result<tonic::Response<super::BackupCompletedReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Cluster/NoteBackup", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Cluster/NoteBackup",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Cluster", "NoteBackup"));
+            self.inner.unary(req, path, codec).await
         }
     }
 }
@@ -4175,28 +6287,19 @@ pub mod cluster_server {
         async fn cancel_split(
             &self,
             request: tonic::Request<super::CancelShardSplitRequest>,
-        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            drop(request);
-            Err(tonic::Status::unimplemented("not implemented by this server"))
-        }
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Runs, pauses or resumes the balancing of replicas and leaders across nodes.
         /// Requires behaviour version (cluster rule set) 6.
         async fn rebalance(
             &self,
             request: tonic::Request<super::RebalanceRequest>,
-        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status> {
-            drop(request);
-            Err(tonic::Status::unimplemented("not implemented by this server"))
-        }
+        ) -> std::result::Result<tonic::Response<super::ClusterChangeReply>, tonic::Status>;
         /// Returns the placement of replicas and leaders on nodes, and the moves that would balance the placement.
         /// Requires behaviour version (cluster rule set) 6.
         async fn get_rebalance_plan(
             &self,
             request: tonic::Request<super::RebalancePlanRequest>,
-        ) -> std::result::Result<tonic::Response<super::RebalancePlan>, tonic::Status> {
-            drop(request);
-            Err(tonic::Status::unimplemented("not implemented by this server"))
-        }
+        ) -> std::result::Result<tonic::Response<super::RebalancePlan>, tonic::Status>;
         /// Returns the remaining steps of pending cluster changes; none once the cluster has reached its desired state.
         async fn get_plan(
             &self,
@@ -4225,10 +6328,7 @@ pub mod cluster_server {
         ) -> std::result::Result<
             tonic::Response<super::VerifyReferencesReply>,
             tonic::Status,
-        > {
-            drop(request);
-            Err(tonic::Status::unimplemented("not implemented by this server"))
-        }
+        >;
         /// Archives history: every shard replica moves its journal segment files older than a date to its `archive` directory.
         async fn archive(
             &self,
@@ -4377,99 +6477,1273 @@ pub mod cluster_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            let settings = crate::unary::ServerSettings {
-                accepted_compression: self.accept_compression_encodings,
-                sent_compression: self.send_compression_encodings,
-                request_bytes_max: self.max_decoding_message_size,
-                response_bytes_max: self.max_encoding_message_size,
-            };
             match req.uri().path() {
                 "/fen.v1.Cluster/Status" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.status(request))
+                    #[allow(non_camel_case_types)]
+                    struct StatusSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::StatusRequest>
+                    for StatusSvc<T> {
+                        type Response = super::StatusReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StatusRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::status(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StatusSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Health" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.health(request))
+                    #[allow(non_camel_case_types)]
+                    struct HealthSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::HealthRequest>
+                    for HealthSvc<T> {
+                        type Response = super::HealthReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::HealthRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::health(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = HealthSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Init" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.init(request))
+                    #[allow(non_camel_case_types)]
+                    struct InitSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::InitClusterRequest>
+                    for InitSvc<T> {
+                        type Response = super::InitClusterReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::InitClusterRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::init(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = InitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/TransferLeader" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.transfer_leader(request))
+                    #[allow(non_camel_case_types)]
+                    struct TransferLeaderSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::TransferLeadershipRequest>
+                    for TransferLeaderSvc<T> {
+                        type Response = super::TransferLeadershipReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TransferLeadershipRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::transfer_leader(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TransferLeaderSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/AddNode" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.add_node(request))
+                    #[allow(non_camel_case_types)]
+                    struct AddNodeSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::Node>
+                    for AddNodeSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Node>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::add_node(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AddNodeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/ReplaceNode" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.replace_node(request))
+                    #[allow(non_camel_case_types)]
+                    struct ReplaceNodeSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::ReplaceNodeRequest>
+                    for ReplaceNodeSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ReplaceNodeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::replace_node(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReplaceNodeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/RemoveNode" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.remove_node(request))
+                    #[allow(non_camel_case_types)]
+                    struct RemoveNodeSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::RemoveNodeRequest>
+                    for RemoveNodeSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemoveNodeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::remove_node(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RemoveNodeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/MoveNode" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.move_node(request))
+                    #[allow(non_camel_case_types)]
+                    struct MoveNodeSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::Node>
+                    for MoveNodeSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::Node>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::move_node(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = MoveNodeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/MoveReplica" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.move_replica(request))
+                    #[allow(non_camel_case_types)]
+                    struct MoveReplicaSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::MoveReplicaRequest>
+                    for MoveReplicaSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::MoveReplicaRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::move_replica(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = MoveReplicaSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/AddShard" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.add_shard(request))
+                    #[allow(non_camel_case_types)]
+                    struct AddShardSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::AddShardRequest>
+                    for AddShardSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AddShardRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::add_shard(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AddShardSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/CancelSplit" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.cancel_split(request))
+                    #[allow(non_camel_case_types)]
+                    struct CancelSplitSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::CancelShardSplitRequest>
+                    for CancelSplitSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::CancelShardSplitRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::cancel_split(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = CancelSplitSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Rebalance" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.rebalance(request))
+                    #[allow(non_camel_case_types)]
+                    struct RebalanceSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::RebalanceRequest>
+                    for RebalanceSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RebalanceRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::rebalance(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RebalanceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/GetRebalancePlan" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_rebalance_plan(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetRebalancePlanSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::RebalancePlanRequest>
+                    for GetRebalancePlanSvc<T> {
+                        type Response = super::RebalancePlan;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RebalancePlanRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::get_rebalance_plan(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetRebalancePlanSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/GetPlan" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.get_plan(request))
+                    #[allow(non_camel_case_types)]
+                    struct GetPlanSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::PendingClusterChangesRequest>
+                    for GetPlanSvc<T> {
+                        type Response = super::PendingClusterChanges;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PendingClusterChangesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::get_plan(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = GetPlanSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Verify" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.verify(request))
+                    #[allow(non_camel_case_types)]
+                    struct VerifySvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::VerifyLedgerRequest>
+                    for VerifySvc<T> {
+                        type Response = super::VerifyLedgerReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::VerifyLedgerRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::verify(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = VerifySvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/VerifyLoans" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.verify_loans(request))
+                    #[allow(non_camel_case_types)]
+                    struct VerifyLoansSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::VerifyLoansRequest>
+                    for VerifyLoansSvc<T> {
+                        type Response = super::VerifyLoansReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::VerifyLoansRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::verify_loans(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = VerifyLoansSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/VerifyReferences" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.verify_references(request))
+                    #[allow(non_camel_case_types)]
+                    struct VerifyReferencesSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::VerifyReferencesRequest>
+                    for VerifyReferencesSvc<T> {
+                        type Response = super::VerifyReferencesReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::VerifyReferencesRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::verify_references(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = VerifyReferencesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Archive" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.archive(request))
+                    #[allow(non_camel_case_types)]
+                    struct ArchiveSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::ArchiveJournalRequest>
+                    for ArchiveSvc<T> {
+                        type Response = super::ArchiveJournalReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ArchiveJournalRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::archive(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ArchiveSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/ArchiveTo" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.archive_to(request))
+                    #[allow(non_camel_case_types)]
+                    struct ArchiveToSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::ArchiveJournalToPathRequest>
+                    for ArchiveToSvc<T> {
+                        type Response = super::ArchiveJournalReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ArchiveJournalToPathRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::archive_to(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ArchiveToSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Releases" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.releases(request))
+                    #[allow(non_camel_case_types)]
+                    struct ReleasesSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::NodeVersionsRequest>
+                    for ReleasesSvc<T> {
+                        type Response = super::NodeVersionsReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::NodeVersionsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::releases(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReleasesSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Upgrade" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.upgrade(request))
+                    #[allow(non_camel_case_types)]
+                    struct UpgradeSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::UpgradeRequest>
+                    for UpgradeSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::UpgradeRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::upgrade(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = UpgradeSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Restart" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.restart(request))
+                    #[allow(non_camel_case_types)]
+                    struct RestartSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::RestartRequest>
+                    for RestartSvc<T> {
+                        type Response = super::RestartReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RestartRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::restart(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = RestartSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Promote" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.promote(request))
+                    #[allow(non_camel_case_types)]
+                    struct PromoteSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::PromoteStandbyRequest>
+                    for PromoteSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PromoteStandbyRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::promote(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = PromoteSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Fence" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.fence(request))
+                    #[allow(non_camel_case_types)]
+                    struct FenceSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::FenceSiteRequest>
+                    for FenceSvc<T> {
+                        type Response = super::ClusterChangeReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FenceSiteRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::fence(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = FenceSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/ListLost" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.list_lost(request))
+                    #[allow(non_camel_case_types)]
+                    struct ListLostSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::FailoverLossRequest>
+                    for ListLostSvc<T> {
+                        type Response = super::FailoverLossPage;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::FailoverLossRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::list_lost(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListLostSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/Access" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.access(request))
+                    #[allow(non_camel_case_types)]
+                    struct AccessSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::AccessCommandRequest>
+                    for AccessSvc<T> {
+                        type Response = super::AccessCommandReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::AccessCommandRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::access(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = AccessSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/BeginBackup" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.begin_backup(request))
+                    #[allow(non_camel_case_types)]
+                    struct BeginBackupSvc<T: Cluster>(pub Arc<T>);
+                    impl<T: Cluster> tonic::server::UnaryService<super::BackupRequest>
+                    for BeginBackupSvc<T> {
+                        type Response = super::BackupReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BackupRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::begin_backup(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = BeginBackupSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/ReadBackup" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.read_backup(request))
+                    #[allow(non_camel_case_types)]
+                    struct ReadBackupSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::BackupChunkRequest>
+                    for ReadBackupSvc<T> {
+                        type Response = super::BackupChunk;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BackupChunkRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::read_backup(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadBackupSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Cluster/NoteBackup" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.note_backup(request))
+                    #[allow(non_camel_case_types)]
+                    struct NoteBackupSvc<T: Cluster>(pub Arc<T>);
+                    impl<
+                        T: Cluster,
+                    > tonic::server::UnaryService<super::BackupCompletedRequest>
+                    for NoteBackupSvc<T> {
+                        type Response = super::BackupCompletedReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::BackupCompletedRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Cluster>::note_backup(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = NoteBackupSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 _ => {
                     Box::pin(async move {
@@ -4610,28 +7884,76 @@ pub mod batches_client {
             &mut self,
             request: impl tonic::IntoRequest<super::PaymentFileCommand>,
         ) -> std::result::Result<tonic::Response<super::PaymentFileReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/Order", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/Order");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "Order"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns a page of the registered payment files, and the current business date.
         pub async fn list(
             &mut self,
             request: impl tonic::IntoRequest<super::PaymentFileQuery>,
         ) -> std::result::Result<tonic::Response<super::PaymentFileList>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/List", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/List");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "List"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the amounts that the given events of a loan moved, and the id of the loan's account.
         pub async fn moved(
             &mut self,
             request: impl tonic::IntoRequest<super::LoanEventAmountsRequest>,
         ) -> std::result::Result<tonic::Response<super::LoanEventAmountsReply>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/Moved", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/Moved");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "Moved"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns a page of standing instructions (recurring payments), and the days on which any instruction is due.
         pub async fn standing(
             &mut self,
             request: impl tonic::IntoRequest<super::StandingInstructionQuery>,
         ) -> std::result::Result<tonic::Response<super::StandingInstructionList>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/Standing", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/Standing");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "Standing"));
+            self.inner.unary(req, path, codec).await
         }
         /// Stores a payment file's remittance text: the names, accounts and remittance information that payers supplied.
         /// The file's submitter sends the text in consecutive chunks. Every node stores the text outside the ledger and all
@@ -4640,28 +7962,78 @@ pub mod batches_client {
             &mut self,
             request: impl tonic::IntoRequest<super::RemittanceTextChunk>,
         ) -> std::result::Result<tonic::Response<super::RemittanceTextWriteResult>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/KeepTexts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/KeepTexts");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "KeepTexts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Reads a chunk of a payment file's remittance text from any node that has the text.
         pub async fn read_texts(
             &mut self,
             request: impl tonic::IntoRequest<super::RemittanceTextQuery>,
         ) -> std::result::Result<tonic::Response<super::RemittanceTextChunk>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/ReadTexts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/ReadTexts");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "ReadTexts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Returns the keys of the payment files whose remittance text is stored.
         pub async fn list_texts(
             &mut self,
             request: impl tonic::IntoRequest<super::RemittanceTextQuery>,
         ) -> std::result::Result<tonic::Response<super::Ids>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/ListTexts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static("/fen.v1.Batches/ListTexts");
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "ListTexts"));
+            self.inner.unary(req, path, codec).await
         }
         /// Erases a payment file's remittance text on every node, either entirely or by overwriting a byte range with zeros.
         pub async fn erase_texts(
             &mut self,
             request: impl tonic::IntoRequest<super::RemittanceTextQuery>,
         ) -> std::result::Result<tonic::Response<super::RemittanceTextWriteResult>, tonic::Status> {
-            crate::unary::call(&mut self.inner, "/fen.v1.Batches/EraseTexts", request.into_request()).await
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/fen.v1.Batches/EraseTexts",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut().insert(GrpcMethod::new("fen.v1.Batches", "EraseTexts"));
+            self.inner.unary(req, path, codec).await
         }
     }
 }
@@ -4799,36 +8171,350 @@ pub mod batches_server {
             Poll::Ready(Ok(()))
         }
         fn call(&mut self, req: http::Request<B>) -> Self::Future {
-            let settings = crate::unary::ServerSettings {
-                accepted_compression: self.accept_compression_encodings,
-                sent_compression: self.send_compression_encodings,
-                request_bytes_max: self.max_decoding_message_size,
-                response_bytes_max: self.max_encoding_message_size,
-            };
             match req.uri().path() {
                 "/fen.v1.Batches/Order" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.order(request))
+                    #[allow(non_camel_case_types)]
+                    struct OrderSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::PaymentFileCommand>
+                    for OrderSvc<T> {
+                        type Response = super::PaymentFileReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PaymentFileCommand>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::order(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = OrderSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Batches/List" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.list(request))
+                    #[allow(non_camel_case_types)]
+                    struct ListSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::PaymentFileQuery>
+                    for ListSvc<T> {
+                        type Response = super::PaymentFileList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::PaymentFileQuery>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::list(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Batches/Moved" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.moved(request))
+                    #[allow(non_camel_case_types)]
+                    struct MovedSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::LoanEventAmountsRequest>
+                    for MovedSvc<T> {
+                        type Response = super::LoanEventAmountsReply;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::LoanEventAmountsRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::moved(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = MovedSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Batches/Standing" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.standing(request))
+                    #[allow(non_camel_case_types)]
+                    struct StandingSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::StandingInstructionQuery>
+                    for StandingSvc<T> {
+                        type Response = super::StandingInstructionList;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::StandingInstructionQuery>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::standing(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = StandingSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Batches/KeepTexts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.keep_texts(request))
+                    #[allow(non_camel_case_types)]
+                    struct KeepTextsSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::RemittanceTextChunk>
+                    for KeepTextsSvc<T> {
+                        type Response = super::RemittanceTextWriteResult;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemittanceTextChunk>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::keep_texts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = KeepTextsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Batches/ReadTexts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.read_texts(request))
+                    #[allow(non_camel_case_types)]
+                    struct ReadTextsSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::RemittanceTextQuery>
+                    for ReadTextsSvc<T> {
+                        type Response = super::RemittanceTextChunk;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemittanceTextQuery>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::read_texts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ReadTextsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Batches/ListTexts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.list_texts(request))
+                    #[allow(non_camel_case_types)]
+                    struct ListTextsSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::RemittanceTextQuery>
+                    for ListTextsSvc<T> {
+                        type Response = super::Ids;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemittanceTextQuery>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::list_texts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ListTextsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 "/fen.v1.Batches/EraseTexts" => {
-                    crate::unary::serve(settings, req, &self.inner, |server, request| server.erase_texts(request))
+                    #[allow(non_camel_case_types)]
+                    struct EraseTextsSvc<T: Batches>(pub Arc<T>);
+                    impl<T: Batches> tonic::server::UnaryService<super::RemittanceTextQuery>
+                    for EraseTextsSvc<T> {
+                        type Response = super::RemittanceTextWriteResult;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::RemittanceTextQuery>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Batches>::erase_texts(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = EraseTextsSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
                 }
                 _ => {
                     Box::pin(async move {
@@ -4870,229 +8556,3 @@ pub mod batches_server {
         const NAME: &'static str = SERVICE_NAME;
     }
 }
-#[doc(hidden)]
-pub use self::AccessCommandReply as AccessReply;
-#[doc(hidden)]
-pub use self::AccessCommandRequest as AccessRequest;
-#[doc(hidden)]
-pub use self::ShardAccountSearchResult as AccountsPart;
-#[doc(hidden)]
-pub use self::AppliedCommand as Applied;
-#[doc(hidden)]
-pub use self::LogArchiveHealth as ArchiveHealth;
-#[doc(hidden)]
-pub use self::ArchiveJournalReply as ArchiveReply;
-#[doc(hidden)]
-pub use self::ArchiveJournalRequest as ArchiveRequest;
-#[doc(hidden)]
-pub use self::ArchiveJournalToPathRequest as ArchiveToRequest;
-#[doc(hidden)]
-pub use self::BackupCompletedReply as BackupNoted;
-#[doc(hidden)]
-pub use self::BackupPageIds as BackupPages;
-#[doc(hidden)]
-pub use self::BackupShardLocation as BackupPart;
-#[doc(hidden)]
-pub use self::BackupChunk as BackupPiece;
-#[doc(hidden)]
-pub use self::BackupChunkRequest as BackupPieceRequest;
-#[doc(hidden)]
-pub use self::BackupCompletedRequest as BackupTakenRequest;
-#[doc(hidden)]
-pub use self::BalanceHistoryEntry as BalanceLine;
-#[doc(hidden)]
-pub use self::BalanceHistory as BalanceLines;
-#[doc(hidden)]
-pub use self::PaymentFileCommitDecision as BatchDecision;
-#[doc(hidden)]
-pub use self::PaymentFileEntry as BatchEntry;
-#[doc(hidden)]
-pub use self::PaymentFileMetadata as BatchFile;
-#[doc(hidden)]
-pub use self::PaymentFileList as BatchList;
-#[doc(hidden)]
-pub use self::PaymentFileCommand as BatchOrder;
-#[doc(hidden)]
-pub use self::PaymentFileProgress as BatchProgress;
-#[doc(hidden)]
-pub use self::PaymentFileQuery as BatchQuery;
-#[doc(hidden)]
-pub use self::PaymentFileReply as BatchReply;
-#[doc(hidden)]
-pub use self::PaymentFileProgressUpdate as BatchReport;
-#[doc(hidden)]
-pub use self::PaymentFileUserAction as BatchWord;
-#[doc(hidden)]
-pub use self::CancelShardSplitRequest as CancelSplitRequest;
-#[doc(hidden)]
-pub use self::PendingChainResolution as ChainEnd;
-#[doc(hidden)]
-pub use self::PendingChainResult as ChainResult;
-#[doc(hidden)]
-pub use self::PendingChainResults as ChainResults;
-#[doc(hidden)]
-pub use self::FeedChange as Change;
-#[doc(hidden)]
-pub use self::ClusterChangeReply as ChangeReply;
-#[doc(hidden)]
-pub use self::ShardClearingState as ClearingPart;
-#[doc(hidden)]
-pub use self::JsonCommandRequest as Command;
-#[doc(hidden)]
-pub use self::JsonCommandReply as CommandReply;
-#[doc(hidden)]
-pub use self::ConsistencyProofReply as ConsistencyReply;
-#[doc(hidden)]
-pub use self::ConsistencyProofRequest as ConsistencyRequest;
-#[doc(hidden)]
-pub use self::InFlightTransferStep as CutStep;
-#[doc(hidden)]
-pub use self::DayEndStepResult as DayEnd;
-#[doc(hidden)]
-pub use self::DateRange as Days;
-#[doc(hidden)]
-pub use self::ResolvePendingChainsRequest as EndChainsRequest;
-#[doc(hidden)]
-pub use self::RecordRangeProof as Excerpt;
-#[doc(hidden)]
-pub use self::ShardExportPage as ExportPart;
-#[doc(hidden)]
-pub use self::ShardExportRequest as ExportPartRequest;
-#[doc(hidden)]
-pub use self::FenceSiteRequest as FenceRequest;
-#[doc(hidden)]
-pub use self::SiteFenceStatus as FenceStatus;
-#[doc(hidden)]
-pub use self::FunderExposure as Funder;
-#[doc(hidden)]
-pub use self::HistoryGap as Gap;
-#[doc(hidden)]
-pub use self::ShardGeneralLedger as GeneralLedgerPart;
-#[doc(hidden)]
-pub use self::RaftGroupHealth as GroupHealth;
-#[doc(hidden)]
-pub use self::RaftGroupStatus as GroupStatus;
-#[doc(hidden)]
-pub use self::MerkleTreeHead as Head;
-#[doc(hidden)]
-pub use self::MerkleTreeHeads as Heads;
-#[doc(hidden)]
-pub use self::TreeHeadsRequest as HeadsRequest;
-#[doc(hidden)]
-pub use self::SnapshotChunkRequest as ImagePieceRequest;
-#[doc(hidden)]
-pub use self::InclusionProofReply as InclusionReply;
-#[doc(hidden)]
-pub use self::InclusionProofRequest as InclusionRequest;
-#[doc(hidden)]
-pub use self::InitClusterReply as InitReply;
-#[doc(hidden)]
-pub use self::InitClusterRequest as InitRequest;
-#[doc(hidden)]
-pub use self::ReplicationLag as Lag;
-#[doc(hidden)]
-pub use self::OverdraftLimitChange as LimitChange;
-#[doc(hidden)]
-pub use self::PackedLoanCommand as LoanBatch;
-#[doc(hidden)]
-pub use self::FoundLoans as LoanDocuments;
-#[doc(hidden)]
-pub use self::LoanCommandReply as LoanReply;
-#[doc(hidden)]
-pub use self::FailoverLossPage as LostReply;
-#[doc(hidden)]
-pub use self::FailoverLossRequest as LostRequest;
-#[doc(hidden)]
-pub use self::ReplicaArchiveResult as MemberArchived;
-#[doc(hidden)]
-pub use self::ReplicaVerification as MemberAudit;
-#[doc(hidden)]
-pub use self::LoanEventAmount as MovedAmount;
-#[doc(hidden)]
-pub use self::LoanEventAmountsRequest as MovedQuery;
-#[doc(hidden)]
-pub use self::LoanEventAmountsReply as MovedReply;
-#[doc(hidden)]
-pub use self::NodeVersionInfo as NodeRelease;
-#[doc(hidden)]
-pub use self::OpenPendingTransfer as OpenPending;
-#[doc(hidden)]
-pub use self::AccountOpeningResult as Opening;
-#[doc(hidden)]
-pub use self::AccountOpeningResults as Openings;
-#[doc(hidden)]
-pub use self::BankSubAccount as OwnPart;
-#[doc(hidden)]
-pub use self::SkippedCommandReport as PassedOver;
-#[doc(hidden)]
-pub use self::HistoryPeriod as Period;
-#[doc(hidden)]
-pub use self::ClearingSnapshot as PictureCut;
-#[doc(hidden)]
-pub use self::BackupSnapshotStep as PictureMove;
-#[doc(hidden)]
-pub use self::BackupSnapshotRequest as PictureRequest;
-#[doc(hidden)]
-pub use self::PendingClusterChanges as PlanReply;
-#[doc(hidden)]
-pub use self::PendingClusterChangesRequest as PlanRequest;
-#[doc(hidden)]
-pub use self::AccountWithPendingTransfers as Position;
-#[doc(hidden)]
-pub use self::AccountWithPendingTransfersRequest as PositionRequest;
-#[doc(hidden)]
-pub use self::AccountsWithPendingTransfers as Positions;
-#[doc(hidden)]
-pub use self::PromoteStandbyRequest as PromoteRequest;
-#[doc(hidden)]
-pub use self::Uint64Range as Range;
-#[doc(hidden)]
-pub use self::TransferReceipt as Receipt;
-#[doc(hidden)]
-pub use self::TransferReceipts as Receipts;
-#[doc(hidden)]
-pub use self::PackedRecordKind as RecordKind;
-#[doc(hidden)]
-pub use self::NodeVersionsReply as ReleasesReply;
-#[doc(hidden)]
-pub use self::NodeVersionsRequest as ReleasesRequest;
-#[doc(hidden)]
-pub use self::SegmentChunkRequest as SegmentPieceRequest;
-#[doc(hidden)]
-pub use self::SetOverdraftLimitsRequest as SetLimitsRequest;
-#[doc(hidden)]
-pub use self::PortfolioSegment as Slice;
-#[doc(hidden)]
-pub use self::ShardSplitStatus as SplitStatus;
-#[doc(hidden)]
-pub use self::TimestampRange as Stamps;
-#[doc(hidden)]
-pub use self::StandingInstructionList as StandingList;
-#[doc(hidden)]
-pub use self::StandingInstructionQuery as StandingQuery;
-#[doc(hidden)]
-pub use self::StandingInstructionCancellation as StandingWord;
-#[doc(hidden)]
-pub use self::SiteTakeoverStatus as TakeoverStatus;
-#[doc(hidden)]
-pub use self::RemittanceTextWriteResult as TextsNodes;
-#[doc(hidden)]
-pub use self::RemittanceTextChunk as TextsPiece;
-#[doc(hidden)]
-pub use self::RemittanceTextQuery as TextsQuery;
-#[doc(hidden)]
-pub use self::TransferLeadershipReply as TransferLeaderReply;
-#[doc(hidden)]
-pub use self::TransferLeadershipRequest as TransferLeaderRequest;
-#[doc(hidden)]
-pub use self::TurnoverLine as Turnover;
-#[doc(hidden)]
-pub use self::TurnoverReport as Turnovers;
-#[doc(hidden)]
-pub use self::VerifyLedgerReply as VerifyReply;
-#[doc(hidden)]
-pub use self::VerifyLedgerRequest as VerifyRequest;
-#[doc(hidden)]
-pub use self::LoanVintage as Vintage;
-#[doc(hidden)]
-pub use self::Uint128Range as WideRange;

@@ -365,7 +365,7 @@ impl Gateway {
         let reservations: BTreeMap<u128, Transfer> = reservation_ids
             .into_iter()
             .zip(found)
-            .filter_map(|(id, found)| Some((id, packed::transfer(&found.transfer?).ok()?)))
+            .filter_map(|(id, found)| Some((id, packed::decode_transfer(&found.transfer?).ok()?)))
             .collect();
         let mut account_ids = all(|subjects| &subjects.accounts);
         for reservation in reservations.values() {

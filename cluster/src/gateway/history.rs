@@ -546,11 +546,11 @@ service! {
     History {
         search_transfers(TransferSearch) -> FoundTransfers: |gateway, request, call| gateway.search_transfers(request, call);
         search_accounts(AccountSearch) -> FoundAccounts: |gateway, request, call| gateway.search_accounts(request, call);
-        get_turnover(TurnoverRequest) -> Turnovers: |gateway, request, call| gateway.read_turnover(request, call), as search::encode_turnover_totals;
+        get_turnover(TurnoverRequest) -> TurnoverReport: |gateway, request, call| gateway.read_turnover(request, call), as search::encode_turnover_totals;
         export(ExportRequest) -> ExportPage: |gateway, request, call| gateway.read_export_page(request, call);
-        get_heads(HeadsRequest) -> Heads: |gateway, request, call| gateway.fetch_history_heads(request, call);
-        prove_inclusion(InclusionRequest) -> InclusionReply: |gateway, request, call| gateway.prove_inclusion(request, call);
-        prove_consistency(ConsistencyRequest) -> ConsistencyReply: |gateway, request, call| gateway.prove_consistency(request, call);
+        get_heads(TreeHeadsRequest) -> MerkleTreeHeads: |gateway, request, call| gateway.fetch_history_heads(request, call);
+        prove_inclusion(InclusionProofRequest) -> InclusionProofReply: |gateway, request, call| gateway.prove_inclusion(request, call);
+        prove_consistency(ConsistencyProofRequest) -> ConsistencyProofReply: |gateway, request, call| gateway.prove_consistency(request, call);
     }
 }
 

@@ -57,12 +57,12 @@ service! {
     Ledger {
         lookup_accounts(Ids) -> Accounts: |gateway, query, call| gateway.lookup_all_or_available_accounts(&query, call);
         lookup_transfers(Ids) -> Transfers: |gateway, query, call| gateway.lookup_transfers_or_id_states(query, call);
-        lookup_positions(Ids) -> Positions: |gateway, query, call| gateway.lookup_positions(&query, call);
+        lookup_positions(Ids) -> AccountsWithPendingTransfers: |gateway, query, call| gateway.lookup_positions(&query, call);
         get_account_transfers(AccountFilter) -> Transfers: |gateway, query, call| gateway.account_transfers(query, call);
-        get_account_balances(AccountFilter) -> BalanceLines: |gateway, query, call| gateway.read_balance_history(query, call);
+        get_account_balances(AccountFilter) -> BalanceHistory: |gateway, query, call| gateway.read_balance_history(query, call);
         query_accounts(QueryFilter) -> Accounts: |gateway, query, call| gateway.query_accounts(query, call);
         query_transfers(QueryFilter) -> Transfers: |gateway, query, call| gateway.query_transfers(query, call);
-        lookup_loans(Ids) -> LoanDocuments: |gateway, query, call| gateway.lookup_loans(query, call);
+        lookup_loans(Ids) -> FoundLoans: |gateway, query, call| gateway.lookup_loans(query, call);
         loans_of(Ids) -> Ids: |gateway, query, call| gateway.loans_of_accounts(&query, call);
         get_trial_balance(TrialBalanceRequest) -> TrialBalance: |gateway, _query, call| gateway.trial_balance(call);
         get_statement(StatementRequest) -> Statement: |gateway, query, call| gateway.read_statement_page(query, call);

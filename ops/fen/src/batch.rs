@@ -136,7 +136,7 @@ struct BatchResultArguments {
     #[command(flatten)]
     location: PaymentFilesLocation,
     /// The format.
-    #[arg(long, value_enum, default_value_t = ResultFormat::Csv, alias = "form")]
+    #[arg(long, value_enum, default_value_t = ResultFormat::Csv)]
     format: ResultFormat,
     /// Write to this file [default: standard output].
     #[arg(long, value_name = "FILE")]

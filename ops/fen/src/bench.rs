@@ -129,7 +129,7 @@ pub(crate) struct Arguments {
     #[arg(long, default_value_t = 1)]
     processes: u32,
     /// Commands that each client has in flight [default: 4; singles and decisions 1, mixed 2].
-    #[arg(long, alias = "under-way")]
+    #[arg(long)]
     in_flight: Option<u32>,
     /// Send this many commands per second instead of as many as possible. Latency counts from when a command was due. With `scale`: per shard, and it may be a fraction.
     #[arg(long)]
@@ -144,10 +144,10 @@ pub(crate) struct Arguments {
     #[arg(long, value_enum, default_value = "uniform")]
     hot: AccountSelectionMode,
     /// The percentage of transfers between two shards [default: as accounts are chosen].
-    #[arg(long, value_name = "PERCENT", conflicts_with = "endpoint", alias = "crossing")]
+    #[arg(long, value_name = "PERCENT", conflicts_with = "endpoint")]
     cross_shard: Option<u8>,
     /// The percentage of transfers that are rejected for lack of funds.
-    #[arg(long, value_name = "PERCENT", default_value_t = 0, alias = "refused")]
+    #[arg(long, value_name = "PERCENT", default_value_t = 0)]
     rejected: u8,
     /// Stop sending after this many seconds.
     #[arg(long)]

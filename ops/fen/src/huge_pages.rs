@@ -22,7 +22,7 @@ pub(crate) const LARGE_LEDGER_GLIBC_TUNABLES: &str = "glibc.malloc.hugetlb=1:gli
 
 /// Returns whether the ledger in a directory needs a lot of memory.
 pub(crate) fn is_large_ledger(directory: &Path) -> bool {
-    let Ok(files) = std::fs::read_dir(directory.join(fen_ledger::CHECKPOINT_FOLDER)) else { return false };
+    let Ok(files) = std::fs::read_dir(directory.join(fen_ledger::CHECKPOINT_DIRECTORY)) else { return false };
     files
         .flatten()
         .filter_map(|file| file.metadata().ok())

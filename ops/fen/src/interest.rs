@@ -44,7 +44,7 @@ pub(crate) struct Arguments {
     #[arg(long, conflicts_with = "json")]
     table: bool,
     /// Also show how each posting was calculated: balances, days and rates.
-    #[arg(long, alias = "reckoned")]
+    #[arg(long)]
     breakdown: bool,
     /// With --breakdown: show every day on its own line.
     #[arg(long, requires = "breakdown")]

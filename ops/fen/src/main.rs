@@ -182,7 +182,6 @@ enum Command {
     Deposit(deposit::Arguments),
     Demo(demo::Arguments),
     Dev(dev::Arguments),
-    #[command(alias = "paper")]
     Document(document::Arguments),
     Exec(exec::Arguments),
     Export(export::Arguments),

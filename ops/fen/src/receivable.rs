@@ -45,7 +45,6 @@ enum ReceivableCommand {
     #[command(after_help = "Example:
   fen receivable confirm 2001 3001 1000000.00 --due 2026-06-30 --id 8001 --data ./books")]
     Confirm(ConfirmReceivableArguments),
-    #[command(alias = "pass")]
     #[command(after_help = "Example:
   fen receivable assign 8001 3001 4001 400000.00 --data ./books")]
     Assign(AssignReceivableArguments),

@@ -228,7 +228,7 @@ impl SchemeLedger {
                 break outcome.status;
             }
         };
-        let exists = status.tells_of_the_id() && status != S::IdAlreadyFailed;
+        let exists = status.means_id_is_used() && status != S::IdAlreadyFailed;
         let event = match (posting, status) {
             // An order with other details must not adopt the reservation of an earlier one.
             (P::Reserve, _) if exists && (status == S::Exists || !payment.kind.is_outgoing()) => {
@@ -546,8 +546,10 @@ fn reason_code(status: CreateTransferStatus) -> &'static str {
     ];
     match table.into_iter().find(|(statuses, _)| statuses.contains(&status)) {
         Some((_, code)) => code,
-        None if status.tells_of_the_id() => reason::DUPLICATE_TRANSACTION,
-        None if S::OF_RULES.contains(&status) || status == S::ExceedsDebits => reason::AMOUNT_NOT_ALLOWED,
+        None if status.means_id_is_used() => reason::DUPLICATE_TRANSACTION,
+        None if S::RESTRICTION_REJECTIONS.contains(&status) || status == S::ExceedsDebits => {
+            reason::AMOUNT_NOT_ALLOWED
+        }
         None => reason::REASON_NOT_SPECIFIED,
     }
 }

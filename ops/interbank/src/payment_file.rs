@@ -8,7 +8,7 @@ use crate::engine::OrderRequest;
 use crate::error::InterbankError;
 use crate::ids;
 use crate::payment::PaymentParty;
-use fen_book::batches::BatchAcceptanceMode;
+use fen_book::payment_files::BatchAcceptanceMode;
 use fen_payments::iso::xml::{XmlReader, XmlToken};
 use fen_payments::item::PaymentFileFormat;
 use fen_payments::reason::FileError;

@@ -6,9 +6,7 @@
 //! fails the build with an explanation.
 
 mod message_names;
-mod rewrite;
 
-use crate::rewrite::ServiceMethod;
 use prost::Message as _;
 use prost_types::field_descriptor_proto::Label;
 use prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet};
@@ -62,48 +60,8 @@ pub fn generate_rust_code() -> Result<String, GenerateError> {
         "// Generated from `proto/fen.proto` by `cargo xtask proto`. Do not edit.\n\
          /// The hash of the protocol file from which this code was generated.\n\
          pub(super) const PROTO_FILE_HASH: u64 = {hash:#018x};\n{}",
-        message_names::rename_oneofs(message_names::rename_messages(&rewrite_services(&text?)?)?)?
+        message_names::rename_oneofs(message_names::rename_messages(&text?)?)?
     ))
-}
-
-fn list_service_methods(protocol: &Path) -> Result<Vec<ServiceMethod>, GenerateError> {
-    let mut methods = Vec::new();
-    for file in compile_proto_file(protocol)?.file {
-        for service in &file.service {
-            methods.extend(service.method.iter().map(|method| ServiceMethod {
-                service: service.name().to_owned(),
-                rust_name: to_snake_case(method.name()),
-                path: format!("/{}.{}/{}", file.package(), service.name(), method.name()),
-                is_unary: !method.client_streaming() && !method.server_streaming(),
-            }));
-        }
-    }
-    Ok(methods)
-}
-
-fn to_snake_case(camel_case: &str) -> String {
-    let mut name = String::new();
-    for character in camel_case.chars() {
-        if character.is_ascii_uppercase() && !name.is_empty() {
-            name.push('_');
-        }
-        name.push(character.to_ascii_lowercase());
-    }
-    name
-}
-
-fn rewrite_services(code: &str) -> Result<String, GenerateError> {
-    let released = list_service_methods(&api_crate_directory().join("../../compat/0.3.0/fen.proto"))?;
-    let mut code = rewrite::define_server_settings(code);
-    for method in list_service_methods(&proto_file_path())? {
-        if !released.contains(&method) {
-            rewrite::add_default_body(&mut code, &method)?;
-        }
-        if method.is_unary {
-            rewrite::share_unary_request_path(&mut code, &method)?;
-        }
-    }
-    Ok(code)
 }
 
 /// Returns the path of the checked-in `FileDescriptorSet`, which nodes serve through gRPC reflection.

@@ -1,10 +1,9 @@
 //! Rust names for the messages whose released protobuf names are unclear.
 //!
-//! The protocol keeps its names, because programs generate their own code from it. In Rust, they remain as
-//! hidden aliases that a search of the documentation finds.
+//! The protocol keeps its names, because programs generate their own code from it. A search of the Rust
+//! documentation finds either name.
 
 use crate::GenerateError;
-use std::fmt::Write as _;
 
 /// The name in `fen.proto`, and the name in Rust.
 const RUST_NAMES: &[(&str, &str)] = &[
@@ -155,7 +154,7 @@ fn rename_in_line(line: &str, output: &mut String) {
     }
 }
 
-/// Renames the messages in the generated code, and appends their aliases.
+/// Renames the messages in the generated code.
 pub(crate) fn rename_messages(code: &str) -> Result<String, GenerateError> {
     let mut output = String::with_capacity(code.len());
     code.split_inclusive('\n').for_each(|line| rename_in_line(line, &mut output));
@@ -167,12 +166,11 @@ pub(crate) fn rename_messages(code: &str) -> Result<String, GenerateError> {
             offset,
             &format!("\n///\n/// In `fen.proto`, this is `{old}`.\n#[doc(alias = \"{old}\")]"),
         );
-        writeln!(output, "#[doc(hidden)]\npub use self::{new} as {old};")?;
     }
     Ok(output)
 }
 
-/// Renames the `oneof` enums in the generated code, and adds an alias to the module of each.
+/// Renames the `oneof` enums in the generated code.
 pub(crate) fn rename_oneofs(mut code: String) -> Result<String, GenerateError> {
     for (module, old, new) in ONEOF_RUST_NAMES {
         let missing = || format!("the protocol has no oneof `{module}::{old}`");
@@ -180,8 +178,7 @@ pub(crate) fn rename_oneofs(mut code: String) -> Result<String, GenerateError> {
         let (before, body) = code.split_once(&header).ok_or_else(missing)?;
         let (attributes, variants) = body.split_once(&format!("pub enum {old} {{")).ok_or_else(missing)?;
         let before = before.replace(&format!("{module}::{old}"), &format!("{module}::{new}"));
-        let alias = format!("    #[doc(hidden)]\n    pub use self::{new} as {old};\n");
-        code = format!("{before}{header}{alias}{attributes}pub enum {new} {{{variants}");
+        code = format!("{before}{header}{attributes}pub enum {new} {{{variants}");
     }
     Ok(code)
 }

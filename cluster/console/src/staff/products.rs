@@ -389,7 +389,7 @@ pub(super) async fn calculator_page(session: Session, query: PageQuery) -> PageR
         .map_err(|error| (error.field, error.reason))
         .and_then(|(terms, currency)| {
             let found = schedule(&terms)
-                .map_err(|status| (status.field().to_owned(), format!("{status}: {}", status.mend())))?;
+                .map_err(|status| (status.field().to_owned(), format!("{status}: {}", status.help())))?;
             Ok((terms, currency, found))
         });
     let body = html! {

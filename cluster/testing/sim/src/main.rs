@@ -89,7 +89,7 @@ struct SimOptions {
     quiet: bool,
     /// Enables each mutation in turn and reports how many seeds it took to detect.
     #[cfg(feature = "mutations")]
-    #[arg(long, alias = "planted", conflicts_with_all = ["seed", "seeds", "minutes"])]
+    #[arg(long, conflicts_with_all = ["seed", "seeds", "minutes"])]
     mutations: bool,
     /// The number of the mutation to enable in this process.
     #[cfg(feature = "mutations")]

@@ -147,7 +147,7 @@ async fn read_after_recovery(seed: u64) -> Result<(), String> {
     let gateway = cluster.leader_gateway(plan.healthy_shard)?;
     let accounts = cluster.accounts_by_shard[plan.lost_shard as usize - 1].clone();
     let read_requester = async || {
-        let request = Request::new(wire::AccessRequest { json: r#"{"asked_by":["1"]}"#.to_owned() });
+        let request = Request::new(wire::AccessCommandRequest { json: r#"{"asked_by":["1"]}"#.to_owned() });
         let response = Cluster::access(&gateway, request).await;
         response.map(|reply| reply.into_inner().json).map_err(|status| status.to_string())
     };

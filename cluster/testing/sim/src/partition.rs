@@ -131,7 +131,8 @@ async fn cut_link_to_directory_leader(seed: u64) -> Result<(), String> {
 /// Registers a product through one node. A node that has missed it must not report it as unknown.
 async fn check_product_lookup(current: &Gateway, cut_off: &Gateway) -> Result<(), String> {
     let execute = async |gateway, json: &str| {
-        let reply = Ledger::execute(gateway, Request::new(wire::Command { json: json.to_owned() })).await;
+        let reply =
+            Ledger::execute(gateway, Request::new(wire::JsonCommandRequest { json: json.to_owned() })).await;
         reply.map(|reply| reply.into_inner().json).map_err(|status| status.to_string())
     };
     let product = r#"{"op":"put_product","id":"7","ledger":156,"annual_rate":"5","periods":5,"period":{"unit":"month","every":1},

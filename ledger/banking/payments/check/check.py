@@ -140,7 +140,7 @@ def statements(binary, books, folder, judges):
         path = folder / f"{iban}.{kind}.xml"
         today = datetime.datetime.now(datetime.timezone.utc).date().isoformat()
         fen(binary, "batch", "statement", str(uuid.uuid5(IBANS, iban).int), "--from", today, "--data", books,
-            "--form", kind, "--out", str(path))
+            "--format", kind, "--out", str(path))
         judges[kind].validate(str(path))
         text = path.read_text()
         assert f"<IBAN>{iban}</IBAN>" in text and "<EndToEndId>09-7</EndToEndId>" in text, path
@@ -186,7 +186,7 @@ def taken_in_part(binary, folder, status_schema, judges):
                                                            "effective_on": "2026-03-02"}) + "\n")
     for kind, judge in judges.items():
         path = folder / f"part.{kind}.xml"
-        fen(binary, "batch", "statement", "9", "--from", "2026-03-02", "--data", books, "--form", kind, "--out", str(path))
+        fen(binary, "batch", "statement", "9", "--from", "2026-03-02", "--data", books, "--format", kind, "--out", str(path))
         judge.validate(str(path))
     print("  answers about what was taken in part, held, and taken back: valid")
 
@@ -245,7 +245,7 @@ def main():
     expected = sum((number + 1.25) * (-1 if number % 2 == 0 else 1) for number in range(9))
     for form, kind in (("camt.053", "camt.053.001.08"), ("camt.054", "camt.054.001.08")):
         path = folder / f"{form}.xml"
-        fen(binary, "batch", "statement", "1", "--from", "2026-03-02", "--data", books, "--form", form,
+        fen(binary, "batch", "statement", "1", "--from", "2026-03-02", "--data", books, "--format", form,
             "--out", str(path))
         judges[form].validate(str(path))
         print(f"  {kind}: valid")

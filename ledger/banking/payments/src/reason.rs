@@ -102,13 +102,6 @@ impl FileError {
     pub fn with_help(self, help: impl Into<LocalizableMessage>) -> Self {
         Self { help: Some(help.into()), ..self }
     }
-
-    /// The former name of [`FileError::with_help`].
-    #[doc(hidden)]
-    #[must_use]
-    pub fn mend(self, help: impl Into<LocalizableMessage>) -> Self {
-        self.with_help(help)
-    }
 }
 
 impl fmt::Display for FileError {

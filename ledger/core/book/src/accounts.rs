@@ -291,6 +291,3 @@ pub(crate) fn index_to_slot(index: usize) -> AccountSlot {
 pub fn account_without_internal_fields(account: &Account) -> Account {
     Account { reserved: 0, flags: account.flags.without(AccountFlags::ALL_INTERNAL), ..*account }
 }
-
-#[doc(hidden)]
-pub use self::{OverdraftLimitRecord as LimitRecord, account_without_internal_fields as shown};

@@ -12,7 +12,7 @@ use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::callers::CallerTrackingState;
 use crate::collections::CollectionCaseRegister;
-use crate::day_end_item::DayEndTask;
+use crate::day_end_task::DayEndTask;
 use crate::decision::register::Decisions;
 use crate::deposit::register::Deposits;
 use crate::loan::control::TransferLeg;

@@ -94,13 +94,6 @@ pub fn caller_before(records: impl Iterator<Item = Transfer>, timestamp: Timesta
     None
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    CALLER_NAME_BYTES_MAX as NAME_MAX, CALLER_RECORD_INTERVAL as TOLD_EVERY, RecordedCallers as CallersTold,
-    latest_recorded_caller as caller_in,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -206,13 +206,6 @@ pub fn to_submitted_transfer(record: &Transfer) -> Transfer {
     Transfer { debit_account_id, credit_account_id, pending_id: TransferId::ZERO, flags, ..*record }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    build_reservation_resolution as reservation_outcome, build_reservation_resolution as decided,
-    incoming_leg as arriving, outgoing_reservation as sent, to_submitted_transfer as as_asked,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

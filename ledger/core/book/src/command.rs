@@ -88,10 +88,6 @@ pub mod kind {
     pub const AGREEMENTS: u16 = 10;
     /// The kind number of the command that names the caller of the following commands.
     pub const CALLER: u16 = 200;
-
-    // Deprecated name from earlier releases.
-    #[doc(hidden)]
-    pub use self::{PAYMENT_FILE_COMMAND as BATCH, SET_BEHAVIOUR_VERSION as BEHAVE};
 }
 
 impl<'a> Command<'a> {
@@ -345,9 +341,3 @@ pub struct OpenPending {
     /// The pending transfer's expiry time; zero means never.
     pub expires_at: Timestamp,
 }
-
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::{
-    BalancesAfterEntry as BalanceLine, TimestampedStatus as Outcome, TransferOutcomeWithBalances as Receipt,
-};

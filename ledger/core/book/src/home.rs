@@ -190,9 +190,6 @@ pub fn slot_route(transfer: &Transfer) -> SlotRoute {
     }
 }
 
-#[doc(hidden)]
-pub use self::{ShardSplitSide as Side, SlotRoute as Path, owning_slot as keeper, slot_route as path};
-
 #[cfg(test)]
 mod tests {
     use super::*;

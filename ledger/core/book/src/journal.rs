@@ -38,9 +38,6 @@ pub struct OpeningBalance {
 
 const _: () = assert!(size_of::<OpeningBalance>() == 80);
 
-#[doc(hidden)]
-pub use OpeningBalance as Touch;
-
 /// A post for less than the pending amount. The journal record has only the posted amount, but a reader that
 /// tracks an account's balances also needs the released amount, which this provides.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -81,7 +78,3 @@ impl Chunk {
         RecordNumber::new(u64::from(self.number) << CHUNK_BITS)
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::PartialPost as PartPost;

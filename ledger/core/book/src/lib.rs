@@ -43,7 +43,7 @@ pub mod command;
 mod command_batch;
 mod cpu_cache;
 pub mod customer;
-mod day_end_item;
+mod day_end_task;
 pub mod decision;
 pub mod deposit;
 mod error;
@@ -74,7 +74,6 @@ pub mod quantity;
 pub mod read;
 pub mod receivables;
 mod recorded;
-mod released;
 mod restored_index;
 pub mod retirement;
 mod retirement_sweep;
@@ -96,7 +95,7 @@ pub use command::{
     AccountFilter, BalancesAfterEntry, CHAIN_ENDS_MAX, ChainOutcome, Command, EVENTS_MAX, OpenPending,
     OpeningStatus, QueryFilter, Reply, TimestampedStatus, TransferOutcomeWithBalances,
 };
-pub use day_end_item::{DayEndItem, DayEndTask};
+pub use day_end_task::DayEndTask;
 pub use home::ShardSplitSide;
 pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost};
 pub use loan::bank_days::BankDays;
@@ -111,39 +110,3 @@ pub use quantity::{
 pub use read::{AccountJournalEntry, AccountWithReservations, TimestampRange};
 pub use status::{CreateAccountStatus, CreateTransferStatus, SetLimitStatus};
 pub use transfer::{Transfer, TransferFlags};
-
-// Names from earlier releases, kept for compatibility.
-#[doc(hidden)]
-pub use payment_files as batches;
-#[doc(hidden)]
-pub use snapshot as image;
-#[doc(hidden)]
-pub use {journal::OpeningBalance as Touch, prefetch::Prefetch as Recall};
-
-#[doc(hidden)]
-pub mod memo {
-    pub use crate::non_money::*;
-    pub use crate::non_money::{
-        NON_MONEY_RECORDS_MAX as MEMO_RECORDS_MAX, NonMoneyReader as MemoReader, NonMoneyRecord as Memo,
-    };
-}
-
-#[doc(hidden)]
-pub mod recall {
-    pub use crate::prefetch::Prefetch as Recall;
-    pub use crate::prefetch::*;
-}
-
-#[doc(hidden)]
-pub mod young {
-    pub use crate::tail::Tail as Young;
-}
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AccountJournalEntry as Entry, AccountWithReservations as Position, BalancesAfterEntry as BalanceLine,
-    PartialPost as PartPost, ReferencedKeys as Named, ShardSplitSide as Side, TIMESTAMP_MAX as STAMP_MAX,
-    Timestamp as Stamp, TimestampRange as StampRange, TimestampedStatus as Outcome,
-    TransferOutcomeWithBalances as Receipt,
-};

@@ -234,13 +234,6 @@ pub fn trailing_non_money_record(records: &[Transfer]) -> Option<NonMoneyRecord>
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    CALLER_RECORD_CODE as CALLER_CODE, NonMoneyCommand as Applied, NonMoneyReadStep as Piece,
-    PAYMENT_FILE_RECORD_CODE as FILE_CODE, trailing_non_money_record as last_in,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -150,7 +150,3 @@ impl Prefetch {
         self.timestamps.contains(&timestamp)
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::ReferencedKeys as Named;

@@ -178,10 +178,6 @@ impl Amount {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{TIMESTAMP_MAX as STAMP_MAX, Timestamp as Stamp};
-
 #[cfg(test)]
 mod tests {
     use super::*;

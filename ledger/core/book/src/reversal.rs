@@ -97,13 +97,6 @@ pub(crate) fn is_reversal(record: &Transfer) -> bool {
     returned_payment(record).is_some()
 }
 
-#[doc(hidden)]
-pub use self::{REVERSAL_ATTEMPTS_MAX as TRIES_MAX, reversed_payment_id as takes_back};
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::reversal_id_after_rejections as further_reversal_id;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -41,8 +41,6 @@ use zerocopy::{FromBytes, FromZeros, Immutable, IntoBytes, KnownLayout};
 /// The format version of the tables and header. It is incremented for every change that an earlier release
 /// would misread.
 pub const SNAPSHOT_VERSION: u32 = 3;
-#[doc(hidden)]
-pub use SNAPSHOT_VERSION as IMAGE_VERSION;
 
 /// The counts and clocks of a frozen book.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, FromBytes, IntoBytes, Immutable, KnownLayout)]
@@ -532,7 +530,3 @@ impl Restore {
         })
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::FrozenCheckpoint as Frozen;

@@ -57,9 +57,6 @@ impl TransferFlags {
     pub const CROSS_SHARD: Self = Self(Self::TO_OTHER_SHARD.0 | Self::FROM_OTHER_SHARD.0);
     /// Only in the journal: the record is part of a [non-money record](crate::non_money), not a transfer.
     pub const NON_MONEY: Self = Self(1 << 13);
-    /// The name of [`Self::NON_MONEY`] in the first release.
-    #[doc(hidden)]
-    pub const MEMO: Self = Self::NON_MONEY;
     /// Only in the journal: the record marks a permanently rejected id and is not a transfer.
     pub const BURNED: Self = Self(1 << 14);
     /// Only in the journal: the record is the expiry of the pending transfer `pending_id`, not a transfer.
@@ -129,10 +126,3 @@ impl Transfer {
         if self.flags.intersects(TransferFlags::CROSS_SHARD) { TransferId::ZERO } else { self.pending_id }
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    BACKDATED_ENTRY_CODE as LATE_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER as LATE_ENTRY_REFERENCE,
-    CLAIM_DUE_PAYMENT_CODE as DUE_CODE,
-};

@@ -38,7 +38,6 @@ mod interest;
 mod interval;
 mod posting;
 mod rate;
-mod released;
 mod running;
 mod settle;
 mod status;
@@ -62,18 +61,4 @@ pub use terms::{
     DepositTerms, EarlyWay, EarlyWithdrawalTerms, HoldingPeriodRate, InterestPostingSchedule,
     InterestRounding, IntroductoryRates, MaturedOn, MinimumBalance, MinimumBy, Movement, Overdraft,
     PostingEvery, RateChange, ReversedPayment, RoundedEach, Term, Tier, TierRule, Withholding,
-};
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AccrualCalculator as Accruing, BREAKDOWN_SCALE as MILLION, BalancesByTier as Shares,
-    BreakdownLine as ReckonedLine, DepositDayCount as Counting, EarlyWithdrawalTerms as Early,
-    HoldingPeriodRate as HeldRate, InterestBreakdown as Reckoning, InterestPostingSchedule as Posting,
-    MinimumBalance as Minimum, PostingKind as What, PostingPeriodBoundary as PeriodEnd,
-    PreTaxInterestAndTax as PeriodInterest, ReversedPayment as TakenBack, breakdown as reckoning,
-    breakdown_with_reversals as reckoning_with_taken_back,
-    interest_on_principal_before_version_5 as interest_on_principal_before_fifth,
-    interest_with_reversals as interest_with_taken_back,
-    postings_withdrawing_interest_first as interest_on_balance,
 };

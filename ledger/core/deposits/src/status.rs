@@ -52,14 +52,6 @@ named! {
     }
 }
 
-impl DepositStatus {
-    /// The name of [`Self::help`] in the first release.
-    #[doc(hidden)]
-    pub const fn mend(self) -> &'static str {
-        self.help()
-    }
-}
-
 impl core::error::Error for DepositStatus {}
 
 impl Deposit {

@@ -59,7 +59,6 @@ mod period_interest;
 pub mod periods;
 pub mod plain;
 pub mod rate;
-mod released;
 pub mod rounding;
 pub mod schedule;
 pub mod shown;

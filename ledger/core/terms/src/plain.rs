@@ -238,7 +238,3 @@ fn accrual_units(terms: &Terms, period: Period) -> (AccrualUnit, u128, u128) {
         }
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::InstalmentCursor as Walk;

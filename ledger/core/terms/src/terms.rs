@@ -214,12 +214,4 @@ named! {
     }
 }
 
-impl TermsStatus {
-    /// An alias of [`Self::help`], under its name in the first release.
-    #[doc(hidden)]
-    pub const fn mend(self) -> &'static str {
-        self.help()
-    }
-}
-
 impl core::error::Error for TermsStatus {}

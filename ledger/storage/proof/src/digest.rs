@@ -15,9 +15,6 @@
 //! There is one `total` line per ledger, in ascending order. The lines from `identity` on are the format's
 //! extension lines.
 
-#[allow(deprecated, reason = "programs written for release 0.2.0 use these names")]
-pub use crate::released::{LedgerTotals, Sum};
-
 use crate::error::ProofError;
 use crate::note::{self, PublicKey, SigningKey};
 use crate::text::{TextLines, is_decimal, leaf_count, parse_decimal, parse_tree_hash};

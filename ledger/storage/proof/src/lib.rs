@@ -28,7 +28,6 @@ mod file;
 mod hash;
 #[cfg(feature = "ring")]
 pub mod note;
-mod released;
 mod sha256;
 #[cfg_attr(
     not(feature = "ring"),
@@ -47,16 +46,5 @@ pub use file::{Consistency, Inclusion, RECORD_BYTES, VerifiedClaim, check};
 #[cfg(feature = "ring")]
 pub use note::{PublicKey, SigningKey};
 #[cfg(feature = "ring")]
-#[allow(deprecated, reason = "programs written for release 0.2.0 use these names")]
-pub use released::{LedgerTotals, Sum};
 pub use sha256::{Sha256Hasher, sha256};
 pub use tree::TreeHash;
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::ProofError as ProofFault;
-
-// Deprecated name from earlier releases.
-#[cfg(feature = "ring")]
-#[doc(hidden)]
-pub use self::VerifiedClaim as Checked;

@@ -14,8 +14,6 @@
 
 use crate::error::ProofError;
 pub use crate::hash::TreeHash;
-#[allow(deprecated, reason = "programs written for release 0.2.0 use this name")]
-pub use crate::released::Head;
 use std::ops::Range;
 
 /// The exclusive upper bound on the number of leaves in a tree.
@@ -341,7 +339,3 @@ impl PerfectTree {
         self.levels.last().and_then(|level| level.first()).copied().unwrap_or_else(TreeHash::empty)
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::PerfectTree as WholeTree;

@@ -104,9 +104,6 @@ def main() -> int:
     parser.add_argument("--draw", type=int, help="the seed from which new scenarios are drawn")
     parser.add_argument("--count", type=int, help="stop after this many scenarios")
     parser.add_argument("--scenario", choices=SCENARIOS, help="run only this scenario")
-    # Deprecated aliases.
-    parser.add_argument("--lives", dest="count", type=int, help=argparse.SUPPRESS)
-    parser.add_argument("--life", dest="scenario", choices=SCENARIOS, help=argparse.SUPPRESS)
     parser.add_argument("--find", action="store_true", help="continue after a scenario fails")
     arguments = parser.parse_args()
     random.seed(arguments.draw)

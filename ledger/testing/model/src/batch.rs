@@ -107,7 +107,7 @@ impl BatchEvent for Transfer {
     }
     fn consume_id_on_rejection(&self, model: &mut Model, rejection: CreateTransferStatus) {
         let is_leg = is_clearing(self.debit_account_id);
-        if is_transient(rejection) || (is_leg && rejection.comes_after_the_id()) {
+        if is_transient(rejection) || (is_leg && rejection.is_checked_after_id()) {
             model.rejected_transfer_ids.insert(self.id);
         }
     }

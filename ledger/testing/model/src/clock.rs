@@ -33,7 +33,7 @@ impl ModelLedger {
     /// Executes one command at the next timestamps.
     pub fn apply(&mut self, command: &Command<'_>) -> Reply {
         self.advance_clock(
-            u64::try_from(command.stamp_count()).expect("the timestamp count fits in 64 bits"),
+            u64::try_from(command.timestamp_count()).expect("the timestamp count fits in 64 bits"),
         );
         let reply = self.model.apply(command, self.clock);
         // Readers see the current time, which this command has advanced.

@@ -65,7 +65,7 @@ impl Model {
     /// Executes one command from the log. The command uses one timestamp per record that it can create, and
     /// `timestamp` is the last of them. Pending transfers that are due before the first one expire first.
     pub fn apply(&mut self, command: &Command<'_>, timestamp: Timestamp) -> Reply {
-        self.expire_timed_out_pendings(timestamp_before_batch(timestamp, command.stamp_count()));
+        self.expire_timed_out_pendings(timestamp_before_batch(timestamp, command.timestamp_count()));
         match command {
             Command::CreateAccounts(events) => Reply::Accounts(batch::apply_batch(self, events, timestamp)),
             Command::CreateTransfers(events) => Reply::Transfers(batch::apply_batch(self, events, timestamp)),

@@ -153,7 +153,8 @@ impl ScriptRunner<'_> {
         self.output.push(output::format_labelled_line(name, &text));
         for (reference, held) in &agreements.holds {
             let reference = self.names.transfer_name(TransferId::new(*reference));
-            let waits: Vec<String> = held.waits_for().map(|party| self.names.account_name(party)).collect();
+            let waits: Vec<String> =
+                held.missing_approvers().map(|party| self.names.account_name(party)).collect();
             let waits =
                 if waits.is_empty() { String::new() } else { format!(", waits for {}", waits.join(", ")) };
             self.output.push(output::format_list_line(

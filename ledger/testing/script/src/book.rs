@@ -22,7 +22,7 @@ impl BookSubject {
     /// Creates an empty book whose first event gets the timestamp after `start`.
     pub fn new(start: Timestamp) -> Self {
         let mut book = Book::new();
-        book.behave(Behaviour::NEWEST);
+        book.set_behaviour_version(Behaviour::NEWEST);
         Self { book, clock: start }
     }
 }
@@ -30,16 +30,16 @@ impl BookSubject {
 impl Subject for BookSubject {
     fn apply(&mut self, command: &Command<'_>) -> Reply {
         let count =
-            u64::try_from(self.book.stamp_count(command)).expect("the timestamp count fits in 64 bits");
+            u64::try_from(self.book.timestamp_count(command)).expect("the timestamp count fits in 64 bits");
         self.clock = Timestamp::new(self.clock.get() + count);
-        let reply = self.book.apply(command, self.clock, &Prefetch::nothing());
+        let reply = self.book.apply(command, self.clock, &Prefetch::empty());
         // Readers see the current time, which this command has advanced.
-        self.book.apply(&Command::Pulse, self.clock, &Prefetch::nothing());
+        self.book.apply(&Command::Pulse, self.clock, &Prefetch::empty());
         reply
     }
     fn tick(&mut self, nanoseconds: u64) {
         self.clock = Timestamp::new(self.clock.get() + nanoseconds);
-        self.book.apply(&Command::Pulse, self.clock, &Prefetch::nothing());
+        self.book.apply(&Command::Pulse, self.clock, &Prefetch::empty());
     }
     fn clock(&self) -> Timestamp {
         self.clock
@@ -80,7 +80,7 @@ impl Subject for BookSubject {
         self.book.account_restrictions().get(self.book.accounts().slot_of(account)?).cloned()
     }
     fn receivable(&mut self, id: u128) -> Option<ReceivableView> {
-        assert_eq!(self.book.receivables().faults(), Vec::<String>::new());
+        assert_eq!(self.book.receivables().violated_invariants(), Vec::<String>::new());
         self.book.receivable(id)
     }
     fn takings_loan(&mut self, id: u128) -> Option<TakingsLoanView> {

@@ -1,7 +1,7 @@
 //! The standing orders that a script has created, with the labels of their payments.
 
 use fen_book::BusinessDate;
-use fen_book::batches::Instruction;
+use fen_book::payment_files::Instruction;
 
 /// The standing orders of a script.
 #[derive(Default)]

@@ -7,7 +7,7 @@ use crate::args::ScriptArgs;
 use crate::instructions::ScriptStandingOrders;
 use crate::output;
 use crate::run::ScriptRunner;
-use fen_book::batches::{BatchOperation, Instruction};
+use fen_book::payment_files::{BatchOperation, Instruction};
 use fen_book::{BusinessDate, Command, Reply};
 use fen_terms::{Day, Period, PeriodUnit};
 

@@ -88,7 +88,7 @@ impl Subject for CrashingLedgerSubject {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock = Timestamp::new(self.clock.get() + command.stamp_count() as u64);
+        self.clock = Timestamp::new(self.clock.get() + command.timestamp_count() as u64);
         self.manual_clock.0.store(self.clock.get(), Ordering::SeqCst);
         execute(self.ledger(), command)
     }

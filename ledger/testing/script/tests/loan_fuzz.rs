@@ -236,8 +236,8 @@ impl Fixture {
     }
 
     fn run(&mut self, command: &Command<'_>) -> Reply {
-        self.clock += command.stamp_count() as u64;
-        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
+        self.clock += command.timestamp_count() as u64;
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::empty())
     }
 
     fn loans(&mut self, command: &LoanCommand) -> LoanReply {

@@ -87,7 +87,7 @@ fn every_status_is_reached_by_some_script() {
     assert_eq!(missing(CreateAccountStatus::ALL, &accounts), []);
     // The model has no spending rules; the book's own tests cover each of their rejections.
     let covered_elsewhere =
-        [CreateTransferStatus::OF_SEVERAL_SHARDS, CreateTransferStatus::OF_RULES].concat();
+        [CreateTransferStatus::MULTI_SHARD_REJECTIONS, CreateTransferStatus::RESTRICTION_REJECTIONS].concat();
     assert_eq!(missing(CreateTransferStatus::ALL, &transfers), covered_elsewhere);
     assert_eq!(missing(SetLimitStatus::ALL, &limits), []);
 }

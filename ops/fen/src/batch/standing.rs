@@ -46,7 +46,6 @@ enum StandingInstructionCommand {
     /// Create standing instructions from the items of a file
     #[command(after_help = "Example:
   fen batch standing create rents.csv --every month --by anna --data ./books")]
-    #[command(alias = "give")]
     Create(CreateInstructionArguments),
     /// List standing instructions
     #[command(after_help = "Example:

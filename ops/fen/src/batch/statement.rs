@@ -38,7 +38,7 @@ pub(super) struct Arguments {
     #[arg(long, value_name = "DATE", value_parser = parse_day)]
     to: Option<Day>,
     /// The message type.
-    #[arg(long, value_enum, default_value_t = CamtMessageKind::Statement, alias = "form")]
+    #[arg(long, value_enum, default_value_t = CamtMessageKind::Statement)]
     format: CamtMessageKind,
     #[command(flatten)]
     books: LedgerArguments,

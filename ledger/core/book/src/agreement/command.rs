@@ -541,13 +541,6 @@ impl FieldReader<'_> {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AGREEMENT_OPERATIONS_MAX as AGREEMENT_ORDERS_MAX, AgreementAction as AgreementAct,
-    AgreementOperation as AgreementOrder,
-};
-
 impl DecidedLoan {
     /// Returns the borrower's account.
     pub fn account_id(&self) -> AccountId {

@@ -6,7 +6,7 @@ use crate::agreement::status::AgreementStatus as Status;
 use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, run};
-use crate::day_end_item::DayEndItem;
+use crate::day_end_task::DayEndTask;
 use crate::home::{Home, Slots, home};
 use crate::loan::register::customer_id_of;
 use crate::prefetch::Prefetch;
@@ -264,7 +264,7 @@ impl Book {
             let Some(slot) = self.account_restrictions.next_account_with_rule_remainder(starting_day) else {
                 break;
             };
-            self.current_day_end_task = Some(DayEndItem::Rule(slot.get()).into());
+            self.current_day_end_task = Some(DayEndTask::Rule(slot.get()));
             count = count.saturating_add(1);
             let account = *self.accounts.get(slot);
             let debits = account.debits_posted.get().saturating_add(account.debits_pending.get());

@@ -6,7 +6,7 @@
 //! interest is thus posted, and only one case is left for operators.
 
 use crate::book::Book;
-use crate::day_end_item::{DayEndItem, DayEndTask};
+use crate::day_end_task::DayEndTask;
 use crate::quantity::AccountSlot;
 
 impl Book {
@@ -19,10 +19,10 @@ impl Book {
     /// Returns the client-visible id of a task's loan, claim or account.
     pub fn day_end_task_id(&self, task: DayEndTask) -> u128 {
         let slot = match task {
-            DayEndTask::Item(DayEndItem::Loan(slot)) => return self.loans.register.record(slot).id,
-            DayEndTask::Item(DayEndItem::Receivable(index)) => return self.receivables.claim_at(index).id,
-            DayEndTask::Item(DayEndItem::Deposit(index)) => self.deposits.record(index).account,
-            DayEndTask::Item(DayEndItem::Rule(slot)) | DayEndTask::Borrower(slot) => AccountSlot::new(slot),
+            DayEndTask::Loan(slot) => return self.loans.register.record(slot).id,
+            DayEndTask::Receivable(index) => return self.receivables.claim_at(index).id,
+            DayEndTask::Deposit(index) => self.deposits.record(index).account,
+            DayEndTask::Rule(slot) | DayEndTask::Borrower(slot) => AccountSlot::new(slot),
         };
         self.accounts.get(slot).id.get()
     }
@@ -30,21 +30,15 @@ impl Book {
     /// Removes a task from the day-end until the next event of its loan, claim or account.
     pub fn quarantine_day_end_task(&mut self, task: DayEndTask) {
         match task {
-            DayEndTask::Item(item) => self.quarantine_day_end_item(item),
             DayEndTask::Borrower(slot) => self.quarantine_borrower(AccountSlot::new(slot)),
-        }
-    }
-
-    fn quarantine_day_end_item(&mut self, item: DayEndItem) {
-        match item {
-            DayEndItem::Loan(slot) => self.loans.unschedule_day_end(slot),
-            DayEndItem::Deposit(index) => {
+            DayEndTask::Loan(slot) => self.loans.unschedule_day_end(slot),
+            DayEndTask::Deposit(index) => {
                 self.deposits.schedule_processing_day(index, None);
                 self.deposits.set_dormancy_check(index, None);
                 self.deposits.sweeps.remove(index);
             }
-            DayEndItem::Receivable(index) => self.receivables.schedule_processing_day(index, None),
-            DayEndItem::Rule(slot) => {
+            DayEndTask::Receivable(index) => self.receivables.schedule_processing_day(index, None),
+            DayEndTask::Rule(slot) => {
                 self.account_restrictions.update_restrictions(AccountSlot::new(slot), |state| {
                     if let Some(rule) = &mut state.rule {
                         rule.rest_to = None;

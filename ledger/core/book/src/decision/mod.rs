@@ -25,11 +25,3 @@ pub type Hash = [u8; 32];
 pub const MODELS_OR_POLICIES_MAX: usize = 65_536;
 /// The maximum number of signed records used in one decision.
 pub const SIGNED_FEATURE_SOURCES_MAX: usize = 32;
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    MODELS_OR_POLICIES_MAX as FILES_MAX, ModelTrialLimits as Sandbox,
-    SIGNED_FEATURE_SOURCES_MAX as SHARED_RECORDS_MAX, SIGNED_FEATURE_SOURCES_MAX as SHARED_MAX,
-    SignedFeatureSource as SharedRecord,
-};

@@ -123,7 +123,3 @@ pub(super) fn derive_sandbox_id(model: &Hash, ledger: LedgerCode) -> u128 {
     first.copy_from_slice(&digest[..16]);
     u128::from_le_bytes(first)
 }
-
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::{ModelTrialLimits as Sandbox, SignedFeatureSource as SharedRecord};

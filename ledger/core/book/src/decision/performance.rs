@@ -112,7 +112,3 @@ impl Decisions {
         models
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{ModelLoanTotals as LoansOfModel, ModelMonthlyDecisions as MonthOfModel};

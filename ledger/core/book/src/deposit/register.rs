@@ -482,7 +482,3 @@ impl Deposits {
         }
     }
 }
-
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::ClosingBalanceEntry as Step;

@@ -145,10 +145,6 @@ impl Allocation {
     }
 }
 
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::{ALLOCATION_TARGET_COUNT as TARGETS, AllocationTarget as Target};
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -48,7 +48,7 @@ impl Loans {
     /// Returns a message for each discrepancy. Empty if everything reconciles.
     pub fn audit(&self, accounts: &Accounts) -> Vec<String> {
         let mut errors = self.audit_sums(accounts);
-        errors.extend(self.audit_lives(accounts, 0, u32::MAX));
+        errors.extend(self.audit_loan_states(accounts, 0, u32::MAX));
         errors
     }
 

@@ -139,10 +139,6 @@ impl BankDays {
     }
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::explicit_value_date as stated_value_day;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -147,10 +147,6 @@ impl Classes {
     }
 }
 
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::ProbationPolicy as Watch;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -216,7 +216,3 @@ impl Iterator for LoanOperationDecoder<'_> {
         Some(order)
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{LOAN_OPERATIONS_MAX as ORDERS_MAX, TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT};

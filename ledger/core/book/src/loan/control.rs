@@ -322,13 +322,6 @@ pub(crate) fn match_legs_in_role_order(
     }
 }
 
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    product_bits_from_product_id as control_account_product_bits,
-    product_bits_from_product_id as product_bits,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

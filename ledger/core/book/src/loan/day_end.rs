@@ -53,7 +53,3 @@ pub struct DayEndReply {
     /// Number of loans that the chunk processed.
     pub loans: u32,
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{DAYS_PER_DAY_END_MAX as DAYS_AT_ONCE_MAX, TIMESTAMPS_PER_CHUNK as STAMPS_PER_CHUNK};

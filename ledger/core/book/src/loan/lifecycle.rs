@@ -519,7 +519,7 @@ impl<'a> LoanLifecycle<'a> {
     /// Withholds from a draw its down payment, if the product requires that, and its fee, which gets its own
     /// row.
     fn withhold_from_draw(&mut self, drawn: Money, on: Day) -> Parts {
-        let withheld = self.contract.kept_back(drawn);
+        let withheld = self.contract.withheld_from_draw(drawn);
         let fee = withheld.fees;
         if withheld.principal.is_positive() {
             let is_down_payment_row = |row: &ScheduleRow| {
@@ -553,10 +553,3 @@ impl<'a> LoanLifecycle<'a> {
         self.contract.in_advance
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AppliedCharge as Charged, LoanEventEffect as Effect, LoanLifecycle as Life, LoanSaleState as Sold,
-    WatchPeriodState as Watched,
-};

@@ -82,18 +82,3 @@ pub(crate) mod unbilled;
 pub mod view;
 
 pub(crate) use register::{LoanTableRecordCounts, LoanTables};
-
-// Aliases from earlier releases, kept for compatibility.
-#[doc(hidden)]
-pub mod apply {
-    pub use super::codes::{CONTROL_CODE, DAY_END_CODE, EVENT_CODE};
-    pub use super::command::TIMESTAMPS_PER_EVENT;
-
-    // Deprecated names from earlier releases.
-    #[doc(hidden)]
-    pub use self::TIMESTAMPS_PER_EVENT as STAMPS_PER_EVENT;
-}
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::lifecycle as life;

@@ -217,7 +217,7 @@ impl LoanAction {
         if matches!(self, Self::SellAt { .. } | Self::WaiveDebt { .. } | Self::Settle { .. }) {
             return Behaviour::first_with_rule(Behaviour::supports_waivers_and_sale_prices);
         }
-        self.opening().map_or(Behaviour::V1, |opening| opening.terms.needs())
+        self.opening().map_or(Behaviour::V1, |opening| opening.terms.required_behaviour())
     }
 
     /// Returns the requested amount, if the action moves money or sets an amount.
@@ -502,9 +502,3 @@ impl FieldReader<'_> {
         })
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    ALL_AMOUNTS_DUE as DUE, LoanAction as LoanAct, LoanOperation as LoanOrder, OriginationData as Facts,
-};

@@ -240,7 +240,7 @@ impl Loans {
             };
         }
         let loan = self.loan_at(slot, accounts);
-        let (state, product) = (self.life(&loan), self.product_of(&loan));
+        let (state, product) = (self.lifecycle(&loan), self.product_of(&loan));
         let control_position = compute_loan_position(&state, product, self.today());
         let category = if loan.is_cancelled {
             LoanCategoryIgnoringWriteOff::Cancelled
@@ -362,7 +362,3 @@ impl Loans {
         found.into_iter().take(limit).map(|(_, id)| id).collect()
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::{AGEING_BUCKETS as AGEING, LoanGroupTotals as Slice};

@@ -222,7 +222,7 @@ pub fn next_position_change_date(state: &LoanLifecycle<'_>, product: &Product, a
     let billed = state.rows.iter().filter(|row| row.due_on > as_of).map(|row| row.due_on);
     let missed = open.clone().filter(|row| row.due_on >= as_of).filter_map(|row| row.due_on.plus_days(1));
     let overdue = state.overdue_since(as_of);
-    let runs_daily = overdue.is_some() && (state.bears_lateness() || product.collects);
+    let runs_daily = overdue.is_some() && (state.accrues_penalty_interest() || product.collects);
     let tomorrow = if runs_daily { as_of.plus_days(1) } else { None };
     let late_fee = product.fees.late.and_then(|late| {
         let unpaid = open.clone().filter(|row| !row.has_late_fee && row.kind == RowKind::Instalment);
@@ -250,10 +250,3 @@ pub fn next_position_change_date(state: &LoanLifecycle<'_>, product: &Product, a
         .filter(|day| *day > as_of)
         .min()
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    Classification as Standing, classify as standing, compute_loan_position as position,
-    next_position_change_date as next_change, watch_period_end as watch_ends,
-};

@@ -230,7 +230,7 @@ impl Product {
             return Behaviour::first_with_rule(Behaviour::supports_pricing_rules);
         }
         let has_extended_fields = self.rate_per.is_some() || self.watch.is_some();
-        if has_extended_fields { Behaviour::V2 } else { self.terms.needs() }
+        if has_extended_fields { Behaviour::V2 } else { self.terms.required_behaviour() }
     }
 
     /// Returns whether the product has a fixed or floating rate, so that its loans need not specify one.
@@ -392,7 +392,3 @@ fn merge_product_and_loan_term<T: PartialEq>(
         (None, loan_terms) => Ok(loan_terms),
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{LendingLimits as Limits, SpecifiedTerms as StatedTerms};

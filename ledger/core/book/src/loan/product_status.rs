@@ -63,14 +63,6 @@ named! {
     }
 }
 
-impl ProductStatus {
-    /// An alias of [`Self::help`], under its name in the first release.
-    #[doc(hidden)]
-    pub const fn mend(self) -> &'static str {
-        self.help()
-    }
-}
-
 impl Product {
     /// Returns the first validation error of the product on its own, if any.
     pub fn first_validation_error(&self) -> Option<ProductStatus> {
@@ -163,8 +155,8 @@ impl Product {
         let provision = &self.classes.provision;
         [
             (self.penalty_multiple.is_some_and(Percent::exceeds_hundred), Status::PenaltyMultipleTooLarge),
-            (!self.classes.thresholds_rise(), Status::ClassThresholdsMustRise),
-            (!self.classes.stages_rise(), Status::StageThresholdsMustRise),
+            (!self.classes.has_increasing_thresholds(), Status::ClassThresholdsMustRise),
+            (!self.classes.has_increasing_stages(), Status::StageThresholdsMustRise),
             (self.write_off_days.is_some_and(|days| days <= loss_after), Status::WriteOffBeforeLoss),
             (provision.iter().any(|rate| rate.exceeds_hundred()), Status::ProvisionRateAboveHundred),
         ]
@@ -197,7 +189,7 @@ impl Product {
                     .is_some_and(|table| table.days_off.len().max(table.working_days.len()) > HOLIDAYS_MAX),
                 Status::TooManyHolidays,
             ),
-            (holidays.is_some_and(|table| !table.rises()), Status::HolidaysMustRise),
+            (holidays.is_some_and(|table| !table.is_sorted()), Status::HolidaysMustRise),
             (
                 holidays.is_some_and(|table| WEEKDAYS.iter().all(|(day, _)| table.weekend.contains(day))),
                 Status::WeekHasNoBusinessDay,

@@ -128,7 +128,7 @@ impl Loans {
         let mut pricing = LoanPricing { reference, margin, ..LoanPricing::default() };
         let has_price = loan.events.iter().any(|event| matches!(event.kind, EventKind::SellAt { .. }));
         if has_price || product.pricing.amortises_fee {
-            let state = self.life(loan);
+            let state = self.lifecycle(loan);
             pricing.unearned_fee = product.pricing.amortises_fee.then(|| state.unearned_fee(product, today));
             pricing.sale_price = state.sale_price.map(|sale| sale.price);
             pricing.sale_gain = state.sale_price.map(|sale| sale.gain);

@@ -603,7 +603,7 @@ impl LoanLifecycle<'_> {
         let is_removable = |row: &ScheduleRow| {
             row.kind == RowKind::Instalment && row.due_on > on && !in_grace.contains(&row.key)
         };
-        let is_empty_instalment = |row: &ScheduleRow| is_removable(row) && row.level_is_nothing();
+        let is_empty_instalment = |row: &ScheduleRow| is_removable(row) && row.has_no_principal_or_interest();
         for row in self.rows.iter_mut().filter(|row| is_empty_instalment(row)) {
             row.drop_planned_fee();
         }

@@ -236,7 +236,3 @@ impl ScheduleRow {
         amount
     }
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::{ConstantAmount as Level, ScheduleRow as Row};

@@ -151,10 +151,6 @@ pub(super) fn share_with_funders(
     }
 }
 
-// The names of earlier releases.
-#[doc(hidden)]
-pub use self::split_among_funders as split;
-
 #[cfg(test)]
 mod tests {
     use super::*;

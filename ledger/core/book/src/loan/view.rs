@@ -152,7 +152,7 @@ impl Loans {
         let sets_rate =
             |kind: &EventKind| matches!(kind, EventKind::ChangeRate { .. } | EventKind::Restructure { .. });
         loan.events.iter().find(|event| sets_rate(&event.kind))?;
-        let rates = self.life(loan).rates;
+        let rates = self.lifecycle(loan).rates;
         rates.windows(2).rev().find_map(|pair| match pair {
             [(_, before), (on, after)] if before != after => Some(*on),
             _ => None,
@@ -163,7 +163,7 @@ impl Loans {
     pub fn recoverable_amount(&self, id: LoanId, accounts: &Accounts) -> Option<Money> {
         let loan = &*self.loan(id, accounts)?;
         loan.events.iter().find(|event| event.kind == EventKind::WriteOff)?;
-        let state = self.life(loan);
+        let state = self.lifecycle(loan);
         Some((state.owed_at_write_off - state.recovered).clamp_to_non_negative())
     }
 
@@ -179,7 +179,7 @@ impl Loans {
 
     /// Returns a loan as of the business date.
     pub(crate) fn view_of(&self, loan: &Loan) -> LoanView {
-        let lifecycle = self.life(loan);
+        let lifecycle = self.lifecycle(loan);
         let as_of = self.today();
         let outstanding = lifecycle.outstanding();
         let state = if loan.is_cancelled {
@@ -271,7 +271,3 @@ fn schedule_if_fully_drawn(loan: &Loan) -> Vec<ScheduleRow> {
     let lifecycle = LoanLifecycle::fold(&loan.contract, &[full_draw], loan.opened_on);
     lifecycle.expect("a credit line is opened only with valid terms").rows
 }
-
-// Deprecated name from earlier releases.
-#[doc(hidden)]
-pub use self::WriteOffDetails as GivenUp;

@@ -14,14 +14,6 @@
 mod codec;
 mod standing;
 mod status;
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    BatchAcceptanceMode as Acceptance, BatchNextStep as Next, BatchOperation as BatchOrder,
-    BatchReservationDecision as Decision, InstructionFilter as Which,
-    PROGRESS_REPORT_TIMEOUT_NANOSECONDS as PAUSE_NANOSECONDS, StandingInstructionListing as Instructions,
-    StandingInstructions as Standing,
-};
 
 #[cfg(test)]
 mod tests;

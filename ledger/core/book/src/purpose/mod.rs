@@ -42,13 +42,3 @@ pub enum PaymentStep {
     /// permanently rejected.
     GivenUp,
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    BACKDATED_ENTRY_CODE as LATE_ENTRY_CODE, BACKDATED_ENTRY_USER_DATA_MARKER as LATE_ENTRY_REFERENCE,
-    RemotePayee as PayeeElsewhere,
-};
-
-#[doc(hidden)]
-pub use self::RULE_REMAINDER_TRANSFER_CODE as REST_CODE;

@@ -323,12 +323,6 @@ fn read_restrictions(reader: &mut FieldReader<'_>) -> Option<AccountRestrictions
     })
 }
 
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AccountHold as Held, AccountRestrictionRegister as Purposes, AccountRestrictions as Standing,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

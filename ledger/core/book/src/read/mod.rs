@@ -475,9 +475,3 @@ impl AccountEntryScan<'_> {
         RecordNumber::new(self.chunk.first_record_number().get().saturating_add(position))
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    AccountJournalEntry as Entry, AccountWithReservations as Position, TimestampRange as StampRange,
-};

@@ -61,10 +61,3 @@ pub const CLAIM_PAYMENT_CODES: [u16; 3] = [CLAIM_DUE_PAYMENT_CODE, SALE_CODE, RE
 pub const CLAIM_PARTS_MAX: u32 = 10_000;
 /// The maximum amount of a claim.
 pub const AMOUNT_MAX: Amount = Amount::new(1 << 62);
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    CLAIM_DUE_PAYMENT_CODE as DUE_CODE, CLAIM_PARTS_MAX as PARTS_MAX, CLAIM_PAYMENT_CODES as CODES,
-    discount_income_account as discount_income, is_discount_income_account as is_discount_income,
-};

@@ -229,10 +229,3 @@ impl FieldReader<'_> {
         Some(ReceivableOperation { receivable_id, act: action })
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{
-    LatePaymentTerms as LateTerms, ReceivableAction as ReceivableAct, ReceivableAssignment as Passing,
-    ReceivableOperation as ReceivableOrder,
-};

@@ -90,7 +90,3 @@ pub(crate) fn assignment_view(assignment: &Assignment) -> AssignmentView {
         has_failed: assignment.has_state_flag(FLAG_PAYMENT_REJECTED),
     }
 }
-
-// Deprecated names from earlier releases.
-#[doc(hidden)]
-pub use self::{AssignmentView as HandoverView, ReceivableHolding as Holding};

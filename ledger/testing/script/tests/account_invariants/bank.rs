@@ -32,15 +32,15 @@ impl Bank {
         let ledger = LedgerCode::new(ledger);
         let mut bank =
             Self { book: Book::new(), today, closes_days_in_one_command: false, clock: 1_000, ledger };
-        bank.book.behave(behaviour);
+        bank.book.set_behaviour_version(behaviour);
         bank.close_through(today.plus_days(-1).unwrap());
         bank.open(CASH_ACCOUNT_ID, AccountFlags::NONE);
         bank
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock += u64::try_from(command.stamp_count()).unwrap();
-        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
+        self.clock += u64::try_from(command.timestamp_count()).unwrap();
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::empty())
     }
 
     pub(super) fn open(&mut self, id: u128, flags: AccountFlags) {

@@ -138,7 +138,7 @@ impl ReceivablesFixture {
 
     fn check(&self) {
         let (seed, today) = (self.seed, self.bank.today);
-        assert_eq!(self.bank.book.receivables().faults(), Vec::<String>::new(), "seed {seed}");
+        assert_eq!(self.bank.book.receivables().violated_invariants(), Vec::<String>::new(), "seed {seed}");
         let mut repaid = 0;
         for id in RECEIVABLE_IDS {
             let view = self.bank.book.receivable(id).unwrap();

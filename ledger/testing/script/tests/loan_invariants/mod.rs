@@ -204,7 +204,7 @@ const NEWEST: BehaviourVersions = (Behaviour::NEWEST, Behaviour::NEWEST);
 fn run(setup: &LoanSetup, steps: &[Step], (first, then): BehaviourVersions) -> Vec<Violation> {
     match InvariantCheckedLoan::disburse(setup, first) {
         Ok(mut loan) => {
-            loan.harness.book.behave(then);
+            loan.harness.book.set_behaviour_version(then);
             loan.state = loan.harness.observe().unwrap();
             for step in steps {
                 loan.step(step);

@@ -156,7 +156,7 @@ impl LoanHarness {
             reschedule_preview: None,
             announced_repricings: Vec::new(),
         };
-        scenario.book.behave(behaviour);
+        scenario.book.set_behaviour_version(behaviour);
         let (id, ledger) = (AccountId::new(1), LedgerCode::new(156));
         scenario.apply(&Command::CreateAccounts(&[Account {
             id,
@@ -170,8 +170,8 @@ impl LoanHarness {
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock += u64::try_from(command.stamp_count()).unwrap();
-        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
+        self.clock += u64::try_from(command.timestamp_count()).unwrap();
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::empty())
     }
 
     fn run(&mut self, command: &LoanCommand) -> LoanReply {

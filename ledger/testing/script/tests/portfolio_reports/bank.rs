@@ -22,13 +22,13 @@ pub(super) struct Bank {
 impl Bank {
     pub(super) fn new() -> Self {
         let mut book = Book::new();
-        book.behave(Behaviour::NEWEST);
+        book.set_behaviour_version(Behaviour::NEWEST);
         Self { book, clock: 1_000, checkpoint_pages: BTreeMap::new() }
     }
 
     fn apply(&mut self, command: &Command<'_>) -> Reply {
-        self.clock += u64::try_from(self.book.stamp_count(command)).unwrap();
-        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::nothing())
+        self.clock += u64::try_from(self.book.timestamp_count(command)).unwrap();
+        self.book.apply(command, Timestamp::new(self.clock), &Prefetch::empty())
     }
 
     /// Executes a write with one event, and returns its status.

@@ -2,7 +2,7 @@
 
 use crate::agreement::status::AgreementStatus as Status;
 use crate::book::Book;
-use crate::day_end_item::DayEndItem;
+use crate::day_end_task::DayEndTask;
 use crate::deposit::register::FLAG_DORMANT;
 use crate::quantity::AccountId;
 use fen_terms::Day;
@@ -14,7 +14,7 @@ impl Book {
         let mut count = 0_usize;
         while count < budget {
             let Some(index) = self.deposits.pop_due_dormancy_check(next_day) else { break };
-            self.current_day_end_task = Some(DayEndItem::Deposit(index).into());
+            self.current_day_end_task = Some(DayEndTask::Deposit(index));
             count = count.saturating_add(1);
             let dormancy_date = self.deposits.projected_dormancy_date(index);
             if dormancy_date.is_some_and(|date| date <= next_day) {

@@ -6,7 +6,7 @@ use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, run};
 use crate::customer::CustomerState;
-use crate::day_end_item::DayEndItem;
+use crate::day_end_task::DayEndTask;
 use crate::deposit::product::{DepositRole, deposit_control_account};
 use crate::deposit::register::{DepositRecord, day_from_number};
 use crate::deposit::{CHARGES_CODE, INTEREST_CODE, PENALTY_CODE, TAX_CODE};
@@ -225,7 +225,7 @@ impl Book {
                 prefetched = self.prefetch_deposits(next_day);
             }
             let Some(index) = self.deposits.pop_due_deposit(next_day) else { break };
-            self.current_day_end_task = Some(DayEndItem::Deposit(index).into());
+            self.current_day_end_task = Some(DayEndTask::Deposit(index));
             prefetched = prefetched.saturating_sub(1);
             count = count.saturating_add(1);
             let owner = self.accounts.get(self.deposits.record(index).account).id;

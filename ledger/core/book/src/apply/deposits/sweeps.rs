@@ -6,7 +6,7 @@ use crate::bank_ids::bank_generated_transfer_id;
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, run};
 use crate::customer::{CustomerState, available_balance, saturating_signed_amount};
-use crate::day_end_item::DayEndItem;
+use crate::day_end_task::DayEndTask;
 use crate::deposit::sweep::{SWEEP_CODE, Sweep, SweepEntry};
 use crate::home::{Home, home};
 use crate::prefetch::Prefetch;
@@ -97,7 +97,7 @@ impl Book {
                 break;
             };
             count = count.saturating_add(1);
-            self.current_day_end_task = Some(DayEndItem::Deposit(deposit_index).into());
+            self.current_day_end_task = Some(DayEndTask::Deposit(deposit_index));
             self.loans.business_date =
                 starting_day.plus_days(-1).map(|yesterday| yesterday.max(self.loans.today()));
             if !self.deposits.record(agreement.target_deposit_index).is_open() {

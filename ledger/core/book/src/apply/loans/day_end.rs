@@ -13,7 +13,7 @@ use super::posting::{LoanChangeToPost, SharedTransferFields, TimestampPlacement}
 use super::precalculation::{LOANS_PER_BATCH, PrecalculatedLoan, PrecalculationInputs};
 use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
-use crate::day_end_item::DayEndItem;
+use crate::day_end_task::DayEndTask;
 use crate::loan::codes::DAY_END_CODE;
 use crate::loan::compact::CompactLoanChange;
 use crate::loan::control::Position;
@@ -268,7 +268,7 @@ impl Book {
         (timestamp, prefetch): (&mut Timestamp, &Prefetch),
         changes: &mut BTreeMap<ProductId, Position>,
     ) {
-        self.current_day_end_task = Some(DayEndItem::Loan(slot).into());
+        self.current_day_end_task = Some(DayEndTask::Loan(slot));
         self.loans.register.current_day_end_slot = Some(slot);
         #[cfg(feature = "fault-injection")]
         crate::fault_injection::fail_loan_if_injected(self.loans.register.record(slot).id);
@@ -397,7 +397,7 @@ impl Book {
             run.overdue_since(day)
         } else {
             let loan = self.loans.loan_at(slot, &self.accounts);
-            let state = self.loans.life(&loan);
+            let state = self.loans.lifecycle(&loan);
             state.overdue_since(day).filter(|_| state.sold.is_none() && state.charged_off.is_none())
         };
         let days = since.map_or(0, |since| since.days_until(day));
@@ -421,7 +421,7 @@ impl Book {
             return loan.amount_due_with_penalties_to(day, self.loans.today());
         }
         let loan = self.loans.loan_at(slot, &self.accounts);
-        let state = self.loans.life(&loan);
+        let state = self.loans.lifecycle(&loan);
         let due = state.rows.iter().filter(|row| row.due_on <= day);
         due.map(|row| row.outstanding().total().clamp_to_non_negative()).sum()
     }

@@ -48,7 +48,7 @@ impl Book {
         let (payer, moved) =
             plan.external_account_change.filter(|_| repays && initiator == Originator::Client)?;
         let account = self.accounts.get(payer);
-        let is_restricted = account.flags.contains(AccountFlags::AGREED)
+        let is_restricted = account.flags.contains(AccountFlags::RESTRICTED)
             || self.account_restrictions.customers.restricted_state(account.id).is_some();
         if !is_restricted || !self.behaviour().counts_voluntary_repayments_as_payments() {
             return None;

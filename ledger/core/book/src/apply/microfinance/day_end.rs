@@ -3,7 +3,7 @@
 
 use super::posting::PostingDetails;
 use crate::book::Book;
-use crate::day_end_item::DayEndTask;
+use crate::day_end_task::DayEndTask;
 use crate::loan::control::{Position, Role};
 use crate::loan::money::Money;
 use crate::loan::order::LoanId;

@@ -9,7 +9,7 @@ use crate::bank_ids::{Originator, bank_generated_transfer_id};
 use crate::book::Book;
 use crate::command_batch::{InternalTransferBatch, run};
 use crate::customer::available_balance;
-use crate::day_end_item::DayEndItem;
+use crate::day_end_task::DayEndTask;
 use crate::home::{Home, home};
 use crate::loan::control::ROLES;
 use crate::loan::order::{LoanAction, LoanOperation, Opening};
@@ -121,7 +121,7 @@ impl Book {
             if self.lacks_conversion_loan_id(&self.receivables.claim_at(claim_index)) {
                 return budget;
             }
-            self.current_day_end_task = Some(DayEndItem::Receivable(claim_index).into());
+            self.current_day_end_task = Some(DayEndTask::Receivable(claim_index));
             let parts = self.receivables.claim_at(claim_index).part_count;
             // Each part needs at most two payments, plus one for the bank's parts after conversion to a loan.
             // The per-product loan accruals are posted afterwards.

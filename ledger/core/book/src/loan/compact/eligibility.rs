@@ -118,7 +118,7 @@ impl CompactLoanTerms {
     pub(crate) fn can_calculate_schedule(&self, principal: Money, disbursed_on: fen_terms::Day) -> bool {
         let is_bounded = principal.is_positive() && principal.get() <= COMPACT_PRINCIPAL_MAX;
         is_bounded
-            && (self.schedule_terms.is_sure(disbursed_on)
+            && (self.schedule_terms.always_has_schedule(disbursed_on)
                 || self.calculate_instalments(principal, disbursed_on).is_some())
     }
 

@@ -136,7 +136,7 @@ impl Loans {
             && record.principal_towards_limits().is_zero()
             && record.position_date() <= horizon;
         let has_ended = |loan: &Loan| {
-            let state = self.life(loan);
+            let state = self.lifecycle(loan);
             state.sold.is_some() || state.charged_off.is_some() || !state.outstanding().total().is_positive()
         };
         is_inactive

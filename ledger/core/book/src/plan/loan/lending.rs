@@ -197,7 +197,7 @@ impl LoanPlanner<'_> {
         if loan.is_cancelled {
             return Err(Status::LoanClosed);
         }
-        let state = self.loans.life(loan);
+        let state = self.loans.lifecycle(loan);
         if state.written_off_on.is_some() {
             return Err(Status::LoanWrittenOff);
         }
@@ -229,7 +229,7 @@ impl LoanPlanner<'_> {
 
 /// Returns the net amount of a draw that the borrower receives.
 pub(super) fn net_disbursement(loan: &Loan, drawn: Money) -> Money {
-    drawn - loan.contract.kept_back(drawn).total()
+    drawn - loan.contract.withheld_from_draw(drawn).total()
 }
 
 /// Returns the amounts of a loan's draws, in order of arrival.

@@ -87,7 +87,7 @@ impl LoanPlanner<'_> {
             });
         } else if let EventKind::Restructure { periods, rate, period, .. } = *kind {
             new_rate = rate;
-            let rows = self.loans.life(loan).rows;
+            let rows = self.loans.lifecycle(loan).rows;
             let past = rows.iter().filter(|row| row.kind == RowKind::Instalment && row.due_on <= on).count();
             let total = periods.saturating_add(u16::try_from(past).unwrap_or(u16::MAX));
             is_term_outside = all_exclude(&|product| {
@@ -152,7 +152,7 @@ impl LoanPlanner<'_> {
         }
         let customers = &self.account_restrictions.customers;
         if !customers.is_empty() {
-            let entry = customers.whose(draw.account_id);
+            let entry = customers.owner_of(draw.account_id);
             if entry.is_some_and(|entry| entry.record.state != CustomerState::Active) {
                 return Err(Status::CustomerMayNotBorrow);
             }

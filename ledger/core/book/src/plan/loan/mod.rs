@@ -164,7 +164,7 @@ impl LoanPlanner<'_> {
             return Money::ZERO;
         }
         let gain =
-            |loan: &Loan| if has_price(loan) { self.loans.life(loan).sale_gain() } else { Money::ZERO };
+            |loan: &Loan| if has_price(loan) { self.loans.lifecycle(loan).sale_gain() } else { Money::ZERO };
         gain(loan) - self.loans.loan(loan.id, self.accounts).map_or(Money::ZERO, |before| gain(&before))
     }
 

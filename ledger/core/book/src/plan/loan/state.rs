@@ -21,7 +21,7 @@ impl LoanPlanner<'_> {
         if loan.events.is_empty() {
             return Err(Status::EventMustNotPrecedeDisbursement);
         }
-        let state = self.loans.life(loan);
+        let state = self.loans.lifecycle(loan);
         let action = &operation.act;
         let is_sale = matches!(action, LoanAction::Sell { .. } | LoanAction::SellAt { .. });
         let derecognises = is_sale || matches!(action, LoanAction::ChargeOff | LoanAction::WriteOff);
