@@ -27,7 +27,7 @@ use std::path::PathBuf;
   fen export --endpoint 127.0.0.1:7001 --certificates fen-dev --out all.csv
   duckdb -c \"select kind, sum(amount) from read_csv('all.csv') group by kind\"
 
-Amounts are in minor units unless --spreadsheet is given. docs/general-ledger-reference.md explains the columns. Posted amounts (kind posted and
+Amounts are in minor units unless --spreadsheet is given. docs/general-ledger.md explains the columns. Posted amounts (kind posted and
 post_pending) add up to the trial balance.
 
 Accounts: the present state, unless --as-of is given; --from and --to select by opening date. Loans: JSON lines, first everything that shaped
