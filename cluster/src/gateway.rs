@@ -113,15 +113,11 @@ pub(crate) struct CallContext {
     pub(crate) deadline: Instant,
     /// Whether any replica may serve reads from its local state.
     allows_replica_reads: bool,
-    /// Whether an account lookup must show one point in time across shards.
-    wants_consistent_snapshot: bool,
-    /// Whether a transfer lookup is to report the ids that rejections have consumed.
-    wants_id_states: bool,
     /// Whether a day-end or the first business date may be after today.
     allows_future_days: bool,
     /// Set if a client's lookup may omit the shards that are down.
     partial_lookup: Option<PartialLookup>,
-    lookup_restriction: Option<LookupRestriction>,
+    lookup_option: Option<LookupOption>,
     priority: Priority,
     /// The staleness of the oldest data that a replica returned for this call.
     replica_staleness_ms: AtomicU64,
@@ -129,9 +125,13 @@ pub(crate) struct CallContext {
     last_write_leader_id: AtomicU64,
 }
 
-/// A restriction on the records that a lookup finds.
+/// What a client asks of a lookup, beyond the records.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum LookupRestriction {
+enum LookupOption {
+    /// An account lookup must show one point in time across shards.
+    Snapshot,
+    /// A transfer lookup is to report the ids that rejections have consumed.
+    IdStates,
     /// A transfer lookup is only for transfers between two control accounts.
     InternalTransfers,
     /// An account lookup finds one of the bank's own accounts only if every shard has its part.
@@ -166,11 +166,9 @@ impl CallContext {
         Self {
             deadline,
             allows_replica_reads,
-            wants_consistent_snapshot: false,
-            wants_id_states: false,
             allows_future_days: false,
             partial_lookup: None,
-            lookup_restriction: None,
+            lookup_option: None,
             priority: Priority::Normal,
             replica_staleness_ms,
             last_write_leader_id,
@@ -188,13 +186,13 @@ impl CallContext {
             if header(PRIORITY_METADATA_KEY) == Some("bulk") { Priority::Bulk } else { Priority::Normal };
         let call = Self::with_timeout(requested_timeout, read == Some("member"));
         Self {
-            wants_consistent_snapshot: read == Some("snapshot"),
-            wants_id_states: read == Some("id-states"),
             allows_future_days: header(fen_api::ALLOW_FUTURE_METADATA_KEY) == Some("true"),
             partial_lookup: read.and_then(PartialLookup::from_header),
-            lookup_restriction: match read {
-                Some("internal") => Some(LookupRestriction::InternalTransfers),
-                Some("complete") => Some(LookupRestriction::CompleteAccounts),
+            lookup_option: match read {
+                Some("snapshot") => Some(LookupOption::Snapshot),
+                Some("id-states") => Some(LookupOption::IdStates),
+                Some("internal") => Some(LookupOption::InternalTransfers),
+                Some("complete") => Some(LookupOption::CompleteAccounts),
                 _ => None,
             },
             priority,
@@ -217,11 +215,9 @@ impl CallContext {
             priority: self.priority,
             deadline: self.deadline,
             allows_replica_reads: false,
-            wants_consistent_snapshot: false,
-            wants_id_states: false,
             allows_future_days: false,
             partial_lookup: None,
-            lookup_restriction: None,
+            lookup_option: None,
             replica_staleness_ms: AtomicU64::new(0),
             last_write_leader_id: AtomicU64::new(0),
         }

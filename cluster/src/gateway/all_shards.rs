@@ -1,7 +1,7 @@
 //! Lookups of accounts, transfers, loans and totals. Each merges the responses that `scatter` gathers from the shards.
 
 use super::new_shards::shards_of_home;
-use super::{CallContext, Gateway, LookupRestriction, malformed_response};
+use super::{CallContext, Gateway, LookupOption, malformed_response};
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
 use crate::node::router::gather::ShardResponses;
@@ -30,12 +30,12 @@ impl Gateway {
         } else {
             let parts = self.query_home_shards::<wire::Accounts>(ids, ShardQuery::Accounts, call).await?;
             // A split has spread the accounts over several shards, so the retry needs a cut.
-            if call.wants_consistent_snapshot && parts.len() > 1 {
+            if call.lookup_option == Some(LookupOption::Snapshot) && parts.len() > 1 {
                 return Err(ServeError::Busy);
             }
             parts
         };
-        let requires_every_part = call.lookup_restriction == Some(LookupRestriction::CompleteAccounts);
+        let requires_every_part = call.lookup_option == Some(LookupOption::CompleteAccounts);
         let mut incomplete = Vec::new();
         for (indexes, part) in parts {
             if part.found.len() != indexes.len() {
@@ -213,7 +213,7 @@ impl Gateway {
         call: &CallContext,
     ) -> Result<wire::Transfers, ServeError> {
         let directory = self.node_context.shard_router.directory();
-        let is_internal = call.lookup_restriction == Some(LookupRestriction::InternalTransfers);
+        let is_internal = call.lookup_option == Some(LookupOption::InternalTransfers);
         if !call.allows_replica_reads && !is_internal && directory.may_use_clearing_accounts() {
             let ids: Vec<TransferId> =
                 ids.ids.into_iter().map(|id| TransferId::new(records::u128_from_wire(Some(id)))).collect();

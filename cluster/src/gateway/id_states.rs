@@ -15,7 +15,7 @@
 
 use super::all_shards::{describe_transfers, describe_wire_ids};
 use super::transfer_search::is_payer_record;
-use super::{CallContext, Gateway, malformed_response};
+use super::{CallContext, Gateway, LookupOption, malformed_response};
 use crate::error::ServeError;
 use crate::node::router::gather::ShardResponses;
 use crate::peer_request::{self, ShardQuery};
@@ -36,7 +36,7 @@ impl Gateway {
             let transfers = self.lookup_available_transfers(&ids, lookup, call).await;
             return self.audit_and_filter_transfers(&ids, transfers);
         }
-        let reports_states = call.wants_id_states
+        let reports_states = call.lookup_option == Some(LookupOption::IdStates)
             && Behaviour::new(self.node_context.shard_router.directory().behaviour_version)
                 .reports_consumed_ids()
             && self.caller_reading_scope(Operation::ReadTransfers).is_none();

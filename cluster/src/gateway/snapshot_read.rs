@@ -21,7 +21,7 @@
 //!
 //! **Limits.** A cut needs behaviour version 6 and shards that accept writes. Tested in `tests/cross_shard.rs`.
 
-use super::{CallContext, Gateway, malformed_response};
+use super::{CallContext, Gateway, LookupOption, malformed_response};
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
@@ -80,7 +80,7 @@ impl Gateway {
         ids: &wire::Ids,
         call: &CallContext,
     ) -> Result<Option<AccountsPerShard>, ServeError> {
-        if !call.wants_consistent_snapshot
+        if call.lookup_option != Some(LookupOption::Snapshot)
             || accounts_by_shard(&self.node_context.shard_router.directory(), ids).len() < 2
         {
             return Ok(None);

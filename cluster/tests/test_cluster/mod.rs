@@ -266,7 +266,7 @@ impl TestCluster {
             id: *id,
             ledger: CNY,
             // Where roles apply, tellers can use the bank's account only if it is cash.
-            code: Code::new(if *id == BANK && self.configs[0].security.is_some() { 1001 } else { 1 }),
+            code: Code::new(if *id == BANK && !self.configs[0].security.plaintext { 1001 } else { 1 }),
             flags: if *id == BANK {
                 AccountFlags::NONE
             } else {
