@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use fen_book::loan::product_status::ProductStatus;
 use fen_connection::{Connection, ConnectionError};
 use fen_json::FieldError;
-use fen_json::product_reply::{ProductTerm, TermSource, list_product_terms, parse_product};
+use fen_json::product_reply::{TermSource, list_product_terms, parse_product};
 use fen_json::product_values::read_product;
 use fen_ledger::LedgerError;
 use fen_terms::Currency;
@@ -129,23 +129,18 @@ fn product_term_warnings(product: &Value) -> Vec<String> {
         .collect()
 }
 
-/// Lists the terms that the file omits: those that take their default, and those that each loan must specify.
+/// Lists the terms that the file leaves to each loan.
 fn describe_omitted_terms(fields: &Value) -> String {
     let Some(product) = parse_product(fields) else { return String::new() };
-    let omitted = list_product_terms(&product).into_iter().filter(|term| fields[term.name].is_null());
-    let (per_loan, by_default): (Vec<ProductTerm>, Vec<ProductTerm>) =
-        omitted.partition(|term| term.source == TermSource::SetPerLoan);
-    let line = |label: &str, terms: &[ProductTerm], descriptions: fn(&ProductTerm) -> String| {
-        let descriptions: Vec<String> = terms.iter().map(descriptions).collect();
-        if descriptions.is_empty() {
-            String::new()
-        } else {
-            translate_line!("cli-product-labelled-line", label, descriptions = descriptions.join("; "))
-        }
-    };
-    let assignment = |term: &ProductTerm| format!("{} = {}", term.name, show::format_term_value(term));
-    line(text!("cli-product-not-specified-so-default-applies"), &by_default, assignment)
-        + &line(text!("cli-product-set-by-each-loan"), &per_loan, show::describe_per_loan_term)
+    let terms = list_product_terms(&product);
+    let per_loan =
+        terms.iter().filter(|term| fields[term.name].is_null() && term.source == TermSource::SetPerLoan);
+    let descriptions: Vec<String> = per_loan.map(show::describe_per_loan_term).collect();
+    if descriptions.is_empty() {
+        return String::new();
+    }
+    let label = text!("cli-product-set-by-each-loan");
+    translate_line!("cli-product-labelled-line", label, descriptions = descriptions.join("; "))
 }
 
 /// Reads a product file. Its dates may be quoted or unquoted.

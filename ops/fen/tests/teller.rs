@@ -361,8 +361,6 @@ fn printed_product_terms_can_be_registered_again() {
     std::fs::write(&file, "id = \"200\"\nledger = 156\nrate_max = \"24\"\n").unwrap();
     let printed = fixture.run_ok(&format!("product {}", text(&file)));
     for line in [
-        "not specified, so the default applies: ",
-        "; penalty_multiple = \"1.5\"",
         "set by each loan: annual_rate or daily_rate (one must be specified, unless the rate floats)",
         "warning",
         "rate_per = \"year\"",
