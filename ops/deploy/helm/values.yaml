@@ -109,7 +109,7 @@ relay:
 # Exchanges payments with other banks.
 interbank:
   enabled: false
-  certificates: fen-interbank # a secret with authority.pem, client.pem and client.key for a principal with the role payment-service
+  certificates: fen-interbank # a secret with authority.pem, client.pem and client.key for a principal with the role payment-service and, with screening, auditor
   # A secret whose files appear in /etc/fen/secrets: state.key; tls.crt, tls.key and ca.crt for the API; the transport's certificates.
   secret: fen-interbank-secrets
   # interbank.toml without cluster, certificates, state, key, listen and [tls]. It must set position_limit, approve_above and
