@@ -15,8 +15,7 @@ const FILES_AFFECTING_ALL_PACKAGES: &[&str] = &[
     "rust-toolchain.toml",
     "clippy.toml",
     ".cargo/config.toml",
-    ".cargo/rustc-wrapper",
-    ".cargo/light-optimisation.args",
+    "xtask/light-optimisation.args",
     "xtask/rustc-wrapper",
 ];
 
