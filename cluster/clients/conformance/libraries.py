@@ -51,10 +51,12 @@ def command(work: Path, language: str, program: str) -> list[str]:
     """Runs a built program."""
     project, library = work / language, sources(work) / language
     if language == "python":
-        script = {"readme": project, "released": project, "lending": library / "examples"}.get(program, library / "tests") / f"{program}.py"
+        directories = {"readme": project, "released": project, "lending": library / "examples"}
+        script = directories.get(program, library / "tests") / f"{program}.py"
         return ["env", f"PYTHONPATH={project / 'site'}", sys.executable, str(script)]
     if language == "node":
-        return ["node", str((project if program in ("readme", "released", "lending", "unit") else library / "test") / f"{program}.mjs")]
+        directory = project if program in ("readme", "released", "lending", "unit") else library / "test"
+        return ["node", str(directory / f"{program}.mjs")]
     if language == "java":
         name = {"readme": "Lend", "released": "Released", "lending": "Lending"}.get(program, f"fen.client.{program.capitalize()}")
         return ["java", *SHORT_JVM, "-cp", f"{project / 'fen-client.jar'}{os.pathsep}{project / 'programs'}", name]
@@ -121,7 +123,8 @@ def _build_steps(language: str, project: Path, library: Path, only_readme: bool)
         patterns = [] if only_readme else ["examples/*.java", "src/test/**/*.java", "unit/*.java"]
         others = [source for pattern in patterns for source in library.glob(pattern)]
         (library / "classes").symlink_to(project / "fen-classes")
-        return [["javac", "-encoding", "UTF-8", "-cp", "fen-client.jar", "-d", "programs", "Lend.java", "Released.java", *map(str, others)]]
+        files = ["Lend.java", "Released.java", *map(str, others)]
+        return [["javac", "-encoding", "UTF-8", "-cp", "fen-client.jar", "-d", "programs", *files]]
     if language == "go":
         others = [] if only_readme else [Path("suite"), Path("driver"), Path("examples/lending")]
         module = "git.example/fen/cluster/clients/go"
