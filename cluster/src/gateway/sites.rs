@@ -13,6 +13,7 @@ use axum::response::Response;
 use fen_api::wire::change::ChangePayload;
 use fen_api::{ErrorCause, RESPONSE_AGE_METADATA_KEY, records, wire};
 use fen_book::clearing::{Step, is_clearing, step_id};
+use fen_book::non_money::CALLER_RECORD_CODE;
 use fen_book::{AccountId, Transfer, TransferId};
 use std::collections::BTreeMap;
 use tonic::Status;
@@ -203,7 +204,10 @@ impl Gateway {
                             records.entry(key).or_insert(record);
                         }
                     }
-                    Some(ChangePayload::Applied(_)) => reply.others += 1,
+                    // A caller record only names the user behind the changes after it.
+                    Some(ChangePayload::Applied(applied)) => {
+                        reply.others += u64::from(applied.code != u32::from(CALLER_RECORD_CODE));
+                    }
                     Some(ChangePayload::Expired(record)) => reply.expired.extend(record.pending_id),
                     // A rejected transfer must not be resubmitted.
                     Some(ChangePayload::Burned(_)) | None => {}
