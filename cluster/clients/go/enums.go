@@ -12,9 +12,9 @@ type AccessMode string
 
 // The values of AccessMode.
 const (
-	AccessModeOpen    AccessMode = "open"
-	AccessModeWatched AccessMode = "watched"
-	AccessModeClosed  AccessMode = "closed"
+	AccessModeOpen         AccessMode = "open"
+	AccessModeAdministered AccessMode = "administered"
+	AccessModeClosed       AccessMode = "closed"
 )
 
 type AccountFlag string
@@ -1136,6 +1136,10 @@ const (
 	RoleAuditor         Role = "auditor"
 	RoleSecurityOfficer Role = "security_officer"
 	RoleRelay           Role = "relay"
+	RoleAccountant      Role = "accountant"
+	RolePaymentService  Role = "payment_service"
+	RoleMonitor         Role = "monitor"
+	RoleAdministrator   Role = "administrator"
 )
 
 type RoundedEach string

@@ -213,7 +213,7 @@ type AuditEntry struct {
 	// The operation.
 	Op string `json:"op"`
 
-	// `answered`, `refused`, `busy`, `unavailable` or `would_be_refused`.
+	// `answered`, `refused`, `busy` or `unavailable`.
 	Ended string `json:"ended"`
 
 	// Its subject.
@@ -1412,6 +1412,9 @@ type GrantRoleRequest struct {
 
 // The restrictions on a grant. An empty scope is unrestricted.
 type GrantScope struct {
+	// The codes of the bank's accounts that are a teller's cash; 1001 if omitted.
+	CashCodes []int32 `json:"cash_codes,omitempty"`
+
 	Ledgers []int64 `json:"ledgers,omitempty"`
 
 	// The maximum total per day without approval.

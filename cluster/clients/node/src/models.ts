@@ -4,7 +4,7 @@ import type { Account, Transfer } from "./records.js";
 
 export const AccessMode = {
   open: "open",
-  watched: "watched",
+  administered: "administered",
   closed: "closed",
 } as const;
 export type AccessMode = (typeof AccessMode)[keyof typeof AccessMode];
@@ -996,6 +996,10 @@ export const Role = {
   auditor: "auditor",
   security_officer: "security_officer",
   relay: "relay",
+  accountant: "accountant",
+  payment_service: "payment_service",
+  monitor: "monitor",
+  administrator: "administrator",
 } as const;
 export type Role = (typeof Role)[keyof typeof Role];
 
@@ -1314,7 +1318,7 @@ export interface AuditEntry {
   who: string;
   /** The operation. */
   op: string;
-  /** `answered`, `refused`, `busy`, `unavailable` or `would_be_refused`. */
+  /** `answered`, `refused`, `busy` or `unavailable`. */
   ended: string;
   /** Its subject. */
   about?: string;
@@ -2215,6 +2219,8 @@ export interface GrantRoleRequest {
 
 /** The restrictions on a grant. An empty scope is unrestricted. */
 export interface GrantScope {
+  /** The codes of the bank's accounts that are a teller's cash; 1001 if omitted. */
+  cash_codes?: number[];
   ledgers?: number[];
   /** The maximum total per day without approval. */
   per_day?: bigint;

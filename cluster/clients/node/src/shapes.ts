@@ -91,7 +91,7 @@ export const SHAPES: Record<string, Record<string, string>> = {
   Grant: { principal: "text", role: "text", scope: "GrantScope", granted_at: "time", granted_by: "text", approved_by: "text", revoked_at: "time", revoked_by: "text" },
   GrantList: { mode: "text", you: "text", grants: "Grant[]" },
   GrantRoleRequest: { principal: "text", role: "text", person: "text", scope: "GrantScope" },
-  GrantScope: { ledgers: "integer[]", per_day: "bigint", products: "bigint[]", up_to: "bigint" },
+  GrantScope: { cash_codes: "integer[]", ledgers: "integer[]", per_day: "bigint", products: "bigint[]", up_to: "bigint" },
   Guarantee: { loan_id: "bigint", guarantor_account_id: "bigint", amount: "bigint", held: "bigint", called: "bigint" },
   HeldRate: { months: "integer", annual_rate: "decimal" },
   Hold: { reference: "bigint", amount: "bigint|max", waits_for: "bigint[]" },

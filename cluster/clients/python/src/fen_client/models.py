@@ -18,7 +18,7 @@ from .codec import OpenEnum
 
 class AccessMode(OpenEnum):
     OPEN = "open"
-    WATCHED = "watched"
+    ADMINISTERED = "administered"
     CLOSED = "closed"
 
 
@@ -957,6 +957,10 @@ class Role(OpenEnum):
     AUDITOR = "auditor"
     SECURITY_OFFICER = "security_officer"
     RELAY = "relay"
+    ACCOUNTANT = "accountant"
+    PAYMENT_SERVICE = "payment_service"
+    MONITOR = "monitor"
+    ADMINISTRATOR = "administrator"
 
 
 class RoundedEach(OpenEnum):
@@ -1281,7 +1285,7 @@ class AuditEntry:
     op: str
     """The operation."""
     ended: str
-    """`answered`, `refused`, `busy`, `unavailable` or `would_be_refused`."""
+    """`answered`, `refused`, `busy` or `unavailable`."""
     about: str | None = None
     """Its subject."""
     by: str | None = None
@@ -2255,6 +2259,8 @@ class GrantRoleRequest:
 @dataclass(kw_only=True)
 class GrantScope:
     """The restrictions on a grant. An empty scope is unrestricted."""
+    cash_codes: list[int] | None = None
+    """The codes of the bank's accounts that are a teller's cash; 1001 if omitted."""
     ledgers: list[int] | None = None
     per_day: Amount | None = None
     """The maximum total per day without approval."""

@@ -5,7 +5,7 @@ import fen.client.WireEnum;
 
 public enum AccessMode implements WireEnum {
     OPEN("open"),
-    WATCHED("watched"),
+    ADMINISTERED("administered"),
     CLOSED("closed"),
     /** A value of a later release. */
     UNRECOGNIZED(null);

@@ -8,8 +8,7 @@ import java.time.Instant;
  * One call in the audit trail.
  * @param who The caller; empty if anonymous.
  * @param op The operation.
- * @param ended <code>answered</code>, <code>refused</code>, <code>busy</code>, <code>unavailable</code> or
- *     <code>would_be_refused</code>.
+ * @param ended <code>answered</code>, <code>refused</code>, <code>busy</code> or <code>unavailable</code>.
  * @param about Its subject. May be null.
  * @param by The authentication method. May be null.
  * @param call The route or gRPC method. May be null.

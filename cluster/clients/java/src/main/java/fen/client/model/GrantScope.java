@@ -7,12 +7,14 @@ import java.util.List;
 
 /**
  * The restrictions on a grant. An empty scope is unrestricted.
+ * @param cashCodes The codes of the bank's accounts that are a teller's cash; 1001 if omitted. May be null.
  * @param ledgers May be null.
  * @param perDay The maximum total per day without approval. May be null.
  * @param products May be null.
  * @param upTo The maximum amount of one operation without approval. May be null.
  */
 public record GrantScope(
+        @Wire("cash_codes") List<Integer> cashCodes,
         List<Long> ledgers,
         @Wire("per_day") BigInteger perDay,
         List<BigInteger> products,
@@ -24,12 +26,19 @@ public record GrantScope(
 
     /** Builds a {@link GrantScope}. */
     public static final class Builder {
+        private List<Integer> cashCodes;
         private List<Long> ledgers;
         private BigInteger perDay;
         private List<BigInteger> products;
         private BigInteger upTo;
 
         private Builder() {}
+
+        /** The codes of the bank's accounts that are a teller's cash; 1001 if omitted. */
+        public Builder cashCodes(List<Integer> value) {
+            this.cashCodes = value;
+            return this;
+        }
 
         public Builder ledgers(List<Long> value) {
             this.ledgers = value;
@@ -55,7 +64,7 @@ public record GrantScope(
 
         /** Throws if a required field is not set. */
         public GrantScope build() {
-            return new GrantScope(ledgers, perDay, products, upTo);
+            return new GrantScope(cashCodes, ledgers, perDay, products, upTo);
         }
     }
 }

@@ -14,6 +14,10 @@ public enum Role implements WireEnum {
     AUDITOR("auditor"),
     SECURITY_OFFICER("security_officer"),
     RELAY("relay"),
+    ACCOUNTANT("accountant"),
+    PAYMENT_SERVICE("payment_service"),
+    MONITOR("monitor"),
+    ADMINISTRATOR("administrator"),
     /** A value of a later release. */
     UNRECOGNIZED(null);
 
