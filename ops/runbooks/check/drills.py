@@ -425,7 +425,9 @@ def upgrade(root: Path, previous: Path | None) -> None:
         page.run(bank, "fen cluster restart")
         payments += business()
         bank.pay(payments)
-    page.run(bank, "fen cluster upgrade --endpoint")
+    # The previous release leaves a new cluster open.
+    page.run(bank, "fen cluster upgrade --endpoint", code=1)
+    page.run(bank, "fen cluster init --administrator")
     require(bank.status()["behaviour"] > before, "the behaviour version is raised")
     page.run(bank, "fen cluster rebalance --dry-run")
     page.run(bank, "fen cluster rebalance --resume")
