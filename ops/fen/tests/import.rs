@@ -17,6 +17,7 @@ const MAPPING_TOML: &str = r#"
 namespace = "small-bank"
 key = ["Nr", "Datum"]
 order = "by running balance"
+unchecked = ["Saldo"]
 
 [file]
 delimiter = ";"
@@ -146,6 +147,16 @@ impl Bank {
         let output = run(&arguments, b"");
         (code(&output), stderr_text(&output))
     }
+}
+
+#[test]
+fn row_that_contradicts_the_running_balance_rejects_the_file() {
+    let bank = Bank::new(ROWS);
+    fs::write(bank.path("map.toml"), MAPPING_TOML.replace("unchecked = [\"Saldo\"]", "")).unwrap();
+    let (exit, errors) = bank.import_failure();
+    assert!(exit == 1 && errors.contains("balance on line 8 does not follow"), "{errors}");
+    fs::write(bank.path("map.toml"), MAPPING_TOML).unwrap();
+    assert_eq!(bank.import("books", &[])["posted"], json!(8));
 }
 
 #[test]

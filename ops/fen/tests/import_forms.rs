@@ -648,12 +648,24 @@ fn balance_and_total_rows_are_skipped() {
         let counts = (imported.exit_code, &imported.summary["posted"], &imported.summary["accounts"]);
         assert_eq!(counts, (0, &json!(2), &json!(2)), "{}", imported.errors);
     }
-    let with_opening_balance =
-        "date,account,text,amount\n01.03.2025,7,Opening balance,100.00\n03.03.2025,7,pay,50.00\n";
-    assert_eq!(
-        ImportFixture::new().import(SIGNED_AMOUNT_MAPPING, &[with_opening_balance.as_bytes()]).summary["posted"],
-        json!(2)
-    );
+}
+
+#[test]
+fn unconfirmed_balance_or_total_rejects_the_file_unless_it_is_skipped_or_unchecked() {
+    for label in ["Opening balance", "Total"] {
+        let rows = format!(
+            "date,account,text,amount\n01.03.2025,7,{label},100.00\n03.03.2025,7,pay,50.00\n04.03.2025,7,gas,-20.00\n"
+        );
+        let fixture = ImportFixture::new();
+        let rejected = fixture.import(SIGNED_AMOUNT_MAPPING, &[rows.as_bytes()]);
+        let cause = format!("line 2: column \"text\": '{label}' may be a balance or a total");
+        assert!(rejected.exit_code == 1 && rejected.errors.contains(&cause), "{}", rejected.errors);
+        let skip = format!("{SIGNED_AMOUNT_MAPPING}[[skip]]\nwhen = {{ text = [\"{label}\"] }}\n");
+        fixture.import(&skip, &[rows.as_bytes()]);
+        assert_eq!(fixture.amounts(7), [5_000, -2_000]);
+        let unchecked = format!("unchecked = [\"text\"]\n{SIGNED_AMOUNT_MAPPING}");
+        assert_eq!(ImportFixture::new().import(&unchecked, &[rows.as_bytes()]).summary["posted"], json!(3));
+    }
 }
 
 #[test]

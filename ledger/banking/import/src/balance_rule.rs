@@ -62,7 +62,8 @@ impl BalanceRule {
                 .iter()
                 .for_each(|checked_row| evidence.observe_checked_row(checked_row, self.rounding_tolerance));
         }
-        match evidence.rejection_reason() {
+        let inconsistency = evidence.first_inconsistency().filter(|_| !checked.is_balance_unchecked);
+        match evidence.rejection_reason().or(inconsistency) {
             None => Ok(()),
             Some((message, help)) => {
                 Err(ImportError::rejected(format!("{message}; nothing was imported")).with_help(help))

@@ -43,6 +43,8 @@ pub(crate) struct FirstPassResult {
     pub(crate) skipped_row_count: u64,
     /// Lines that are not data rows.
     pub(crate) ignored_lines: Vec<SkippedLine>,
+    /// Whether single running balances may differ from the rows.
+    pub(crate) is_balance_unchecked: bool,
 }
 
 /// Reads and validates all files. `spool_directory` is the directory in which rows may be spooled for
@@ -107,6 +109,7 @@ struct FirstPass {
     bad_row_messages: Vec<String>,
     bad_row_count: u64,
     ignored_lines: Vec<SkippedLine>,
+    is_balance_unchecked: bool,
 }
 
 impl FirstPass {
@@ -124,6 +127,7 @@ impl FirstPass {
             bad_row_messages: Vec::new(),
             bad_row_count: 0,
             ignored_lines: Vec::new(),
+            is_balance_unchecked: false,
         }
     }
 
@@ -139,9 +143,13 @@ impl FirstPass {
                     entry.export_index += sections_before;
                     self.section_count = entry.export_index + 1;
                     let entry = match sum {
-                        Some((kind, text)) => sums.defer_possible_summary_row(kind, entry, text),
-                        None => Some(entry),
+                        Some(label) => sums.defer_possible_summary_row(label, entry),
+                        None => Ok(Some(entry)),
                     };
+                    let entry = entry.unwrap_or_else(|row| {
+                        self.record_bad_row(&row);
+                        None
+                    });
                     let Some(entry) = entry else { continue };
                     if good == 0 {
                         self.ignore_lines(&mut non_data_lines);
@@ -162,20 +170,21 @@ impl FirstPass {
                 }
             }
         }
-        let (rows, total_rows) = sums.finish();
-        good += rows.len() as u64;
-        rows.into_iter().try_for_each(|entry| self.add_row(entry))?;
-        for (account, row) in total_rows {
+        let rows = sums.finish();
+        good += rows.payments.len() as u64;
+        rows.payments.into_iter().try_for_each(|entry| self.add_row(entry))?;
+        for (account, row) in rows.skipped {
             self.accounts.discard_total_row_account(account);
             self.ignored_lines.push(row);
         }
         if good > 0 {
             self.ignore_lines(&mut non_data_lines);
         }
-        for row in non_data_lines.iter().chain(&source.rounded_row()) {
+        for row in non_data_lines.iter().chain(&rows.ambiguous).chain(&source.rounded_row()) {
             self.record_bad_row(row);
         }
         self.skipped_row_count += source.skipped();
+        self.is_balance_unchecked = source.is_balance_unchecked();
         let bad_count = self.bad_row_count - bad_before;
         if bad_count > 0 {
             let message = plural(bad_count, "row is invalid", "rows are invalid");
@@ -241,6 +250,7 @@ impl FirstPass {
             row_count: self.row_count,
             skipped_row_count: self.skipped_row_count,
             ignored_lines: self.ignored_lines,
+            is_balance_unchecked: self.is_balance_unchecked,
         })
     }
 }

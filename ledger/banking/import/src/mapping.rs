@@ -56,7 +56,8 @@ pub(crate) struct Mapping {
     /// Rows that moved no money: reversed, declined or still pending.
     #[serde(default)]
     pub(crate) skip: Vec<SkipRule>,
-    /// Columns that are not checked for a pending status, another currency or rounded numbers.
+    /// Columns that are not checked for a pending status, another currency, rounded numbers, the label of a
+    /// balance or total, or single running balances that differ.
     #[serde(default)]
     pub(crate) unchecked: Vec<ColumnRef>,
     /// Whether rows with the same key are separate payments.

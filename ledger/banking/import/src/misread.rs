@@ -1,8 +1,8 @@
 //! Detects from the printed balances whether the file is being misread.
 //!
-//! A single inconsistent balance is a missing row or a bank error, and is only reported. If most balances are
-//! inconsistent, or they become consistent when an amount's sign is inverted, the mapping is wrong and
-//! nothing may be posted.
+//! If most balances are inconsistent, or they become consistent when an amount's sign is inverted, the mapping is
+//! wrong and nothing may be posted. A single inconsistent balance is a missing row or a bank error, which the mapping
+//! can accept with `unchecked`.
 
 use crate::balance_check::BalanceCheckedRow;
 use crate::running_balance::RunningBalanceMatch;
@@ -17,6 +17,7 @@ pub(crate) struct MappingMismatchDetector {
     /// inconsistent.
     checked_row_count: u64,
     inconsistent_row_count: u64,
+    first_inconsistent_line: Option<u64>,
     debit_sign_counts: SignCheckCounts,
     credit_sign_counts: SignCheckCounts,
 }
@@ -38,7 +39,10 @@ impl MappingMismatchDetector {
         let (Some(agreement), Some(balance)) = (checked_row.balance_match, row.balance) else { return };
         let is_broken = agreement == RunningBalanceMatch::Mismatch;
         self.checked_row_count += u64::from(checked_row.has_previous_balance);
-        self.inconsistent_row_count += u64::from(checked_row.has_previous_balance && is_broken);
+        if checked_row.has_previous_balance && is_broken {
+            self.inconsistent_row_count += 1;
+            self.first_inconsistent_line.get_or_insert(row.line);
+        }
         if row.amount == 0 {
             return;
         }
@@ -53,6 +57,16 @@ impl MappingMismatchDetector {
                 direction.first_inverted_line = row.line;
             }
         }
+    }
+
+    /// Returns the first inconsistent balance as a reason why nothing may be posted, and a hint.
+    pub(crate) fn first_inconsistency(&self) -> Option<(String, &'static str)> {
+        let (line, count) = (self.first_inconsistent_line?, self.inconsistent_row_count);
+        Some((
+            format!("the printed balance on line {line} does not follow from the rows ({count} in all)"),
+            "look for a missing or changed row; if only the order within a day is lost, set order = \"by running \
+             balance\"; to post the rows and report the differences, list the balance column under `unchecked`",
+        ))
     }
 
     /// Returns the reason why nothing may be posted and a hint, or `None` if at most isolated balances are

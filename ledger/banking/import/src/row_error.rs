@@ -93,6 +93,11 @@ pub(crate) enum CellError {
          rows with [[skip]], or list the column under `unchecked` if it is not the row's status"
     )]
     NotBooked(String),
+    #[error(
+        "'{0}' may be a balance or a total instead of a payment, but the other rows do not confirm it; exclude \
+         such rows with [[skip]], or list the column under `unchecked` to post them"
+    )]
+    MayBeSummary(String),
     #[error("'{found}' is not {expected}, the mapping's currency; {CURRENCY_HELP}")]
     OtherCurrency { found: String, expected: &'static str },
     #[error(

@@ -13,7 +13,7 @@ use crate::mapping::{AccountNaming, ImportedKind, Mapping};
 use crate::row::{DirectionIndicator, ImportRow};
 use crate::row_checks::RowChecks;
 use crate::row_error::{CellError, CellLocation, RowError, table_error_message};
-use crate::summary_rows::{SummaryRowKind, summary_kind};
+use crate::summary_rows::{SummaryLabel, summary_kind};
 use fen_payments::values::lenient_iban_account_id;
 use fen_tabular::{
     AmountFormat, HeaderRow, SeparatorDetector, Separators, TableConfig, TableError, TableReader, TableRow,
@@ -46,8 +46,8 @@ pub(crate) struct BadRow {
 /// A successfully parsed row.
 pub(crate) struct ParsedRow {
     pub(crate) entry: ImportRow,
-    /// The row's summary kind and full text, if it may be a summary line instead of a payment.
-    pub(crate) summary: Option<(SummaryRowKind, String)>,
+    /// The row's label, if it may be a summary line instead of a payment.
+    pub(crate) summary: Option<SummaryLabel>,
 }
 
 /// A reader of one file's rows.
@@ -143,14 +143,21 @@ impl<'m> SourceFile<'m> {
             self.row_count += 1;
             let parsed = self.parser.parse_row(row, self.row_count, accounts);
             let cells = || row.cells().filter(|cell| !cell.is_empty()).collect::<Vec<_>>().join(" ");
-            let kind = row.cells().find_map(summary_kind);
+            let kind = row.cells().enumerate().find_map(|(column, cell)| Some((column, summary_kind(cell)?)));
             if parsed.is_ok()
                 && let Err((column, error)) = self.checks.check_row(row, kind.is_some())
             {
                 return Some(Err(self.parser.rejected_row(row.line(), column, error)));
             }
+            let label = |(column, kind)| {
+                let is_checked = self.parser.mapping.record_kind == ImportedKind::Transfers
+                    && !self.parser.column_indices.unchecked.contains(&column);
+                let error = CellError::MayBeSummary(row.cell(column).to_owned());
+                let rejection = is_checked.then(|| self.parser.rejected_row(row.line(), column, error));
+                SummaryLabel { kind, text: cells(), rejection }
+            };
             return Some(match parsed {
-                Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(|kind| (kind, cells())) }),
+                Ok(entry) => Ok(ParsedRow { entry, summary: kind.map(label) }),
                 Err(error) => {
                     let non_transaction_text =
                         (kind.is_some() || self.parser.is_non_transaction(row)).then(cells);
@@ -164,6 +171,12 @@ impl<'m> SourceFile<'m> {
     pub(crate) fn rounded_row(&self) -> Option<BadRow> {
         let (line, column, error) = self.checks.rounded_number()?;
         Some(self.parser.rejected_row(line, column, error))
+    }
+
+    /// Returns whether the mapping lists the running balance's column under `unchecked`.
+    pub(crate) fn is_balance_unchecked(&self) -> bool {
+        let columns = &self.parser.column_indices;
+        columns.balance.is_some_and(|column| columns.unchecked.contains(&column))
     }
 
     /// Returns the number of rows that the mapping's `[[skip]]` rules excluded.

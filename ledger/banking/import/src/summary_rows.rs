@@ -3,14 +3,16 @@
 //! Many banks end an export with the opening and closing balances, and other systems end a list of accounts
 //! with their sum. However, a user migrating to Fen may post opening balances on purpose, and a shop may be
 //! called Total. A row is therefore skipped only with evidence beyond its label: the file also has a closing
-//! balance, or the amount equals the sum of the other rows.
+//! balance, or the amount equals the sum of the other rows. Without that evidence it rejects the file, unless the
+//! mapping lists the label's column under `unchecked`.
 
 use crate::report::SkippedLine;
 use crate::row::{DirectionIndicator, ImportRow};
+use crate::source::BadRow;
 use fen_tabular::is_total_label;
 
 /// Maximum number of candidate rows held back until the whole file is read. Any further ones are treated as
-/// ordinary rows.
+/// lacking evidence.
 const DEFERRED_SUMMARY_ROWS_MAX: usize = 10_000;
 
 /// Maximum length of a total's label.
@@ -125,10 +127,28 @@ pub(crate) fn summary_kind(cell: &str) -> Option<SummaryRowKind> {
     (cell.len() <= TOTAL_LABEL_BYTES_MAX && is_total_label(cell)).then_some(SummaryRowKind::Total)
 }
 
+/// The label of a row that may be a summary.
+pub(crate) struct SummaryLabel {
+    pub(crate) kind: SummaryRowKind,
+    /// The row's full text.
+    pub(crate) text: String,
+    /// The error if there is no further evidence, or `None` if the row is then a payment.
+    pub(crate) rejection: Option<BadRow>,
+}
+
+/// The candidates of a file, classified.
+#[derive(Default)]
+pub(crate) struct ClassifiedRows {
+    pub(crate) payments: Vec<ImportRow>,
+    /// The summary rows, with their accounts.
+    pub(crate) skipped: Vec<(u32, SkippedLine)>,
+    pub(crate) ambiguous: Vec<BadRow>,
+}
+
 /// The totals of a file's rows, and the candidate summary rows.
 #[derive(Default)]
 pub(crate) struct SummaryRowDetector {
-    candidate_rows: Vec<(SummaryRowKind, ImportRow, String)>,
+    candidate_rows: Vec<(SummaryLabel, ImportRow)>,
     row_count: u64,
     credits: i128,
     debits: i128,
@@ -143,25 +163,23 @@ impl SummaryRowDetector {
         *sum = sum.saturating_add(entry.amount.saturating_abs());
     }
 
-    /// Holds back a candidate row, or returns it if there are too many.
+    /// Holds back a candidate row. If there are too many, returns the row or its rejection.
     pub(crate) fn defer_possible_summary_row(
         &mut self,
-        kind: SummaryRowKind,
+        label: SummaryLabel,
         entry: ImportRow,
-        text: String,
-    ) -> Option<ImportRow> {
+    ) -> Result<Option<ImportRow>, BadRow> {
         if self.candidate_rows.len() >= DEFERRED_SUMMARY_ROWS_MAX {
-            return Some(entry);
+            return label.rejection.map_or(Ok(Some(entry)), Err);
         }
-        self.candidate_rows.push((kind, entry, text));
-        None
+        self.candidate_rows.push((label, entry));
+        Ok(None)
     }
 
-    /// Classifies the candidates at the end of the file. Returns the rows that are real transactions, and the
-    /// skipped rows with their accounts.
-    pub(crate) fn finish(self) -> (Vec<ImportRow>, Vec<(u32, SkippedLine)>) {
+    /// Classifies the candidates at the end of the file.
+    pub(crate) fn finish(self) -> ClassifiedRows {
         let has_closing =
-            self.candidate_rows.iter().any(|(kind, ..)| *kind == SummaryRowKind::ClosingBalance);
+            self.candidate_rows.iter().any(|(label, _)| label.kind == SummaryRowKind::ClosingBalance);
         let sums = [self.credits, self.debits, (self.credits - self.debits).abs()];
         let is_summary = |kind: SummaryRowKind, entry: &ImportRow| match kind {
             SummaryRowKind::OpeningBalance | SummaryRowKind::ClosingBalance => {
@@ -172,15 +190,17 @@ impl SummaryRowDetector {
                 self.row_count > 1 && entry.amount != 0 && sums.contains(&entry.amount.saturating_abs())
             }
         };
-        let (mut rows, mut skipped) = (Vec::new(), Vec::new());
-        for (kind, entry, text) in self.candidate_rows {
+        let mut rows = ClassifiedRows::default();
+        for (SummaryLabel { kind, text, rejection }, entry) in self.candidate_rows {
             if is_summary(kind, &entry) {
-                skipped.push((entry.account_index, SkippedLine { line: entry.line, text }));
+                rows.skipped.push((entry.account_index, SkippedLine { line: entry.line, text }));
+            } else if let Some(rejection) = rejection {
+                rows.ambiguous.push(rejection);
             } else {
-                rows.push(entry);
+                rows.payments.push(entry);
             }
         }
-        (rows, skipped)
+        rows
     }
 }
 
@@ -212,15 +232,13 @@ mod tests {
         for ((name, amount), line) in rows.iter().zip(1..) {
             match summary_kind(name) {
                 Some(kind) => {
-                    assert_eq!(
-                        sums.defer_possible_summary_row(kind, sample_row(line, *amount), String::new()),
-                        None
-                    );
+                    let label = SummaryLabel { kind, text: String::new(), rejection: None };
+                    assert_eq!(sums.defer_possible_summary_row(label, sample_row(line, *amount)), Ok(None));
                 }
                 None => sums.add_to_totals(&sample_row(line, *amount)),
             }
         }
-        sums.finish().1.iter().map(|(_, row)| row.line).collect()
+        sums.finish().skipped.iter().map(|(_, row)| row.line).collect()
     }
 
     #[test]
@@ -234,16 +252,16 @@ mod tests {
     }
 
     #[test]
-    fn rows_with_only_a_summary_label_are_posted() {
+    fn rows_with_only_a_summary_label_are_not_skipped() {
         assert_eq!(
             skipped_lines(&[("opening balance", 100), ("pay", 50)]),
             [0; 0],
-            "an opening balance alone is posted"
+            "an opening balance alone"
         );
         assert_eq!(
             skipped_lines(&[("closing balance", 100), ("closing balance", 50)]),
             [0; 0],
-            "a list of balances is posted"
+            "a list of balances"
         );
         assert_eq!(skipped_lines(&[("Total", -60), ("pay", 150), ("gas", -50)]), [0; 0], "a shop");
         assert_eq!(summary_kind("Total Station 5"), None);
