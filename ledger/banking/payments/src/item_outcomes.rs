@@ -58,6 +58,11 @@ impl OutcomeFile {
         Ok(Self { file, writer, cached_block: Vec::new(), cached_block_position: 0, end_position })
     }
 
+    /// Returns whether no outcome was stored when reading started.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.end_position == 0
+    }
+
     /// Returns an item's outcome. Sequential reads are cheap.
     ///
     /// # Errors

@@ -17,9 +17,14 @@ const HOLD_ID_LABEL: &str = "hold";
 /// The label from which, together with the item's id, the id of an unnamed loan is derived.
 pub(crate) const LOAN_ID_LABEL: &str = "loan";
 
+/// Returns the id under which an item of an all-or-nothing file is reserved.
+pub(crate) fn reservation_id(item_id: u128) -> u128 {
+    FileIds::derive_id(item_id, HOLD_ID_LABEL)
+}
+
 /// Returns the id under which the payee's shard posts an item that was reserved across shards.
 pub(crate) fn leg_post_id(item_id: u128) -> u128 {
-    step_id(TransferId::new(FileIds::derive_id(item_id, HOLD_ID_LABEL)), Step::LegEnd).get()
+    step_id(TransferId::new(reservation_id(item_id)), Step::LegEnd).get()
 }
 
 /// Context shared by all items of a file on one day.
@@ -51,17 +56,14 @@ impl ItemCommandBuilder<'_> {
 
     /// Builds a pending transfer that reserves the amount.
     pub(crate) fn build_pending_transfer(&self, item: &PaymentItem, id: u128) -> Transfer {
-        Transfer {
-            flags: TransferFlags::PENDING,
-            ..self.build_transfer(item, FileIds::derive_id(id, HOLD_ID_LABEL))
-        }
+        Transfer { flags: TransferFlags::PENDING, ..self.build_transfer(item, reservation_id(id)) }
     }
 
     /// Posts the pending transfer under the item's own id.
     pub(crate) fn build_post_transfer(&self, item: &PaymentItem, id: u128) -> Transfer {
         Transfer {
             id: TransferId::new(id),
-            pending_id: TransferId::new(FileIds::derive_id(id, HOLD_ID_LABEL)),
+            pending_id: TransferId::new(reservation_id(id)),
             amount: Amount::new(item.amount),
             user_data_128: self.ids.key(),
             flags: TransferFlags::POST_PENDING_TRANSFER,
@@ -78,7 +80,7 @@ impl ItemCommandBuilder<'_> {
         };
         Transfer {
             id: TransferId::new(void_id),
-            pending_id: TransferId::new(FileIds::derive_id(id, HOLD_ID_LABEL)),
+            pending_id: TransferId::new(reservation_id(id)),
             flags: TransferFlags::VOID_PENDING_TRANSFER,
             ..Transfer::default()
         }

@@ -14,8 +14,8 @@
 //! the ids that the items would have under that file's message id.
 //!
 //! **Limits.** A file that ended at least [`DUPLICATE_WINDOW_DAYS`] before the new file's first date cannot
-//! overlap it and is not read. Memory use is `WINDOW` items plus 48 bytes per duplicate. Only the latest
-//! `CHECKED_REMOTE_FILES_MAX` remote files are queried. Among payments with the same id, payee and amount, only the
+//! overlap it and is not read. Memory use is `WINDOW` items plus 48 bytes per duplicate. Each remote file
+//! costs a lookup of the new file's items. Among payments with the same id, payee and amount, only the
 //! first `DATE_MATCH_CANDIDATES_MAX` unmatched ones are compared with an earlier payment.
 
 mod parties;
@@ -34,9 +34,6 @@ use parties::is_same_party;
 use remote::find_in_remote_files;
 use std::collections::BTreeSet;
 use window::DuplicateMatchWindow;
-
-/// Maximum number of remote files that are checked by querying the ledger.
-const CHECKED_REMOTE_FILES_MAX: usize = 64;
 
 /// Two otherwise identical payments, one of which has no date, are duplicates if they are fewer than this
 /// many days apart.
@@ -198,8 +195,7 @@ pub fn find_duplicate_payments<'a>(
         }
     }
     merge_matches(&mut found, &mut overlaps, count);
-    // Keep only the latest ones.
-    let remote_files: Vec<u32> = remote_files.into_iter().rev().take(CHECKED_REMOTE_FILES_MAX).collect();
+    let remote_files: Vec<u32> = remote_files.into_iter().rev().collect();
     if !remote_files.is_empty() {
         let (files, items) = ((&*files, &*remote_files), ItemReader::new(open()?));
         let remote_matches = find_in_remote_files(ledger, files, inspected, items, (&found, &mut overlaps))?;

@@ -14,8 +14,8 @@
 //! **Order.** Items take effect in file order. On several shards, an item that depends on an earlier one is
 //! sent after that one has its result (`run/order.rs`).
 //!
-//! **Rejections are final.** Before a loan item is reported as rejected, its id is consumed. The exceptions are
-//! cancelled files, repayments under `[collect]` rules and items without a customer's account (`run/finality.rs`).
+//! **Rejections are final.** Before a loan item is reported as rejected, or any item as cancelled, its ids are
+//! consumed (`run/finality.rs`).
 //!
 //! **The window.** Only a few commands are in flight, sized so that a customer's own transfer waits for a
 //! millisecond or two of the file rather than for all of it: see [`BatchLimits`]. The run yields to other
@@ -27,10 +27,12 @@ mod finality;
 mod order;
 mod recovery;
 mod replies;
+mod restored;
 mod send;
 
 pub(crate) use collect::is_collection_attempt;
 pub use error::RunError;
+pub(crate) use restored::discard_lost_outcomes;
 
 use crate::booking_dates::{self, LateSubmission};
 use crate::ids::FileIds;
@@ -204,42 +206,8 @@ pub fn run<B: PaymentLedger + ?Sized>(
     outcome_file: &mut OutcomeFile,
     on_progress: &mut dyn FnMut(&BatchProgress),
 ) -> Result<RunResult, RunError> {
-    let business_date = ledger.business_date()?;
-    let file = &file_run.registry_entry.file;
-    let today = business_date.and_then(|date| Day::from_number(date.get()));
-    let today =
-        today.unwrap_or_else(|| booking_dates::initial_business_date(file, file_run.rules, file_run.today));
-    let new_account_flags = file_run.rules.new_account_flags().map_err(RunError::Rules)?;
-    let planner = ItemCommandBuilder {
-        rules: file_run.rules,
-        ids: FileIds::from_key(file.key),
-        today,
-        has_business_date: business_date.is_some(),
-        new_account_flags,
-    };
-    let mut run = RunContext {
-        ledger,
-        file_run,
-        planner,
-        outcome_file,
-        item_action: ItemAction::for_entry(file_run.registry_entry),
-        limits: ledger.batch_limits(),
-        holidays: file_run.rules.holiday_calendar().map_err(RunError::Rules)?,
-        // A reservation funds no other item, and the items of a finished file already have their results.
-        separates_dependent_items: file.acceptance == BatchAcceptanceMode::Items
-            && !file_run.registry_entry.state.has_ended()
-            && ledger.is_sharded(),
-        next_command: CommandBuilder::default(),
-        has_sent_command: false,
-        has_reported_start: false,
-        in_flight: VecDeque::new(),
-        throttle: Throttle::new(ledger.command_count()),
-        progress: BatchProgress::default(),
-        next_due_on: None,
-        seen_duplicates: HashSet::new(),
-        last_progress_report_at: Instant::now(),
-        state: file_run.registry_entry.state,
-    };
+    let mut run = RunContext::new(ledger, file_run, outcome_file)?;
+    let (file, today) = (&file_run.registry_entry.file, run.planner.today);
     let next_on = Day::from_number(file_run.registry_entry.next_on.get()).filter(|day| *day > today);
     if let Some(day) = next_on.filter(|_| !run.state.is_decided() && !run.has_ended()) {
         run.progress = file_run.registry_entry.progress;
@@ -269,7 +237,50 @@ pub fn run<B: PaymentLedger + ?Sized>(
     run.finish(on_progress)
 }
 
-impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
+impl<'a, B: PaymentLedger + ?Sized> RunContext<'a, B> {
+    fn new(
+        ledger: &'a B,
+        file_run: &'a FileRun<'a>,
+        outcome_file: &'a mut OutcomeFile,
+    ) -> Result<Self, RunError> {
+        let business_date = ledger.business_date()?;
+        let file = &file_run.registry_entry.file;
+        let today = business_date.and_then(|date| Day::from_number(date.get()));
+        let today = today
+            .unwrap_or_else(|| booking_dates::initial_business_date(file, file_run.rules, file_run.today));
+        let new_account_flags = file_run.rules.new_account_flags().map_err(RunError::Rules)?;
+        let planner = ItemCommandBuilder {
+            rules: file_run.rules,
+            ids: FileIds::from_key(file.key),
+            today,
+            has_business_date: business_date.is_some(),
+            new_account_flags,
+        };
+        Ok(Self {
+            ledger,
+            file_run,
+            planner,
+            outcome_file,
+            item_action: ItemAction::for_entry(file_run.registry_entry),
+            limits: ledger.batch_limits(),
+            holidays: file_run.rules.holiday_calendar().map_err(RunError::Rules)?,
+            // A reservation funds no other item, and the items of a finished file already have their results.
+            separates_dependent_items: file.acceptance == BatchAcceptanceMode::Items
+                && !file_run.registry_entry.state.has_ended()
+                && ledger.is_sharded(),
+            next_command: CommandBuilder::default(),
+            has_sent_command: false,
+            has_reported_start: false,
+            in_flight: VecDeque::new(),
+            throttle: Throttle::new(ledger.command_count()),
+            progress: BatchProgress::default(),
+            next_due_on: None,
+            seen_duplicates: HashSet::new(),
+            last_progress_report_at: Instant::now(),
+            state: file_run.registry_entry.state,
+        })
+    }
+
     /// Returns whether the file finished before this run, which then only rebuilds the item outcomes.
     pub(crate) fn has_ended(&self) -> bool {
         self.file_run.registry_entry.state.has_ended()

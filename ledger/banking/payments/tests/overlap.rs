@@ -1,15 +1,17 @@
-//! Tests files whose commands are resent, delayed or lost, and files that two runs execute at once.
+//! Tests files whose commands are resent, delayed or lost, files that two runs execute at once, and files
+//! whose stored outcomes are newer than the ledger.
 
 use crate::order::LostReply;
 use fen_book::payment_files::{BatchEntry, BatchNextStep, BatchOperation, BatchState};
 use fen_book::{Account, AccountId, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_connection::{Connection, ConnectionError, PendingReply, Query, QueryResponse};
 use fen_ledger::{Body, Ledger, StatementLine};
-use fen_payments::file_store::{FileStore, Submission};
+use fen_payments::file_store::{FileInspection, FileStore, Submission};
 use fen_payments::ids::FileIds;
 use fen_payments::item::PaymentItem;
 use fen_payments::ledger::{ConnectedLedger, PaymentLedger as _};
 use fen_payments::outcome::ItemStatus;
+use fen_payments::repeats::find_duplicate_payments;
 use fen_payments::rules::PaymentFileRules;
 use fen_payments::run::{RunError, RunResult};
 use fen_terms::Day;
@@ -80,23 +82,37 @@ impl Bank {
         );
         bank.pay(10, (BORROWER, TREASURY), 50_000);
 
-        let (path, today) = (bank.directory.path().join("file"), Day::parse(TODAY).unwrap());
+        let inspection = bank.store_file(&bank.store(), ("FILE", text), rules_text, linked_transfers_max);
+        bank.books().registry(&BatchOperation::Enter(Box::new(inspection.registry_record))).unwrap();
+        bank
+    }
+
+    fn store_file(
+        &self,
+        store: &FileStore,
+        (message_id, text): (&str, &str),
+        rules_text: &str,
+        linked_transfers_max: usize,
+    ) -> FileInspection {
+        let (path, today) = (self.directory.path().join("file"), Day::parse(TODAY).unwrap());
         std::fs::write(&path, text).unwrap();
         let submission = Submission {
             submitted_by: "anna",
-            default_message_id: Some("FILE"),
+            default_message_id: Some(message_id),
             today,
             local_time: (today, 0),
             linked_transfers_max,
             skips_duplicates: false,
         };
         let rules = PaymentFileRules::parse(rules_text).unwrap();
-        let inspection = bank
-            .store()
-            .validate_and_store(&bank.books(), &path, (&rules, rules_text), &submission, &mut |_| {})
-            .unwrap();
-        bank.books().registry(&BatchOperation::Enter(Box::new(inspection.registry_record))).unwrap();
-        bank
+        store
+            .validate_and_store(&self.books(), &path, (&rules, rules_text), &submission, &mut |_| {})
+            .unwrap()
+    }
+
+    /// Replaces the ledger with that of a bank that stopped earlier, and keeps the stored files.
+    fn restored_from(self, backup: Self) -> Self {
+        Self { ledger: backup.ledger, directory: self.directory }
     }
 
     /// The file is all-or-nothing and pays 1.00 three times from the treasury.
@@ -414,4 +430,155 @@ fn collection_under_an_earlier_days_id_has_its_remittance_text() {
     };
     let texts = bank.store().payer_texts().remittance_for_statement_line(&line);
     assert_eq!(texts.unwrap().end_to_end_id, "C-1");
+}
+
+const TWO_TRANSFERS: &str = "id,act,debit_account,credit_account,amount,currency,on\n\
+    A,transfer,1,2,1.00,CNY,2026-03-02\nB,transfer,1,2,2.00,CNY,2026-03-03\n";
+
+#[test]
+fn payment_that_a_restore_lost_is_made_again_on_its_date() {
+    let [bank, backup] = [(); 2].map(|()| Bank::with_file(TWO_TRANSFERS, "", AS_CHAIN));
+    bank.run();
+    backup.run();
+    bank.close_day(TODAY);
+    assert_eq!(bank.run().state, BatchState::Done);
+    let bank = bank.restored_from(backup);
+    assert_eq!((bank.run().state, bank.account(TREASURY).debits_posted.get()), (BatchState::Waits, 100));
+    bank.close_day(TODAY);
+    assert_eq!((bank.run().progress.taken, bank.account(TREASURY).debits_posted.get()), (2, 300));
+}
+
+#[test]
+fn atomic_file_is_paid_in_full_after_a_restore() {
+    let no_posts = |command: &Body| transfers_with(command, TransferFlags::POST_PENDING_TRANSFER).is_none();
+    for (limit, stops_when_reserved) in [(AS_CHAIN, false), (AS_RESERVATIONS, false), (AS_RESERVATIONS, true)]
+    {
+        let [bank, backup] = [(); 2].map(|()| Bank::with_atomic_file(TODAY, limit));
+        let result = bank.run_with(&bank.entry(), &|command| !stops_when_reserved || no_posts(command));
+        assert_eq!(result.is_err(), stops_when_reserved);
+        let bank = bank.restored_from(backup);
+        assert_eq!(bank.run().progress.taken, 3);
+        assert_eq!((bank.account(TREASURY).debits_posted.get(), bank.reserved()), (300, 0));
+    }
+}
+
+#[test]
+fn voids_that_a_restore_lost_are_repeated() {
+    let [bank, backup] = [(); 2].map(|()| Bank::with_atomic_file(TODAY, AS_RESERVATIONS));
+    bank.cancel();
+    bank.run();
+    backup.cancel();
+    let no_voids = |command: &Body| transfers_with(command, TransferFlags::VOID_PENDING_TRANSFER).is_none();
+    backup.run_with(&backup.entry(), &no_voids).unwrap_err();
+    let bank = bank.restored_from(backup);
+    assert_eq!(bank.reserved(), 300);
+    assert_eq!((bank.run().state, bank.reserved()), (BatchState::Cancelled, 0));
+}
+
+#[test]
+fn only_the_collection_that_a_restore_lost_is_repeated() {
+    let [bank, backup] = [(); 2].map(|()| {
+        let bank = Bank::with_shortfall();
+        bank.pay(11, (TREASURY, BORROWER), 7_000);
+        bank.run();
+        bank.close_day(TOMORROW);
+        bank.pay(12, (TREASURY, BORROWER), 30_000);
+        bank
+    });
+    let (entry, today) = (bank.entry(), Day::parse(TODAY).unwrap());
+    let stored = bank.store().open_entry(&entry).unwrap();
+    stored.confirm_outcomes(&bank.books(), &entry, today).unwrap();
+    assert_eq!(stored.open_outcomes().unwrap().get(0).unwrap().transferred_amount, 7_000);
+    bank.run();
+    let bank = bank.restored_from(backup);
+    assert_eq!(bank.run().progress.taken_sum.get(), 11_000);
+    assert_eq!(bank.account(BORROWER).debits_posted.get(), 50_000 + 11_000);
+}
+
+#[test]
+fn item_that_is_reported_as_cancelled_never_posts() {
+    for text in [
+        TWO_TRANSFERS,
+        "id,act,credit_account,loan_id,product_id,amount,currency,periods\nL-1,disburse,2,56,7,100.00,CNY,5\n",
+    ] {
+        let bank = Bank::with_file(text, "", AS_CHAIN);
+        let is_first = AtomicBool::new(true);
+        let stalled = bank.run_with(&bank.entry(), &|_| {
+            if is_first.swap(false, Ordering::Relaxed) {
+                bank.cancel();
+                assert_eq!(bank.run().progress.taken, 0);
+            }
+            true
+        });
+        assert_eq!(stalled.unwrap().progress.taken, 0);
+        assert_eq!(bank.account(BORROWER).credits_posted.get(), 50_000);
+    }
+}
+
+#[test]
+fn collection_that_is_reported_as_unpaid_never_posts() {
+    for is_cancelled in [false, true] {
+        let bank = Bank::with_shortfall();
+        bank.pay(11, (TREASURY, BORROWER), 20_000);
+        let delayed = bank.delay_loan_command();
+        bank.pay(12, (BORROWER, TREASURY), 20_000);
+        if is_cancelled {
+            bank.cancel();
+        } else {
+            bank.close_day(TOMORROW);
+        }
+        let result = bank.run();
+        assert!(result.state.has_ended() && result.progress.taken == 0, "{result:?}");
+        bank.pay(13, (TREASURY, BORROWER), 20_000);
+        bank.deliver(&delayed);
+        assert_eq!(bank.account(BORROWER).debits_posted.get(), 70_000);
+    }
+}
+
+#[test]
+fn collection_that_posts_before_its_rejection_is_final_is_reported_as_paid() {
+    let bank = Bank::with_shortfall();
+    bank.close_day(TOMORROW);
+    bank.pay(11, (TREASURY, BORROWER), 20_000);
+    let delayed = bank.delay_loan_command();
+    bank.pay(12, (BORROWER, TREASURY), 20_000);
+    let result = bank.run_with(&bank.entry(), &|command| {
+        if transfers_with(command, TransferFlags::VOID_PENDING_TRANSFER).is_some() {
+            bank.pay(13, (TREASURY, BORROWER), 20_000);
+            bank.deliver(&delayed);
+        }
+        true
+    });
+    let progress = result.unwrap().progress;
+    assert_eq!((progress.taken, progress.taken_sum.get()), (1, 11_000));
+}
+
+#[test]
+fn repayment_that_had_nothing_due_never_posts() {
+    let text = "id,act,loan_id,debit_account,amount,currency\nC-1,repay,55,2,due,CNY\n";
+    let bank = Bank::with_file(text, "", AS_CHAIN);
+    let delayed = bank.delay_loan_command();
+    assert_eq!(bank.run().progress.taken_sum.get(), 0);
+    bank.close_day("2026-04-02");
+    bank.pay(11, (TREASURY, BORROWER), 20_000);
+    bank.deliver(&delayed);
+    assert_eq!(bank.account(BORROWER).debits_posted.get(), 50_000);
+}
+
+#[test]
+fn duplicate_is_found_behind_many_files_from_another_machine() {
+    let text = |id: u32| {
+        format!("id,act,debit_account,credit_account,amount,currency\nP-{id},transfer,1,2,1.00,CNY\n")
+    };
+    let bank = Bank::with_file(&text(0), "", AS_CHAIN);
+    bank.run();
+    for id in 1..=70 {
+        let file = bank.store_file(&bank.store(), (&format!("FILE-{id}"), &text(id)), "", AS_CHAIN);
+        bank.books().registry(&BatchOperation::Enter(Box::new(file.registry_record))).unwrap();
+    }
+    let store = FileStore::new(bank.directory.path().join("elsewhere"));
+    let corrected = bank.store_file(&store, ("CORRECTED", &text(0)), "", AS_CHAIN);
+    let stored = store.open_stored(&corrected.registry_record).unwrap();
+    let found = find_duplicate_payments(&bank.books(), &store, &corrected, &|| stored.open_items()).unwrap();
+    assert_eq!((found.count, found.samples[0].earlier_message_id.as_str()), (1, "FILE"));
 }

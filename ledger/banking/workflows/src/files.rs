@@ -575,10 +575,12 @@ impl<'b> PaymentFiles<'b> {
         format: ReportFormat,
         mut out: &mut dyn Write,
     ) -> Result<(), PaymentFilesError> {
+        let (stored, is_cancelled) = (self.store.open_entry(entry)?, entry.state == BatchState::Cancelled);
         if needs_outcome_fetch(&self.store, entry)? {
             self.execute_due_items(entry)?;
+        } else {
+            stored.confirm_outcomes(&self.ledger, entry, current_local_day_and_minute(&stored.rules).0)?;
         }
-        let (stored, is_cancelled) = (self.store.open_entry(entry)?, entry.state == BatchState::Cancelled);
         Ok(match format {
             ReportFormat::Csv => {
                 lines::write_item_outcomes(&mut out, &stored, is_cancelled, lines::OutcomeReportFormat::Csv)

@@ -15,10 +15,10 @@ use crate::ledger::{PaymentLedger, known_accounts};
 use crate::legacy_accounts::AccountResolvingSource;
 use crate::open::open;
 use crate::reason::{FileError, Reason};
-use crate::run::{FileRun, RunError, RunResult, run};
+use crate::run::{FileRun, RunError, RunResult, discard_lost_outcomes, run};
 use crate::shared_ids::{RepeatedIdHashes, RepeatedIdMarkingSource};
 use crate::texts::{self, RecordWriter, RemittanceNodes};
-use fen_book::payment_files::{BatchAcceptanceMode, BatchEntry, BatchFile, BatchProgress};
+use fen_book::payment_files::{BatchAcceptanceMode, BatchEntry, BatchFile, BatchProgress, BatchState};
 use fen_book::{AccountId, LedgerCode};
 use fen_terms::Day;
 use std::collections::HashSet;
@@ -41,6 +41,7 @@ impl StoredFile {
         on_progress: &mut dyn FnMut(&BatchProgress),
     ) -> Result<RunResult, RunError> {
         self.verify_totals(&entry.file)?;
+        self.confirm_outcomes(books, entry, today)?;
         let mut spool = self.open_outcomes()?;
         let (mut entry, late_arrival) = (entry.clone(), self.late_arrival()?);
         loop {
@@ -63,6 +64,31 @@ impl StoredFile {
             let key = entry.file.key;
             entry = known.into_iter().find(|known| known.file.key == key).unwrap_or(entry);
         }
+    }
+
+    /// Discards the stored outcomes that the ledger lacks because it was restored from a backup. A file that the
+    /// registry records as done has lost none.
+    ///
+    /// # Errors
+    /// See [`RunError`].
+    pub fn confirm_outcomes<B: PaymentLedger + ?Sized>(
+        &self,
+        books: &B,
+        entry: &BatchEntry,
+        today: Day,
+    ) -> Result<(), RunError> {
+        let mut outcomes = self.open_outcomes()?;
+        if entry.state == BatchState::Done || outcomes.is_empty() {
+            return Ok(());
+        }
+        let job = FileRun {
+            registry_entry: entry,
+            rules: &self.rules,
+            duplicate_hashes: &HashSet::new(),
+            today,
+            late_arrival: None,
+        };
+        discard_lost_outcomes(books, &job, self.open_items()?.as_mut(), &mut outcomes)
     }
 
     fn late_arrival(&self) -> Result<Option<LateSubmission>, FileStoreError> {

@@ -9,7 +9,7 @@
 
 use super::{InFlightItem, RunContext, RunError};
 use crate::ids::FileIds;
-use crate::item::AMOUNT_DUE_SENTINEL;
+use crate::item::{AMOUNT_DUE_SENTINEL, ItemOperation, PaymentItem};
 use crate::ledger::{ItemEventBatch, PaymentLedger};
 use crate::outcome::{IsoStatus, ItemOutcome, ItemStatus};
 use fen_book::Timestamp;
@@ -22,6 +22,17 @@ const COLLECTION_ATTEMPTS_MAX: u32 = 3;
 
 fn collection_attempt_id(item: u128, on: Day, attempt: u32) -> u128 {
     FileIds::derive_id(item, &format!("{on} {attempt}"))
+}
+
+/// Returns an item's own id, and the ids of its collection attempts on the given days.
+fn event_ids(item: u128, days: impl Iterator<Item = Day>) -> Vec<u128> {
+    let attempts =
+        |on| (0..COLLECTION_ATTEMPTS_MAX).map(move |attempt| collection_attempt_id(item, on, attempt));
+    std::iter::once(item).chain(days.flat_map(attempts)).collect()
+}
+
+fn days_through(first: Day, last: Day) -> impl Iterator<Item = Day> {
+    (first.number()..=last.number()).filter_map(Day::from_number)
 }
 
 /// Returns whether a loan event is a collection attempt for an item under an id of the given date.
@@ -38,6 +49,27 @@ pub(crate) fn is_insufficient_funds(status: ItemStatus) -> bool {
 }
 
 impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
+    /// Returns whether an item can also be collected under other ids than its own.
+    pub(super) fn has_collection_attempts(&self, item: &PaymentItem) -> bool {
+        item.operation == ItemOperation::Repay && self.file_run.rules.collect.allows_partial_or_retry()
+    }
+
+    /// Returns every id under which a run may have collected a repayment so far.
+    pub(super) fn past_event_ids(&self, item: &PaymentItem, id: u128) -> Vec<u128> {
+        let today = self.planner.today;
+        event_ids(id, days_through(self.due_day(item.execution_date).min(today), today))
+    }
+
+    /// Returns the ids under which a run can post an item, today or during its retry period.
+    pub(super) fn usable_event_ids(&self, sent_item: &InFlightItem) -> Vec<u128> {
+        if !self.has_collection_attempts(&sent_item.item) {
+            return vec![sent_item.id];
+        }
+        let (first, today) = (self.due_day(sent_item.item.execution_date), self.planner.today);
+        let last = self.last_retry_day(self.holidays.rolled(first));
+        event_ids(sent_item.id, days_through(first, last).filter(|on| *on != today).chain([today]))
+    }
+
     /// Collects the available funds for an underfunded repayment. Amounts collected by earlier attempts are
     /// read from the loan.
     pub(crate) fn collect_available_funds(
@@ -134,9 +166,8 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// Returns the ids of all collection attempts for an item, each with its date, and the last retry date.
     fn collection_attempt_ids(&self, sent_item: &InFlightItem) -> (Vec<(Day, u128)>, Day) {
         let today = self.planner.today;
-        let first_day = self.first_attempt_day(sent_item.item.execution_date).min(today);
-        let retries = 0..self.file_run.rules.collect.retry_days;
-        let last = retries.fold(first_day, |day, _retry| self.business_day_after(day));
+        let first_day = self.holidays.rolled(self.due_day(sent_item.item.execution_date)).min(today);
+        let last = self.last_retry_day(first_day);
         // A run that starts after the last retry date tries once more. A run of a finished file only rebuilds
         // outcomes.
         let end = if self.has_ended() { last.min(today) } else { today };
@@ -171,12 +202,17 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         }
     }
 
-    /// Returns the date of the first attempt for an item with the given due date.
-    fn first_attempt_day(&self, on: Option<Day>) -> Day {
+    /// Returns the date from which an item with the given requested date is due, which may be a holiday.
+    fn due_day(&self, on: Option<Day>) -> Day {
         let entry = self.file_run.registry_entry;
         let first_on = Day::from_number(entry.file.first_on.get()).filter(|_| entry.file.first_on.get() != 0);
         let first = first_on.unwrap_or_else(|| utc_day(entry.submitted_at));
-        self.holidays.rolled(on.map_or(first, |on| on.max(first)))
+        on.map_or(first, |on| on.max(first))
+    }
+
+    fn last_retry_day(&self, first_day: Day) -> Day {
+        (0..self.file_run.rules.collect.retry_days)
+            .fold(first_day, |day, _retry| self.business_day_after(day))
     }
 
     fn business_day_after(&self, day: Day) -> Day {

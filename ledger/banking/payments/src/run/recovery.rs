@@ -1,8 +1,7 @@
 //! Adjusts a command that an earlier run may have sent, so that its items get their original outcomes and nothing is
 //! executed twice.
 
-use super::{ChunkItem, CommandBuilder, InFlightItem, RunContext, RunError};
-use crate::item::ItemOperation;
+use super::{ChunkItem, CommandBuilder, InFlightItem, ItemAction, RunContext, RunError};
 use crate::ledger::{ItemEventBatch, PaymentLedger};
 use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::plan::ItemCommandBuilder;
@@ -69,6 +68,14 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
     /// result. The others were rejected, or the file was cancelled before reaching them. They must not be
     /// re-evaluated today: unlike a transfer id, a loan event id is reusable after most rejections.
     pub(super) fn retain_already_applied_events(&self, chunk: &mut CommandBuilder) -> Result<(), RunError> {
+        if self.was_cancelled() && self.item_action == ItemAction::Execute {
+            // A run that has not seen the cancellation may still be sending these items.
+            let open = chunk.entries.iter().filter_map(|chunk_item| match chunk_item {
+                ChunkItem::InCommand(sent_item) | ChunkItem::ShortfallRetry(sent_item) => Some(sent_item),
+                ChunkItem::DecidedLocally(..) => None,
+            });
+            self.consume_ids(&open.collect::<Vec<_>>())?;
+        }
         let done = self.ledger.execution_timestamps(&item_ids_in_command(&chunk.entries))?;
         chunk.accounts_to_create.clear();
         chunk.reservations_before_void.clear();
@@ -76,16 +83,13 @@ impl<B: PaymentLedger + ?Sized> RunContext<'_, B> {
         chunk.loan_operations.retain(|_| operation_results.next().is_some_and(Option::is_some));
         chunk.transfers.retain(|_| transfer_results.next().is_some_and(Option::is_some));
         let mut results = done.into_iter();
-        let is_collected = self.file_run.rules.collect.allows_partial_or_retry();
         let entries = std::mem::take(&mut chunk.entries).into_iter();
         let retained = entries.map(|chunk_item| match chunk_item {
             ChunkItem::InCommand(requested_ids) if results.next().flatten().is_some() => {
                 ChunkItem::InCommand(requested_ids)
             }
             // The loan records the amounts collected by later attempts.
-            ChunkItem::InCommand(requested_ids)
-                if requested_ids.item.operation == ItemOperation::Repay && is_collected =>
-            {
+            ChunkItem::InCommand(requested_ids) if self.has_collection_attempts(&requested_ids.item) => {
                 ChunkItem::ShortfallRetry(requested_ids)
             }
             ChunkItem::InCommand(requested_ids) => {
