@@ -31,7 +31,6 @@ pub mod entry_batch;
 pub mod environment;
 pub mod error;
 pub mod gateway;
-mod join;
 pub mod local;
 pub mod log_time;
 pub mod node;

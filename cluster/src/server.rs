@@ -36,7 +36,6 @@ use fen_net::{
     ClusterId, Credentials, HandshakeContext, LinkPool, ListenerHandle, NodeId, PeerListener,
     ReleaseVersions, SecurityMode,
 };
-use fen_raft::task;
 use fen_raft::{GroupId, GroupRegistry, LogWriter, ReplicationGroup, SnapshotInbox};
 use fen_store::disk_space::DiskSpace;
 use futures_util::future::BoxFuture;
@@ -177,9 +176,9 @@ impl Node {
         let mut loops = periodic_tasks(router, gateway.clone(), config, archiver, sampled_context);
         loops.extend([certificates.boxed(), disk_full.boxed(), stale_disks.boxed(), failures.boxed()]);
         loops.push(sites.boxed());
-        let background_tasks = task::spawn(run_concurrently(loops));
+        let background_tasks = tokio::spawn(run_concurrently(loops));
         let supported_versions = builder.environment.supported_versions;
-        let shard_supervisor = task::spawn(builder.supervise_shards(cluster_directory_updates.clone()));
+        let shard_supervisor = tokio::spawn(builder.supervise_shards(cluster_directory_updates.clone()));
         Ok(Self {
             context,
             gateway,

@@ -99,9 +99,7 @@ impl Session {
         &self,
         query: impl FnOnce(&dyn Connection) -> Result<T, ConnectionError> + Send + 'static,
     ) -> Result<T, Error> {
-        query::run_query(self.ledger_connection.clone(), query::erase_query_type(query))
-            .await
-            .map(query::downcast_result)
+        query::run_query(self.ledger_connection.clone(), query).await
     }
 
     /// Runs a customer file query on a blocking thread. Returns `None` if there is no customer file.

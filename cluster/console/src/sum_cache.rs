@@ -234,11 +234,9 @@ impl AggregateCache {
     ) {
         let (started_at, user_change_count_at_start) =
             (Instant::now(), self.lock().user_change_count(&key.0));
-        let result =
-            query::run_query(connection, query::erase_query_type(move |connection| calculation(connection)))
-                .await;
-        let calculated = |result| CalculatedAggregate {
-            value: query::downcast_result(result),
+        let result = query::run_query(connection, move |connection| calculation(connection)).await;
+        let calculated = |value| CalculatedAggregate {
+            value,
             started_at,
             calculation_duration: started_at.elapsed(),
             user_change_count_at_start,

@@ -8,8 +8,6 @@
 //! **Invariants.** Jobs in one queue run in the order in which they were sent. A worker exits once all its
 //! senders are dropped and it has processed every job sent.
 
-use crate::any_result::{AnyResult, downcast_result};
-use crate::task;
 use crossbeam_channel::{Receiver, Select, SendTimeoutError, Sender, TryRecvError, TrySendError};
 use fen_store::background::lower_priority;
 use std::future::{Future, poll_fn};
@@ -83,7 +81,7 @@ impl Executor {
             Self::Threads => {
                 std::thread::Builder::new().name(name.to_owned()).spawn(move || block_on(work))?;
             }
-            Self::AsyncRuntimeTasks(_) => drop(task::spawn(work)),
+            Self::AsyncRuntimeTasks(_) => drop(tokio::spawn(work)),
         }
         Ok(())
     }
@@ -110,19 +108,12 @@ impl Executor {
     }
 
     /// Runs blocking disk work without blocking async tasks.
-    pub fn run_blocking<T: Send + 'static>(
+    pub async fn run_blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> T + Send + 'static,
-    ) -> impl Future<Output = io::Result<T>> + Send {
-        downcast_result(self.run_blocking_erased(Box::new(move || Box::new(work()))))
-    }
-
-    async fn run_blocking_erased(
-        &self,
-        work: Box<dyn FnOnce() -> AnyResult + Send>,
-    ) -> io::Result<AnyResult> {
+    ) -> io::Result<T> {
         match self {
-            Self::Threads => task::spawn_blocking_erased(work).await.map_err(io::Error::other),
+            Self::Threads => tokio::task::spawn_blocking(work).await.map_err(io::Error::other),
             Self::AsyncRuntimeTasks(latency) => {
                 tokio::time::sleep(latency.job_delay("aside")).await;
                 Ok(work())

@@ -11,7 +11,6 @@
 //! before the group accepts any write. Reads always confirm a quorum through the library.
 
 use crate::codec;
-use crate::task;
 use crate::types::{GroupId, IdleGroup};
 use fen_net::{FrameKind, Link, NodeId};
 use std::collections::{BTreeMap, BTreeSet};
@@ -162,7 +161,7 @@ impl IdleGroups {
             let is_new = !by_follower.contains_key(follower);
             by_follower.entry(follower.clone()).or_default().insert(idle.group, (idle, activity.clone()));
             if is_new {
-                task::spawn(self.clone().send_heartbeats(follower.clone(), link.clone(), schedule));
+                tokio::spawn(self.clone().send_heartbeats(follower.clone(), link.clone(), schedule));
             }
         }
         drop(by_follower);

@@ -61,7 +61,6 @@ mod spare_follower;
 mod state_machine;
 mod status;
 mod tail;
-pub mod task;
 mod term_starts;
 mod types;
 mod witness;

@@ -8,7 +8,6 @@ use crate::network::{self, kind};
 use crate::peer_backlog::BacklogGuard;
 use crate::replica::Replica;
 use crate::state_machine::{StateMachine, StateMachineJob, StateSnapshotContent};
-use crate::task;
 use crate::term_starts::TermStartIndexes;
 use crate::types::{GroupId, IdleGroup, LogPosition, RaftTypes, Vote};
 use bytes::Bytes;
@@ -214,7 +213,7 @@ impl PeerSession {
                 // the connection.
                 let (replica, commits_are_durable) = (self.replica(group)?, self.announces_durable_commits);
                 let admission = replica.admit_request()?;
-                task::spawn(async move {
+                tokio::spawn(async move {
                     let request = pin!(replica.handle_request(frame_kind, message, commits_are_durable));
                     let result = replica.stop_flag.unless_set(request).await.flatten();
                     drop(admission);
@@ -251,7 +250,7 @@ impl PeerSession {
             let (requests, queue) = mpsc::channel(STREAM_REQUESTS_MAX);
             self.append_streams.insert(id, requests);
             let admission = replica.leader_contact.backlog.admit_stream(&request);
-            task::spawn(async move { replica.append(queue, reply, admission).await });
+            tokio::spawn(async move { replica.append(queue, reply, admission).await });
         }
         if let Some(requests) = self.append_streams.get(&id) {
             // If the stream has failed, requests that the leader already sent are dropped.
@@ -274,7 +273,7 @@ impl PeerSession {
         let (frames, queue) = mpsc::channel(STATE_SNAPSHOT_FRAMES_MAX);
         self.snapshot_streams.insert(reply.request_id, frames);
         let inbox = self.group_registry.snapshot_inbox.clone();
-        task::spawn(async move {
+        tokio::spawn(async move {
             let result = SnapshotReceiver { replica, inbox, reply_target: reply.clone(), frames: queue }
                 .run(header)
                 .await;
@@ -288,13 +287,13 @@ impl PeerSession {
 
     fn serve_forwarded_request(&self, group: GroupId, message: Bytes, reply: ReplyTarget) {
         let Ok(mut permit) = self.group_registry.forwarded_request_permits.clone().try_acquire_owned() else {
-            task::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
+            tokio::spawn(async move { reply.send_failure(fen_net::OVERLOADED_REASON).await });
             return;
         };
         let kib = u32::try_from(message.len() >> 10).unwrap_or(u32::MAX).saturating_add(REQUEST_OVERHEAD_KIB);
         let slow_request_memory = self.group_registry.slow_request_memory_kib.clone();
         let mut serving = self.group_registry.forward_handler.serve(group, message);
-        task::spawn(async move {
+        tokio::spawn(async move {
             let result = match tokio::time::timeout(SLOW_REQUEST_THRESHOLD, &mut serving).await {
                 Ok(result) => result,
                 Err(_elapsed) => {

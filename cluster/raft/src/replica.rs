@@ -25,7 +25,6 @@ use crate::replay::ReplayBacklog;
 use crate::spare_follower::SpareFollower;
 use crate::state_machine::{ReadQuery, StateMachine, StateMachineHandle};
 use crate::status::{GroupError, GroupStatus, no_quorum_error};
-use crate::task;
 use crate::types::{
     CommittedEntry, CommittedLeader, ENTRY_BATCH_BYTES_MAX, EntryBatch, GroupId, LogId, LogPosition,
     MachineResponse, Peer, RaftTypes, Vote,
@@ -139,7 +138,7 @@ impl Replica {
                 yielded_term: None,
                 last_slow_disk_transfer: last_slow_disk_transfer.clone(),
             };
-            task::spawn(clock.run_until_stopped());
+            tokio::spawn(clock.run_until_stopped());
             let replica = Self {
                 group_id,
                 node: context.node,
@@ -157,8 +156,8 @@ impl Replica {
                 halt_reason: Arc::default(),
                 stop_flag: StopFlag::default(),
             };
-            task::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
-            task::spawn(purge_pinning_entries(
+            tokio::spawn(snapshot_loop(replica.clone(), replay, context.snapshot_inbox.clone()));
+            tokio::spawn(purge_pinning_entries(
                 replica.raft.clone(),
                 replica.log.clone(),
                 context.peer_connections.handshake_context().clone(),
@@ -417,7 +416,7 @@ impl Replica {
         if self.halt_reason.set(reason.clone()).is_ok() {
             tracing::error!(group = self.group_id.0, %reason, "replica halted");
             let raft = self.raft.clone();
-            task::spawn(async move { raft.shutdown().await });
+            tokio::spawn(async move { raft.shutdown().await });
         }
         Err(io::Error::other(reason))
     }

@@ -17,13 +17,12 @@ use super::transfer_search::is_payer_record;
 use super::{CallContext, Gateway, PartialLookup, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::{self, ShardQuery};
 use fen_access::Operation;
 use fen_api::{records, wire};
 use fen_book::Transfer;
 use fen_book::home::Home;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 
 fn is_bank_account(id: wire::Uint128) -> bool {
     home_of_wire_id(Some(id)) == Home::Everywhere

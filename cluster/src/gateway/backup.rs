@@ -5,14 +5,14 @@ use super::clearing_check::{self, ClearingImbalances, ConsistentCutsByShard};
 use super::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
 use crate::directory::DirectoryBackup;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::backup::PersonalDataRequest;
 use crate::node::router::RoutedResponse;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use fen_api::ErrorCause;
 use fen_api::wire::{self, BackupSnapshotStep, backup_piece_request::ChunkSelector};
 use fen_net::NodeId;
-use fen_raft::{GroupId, task};
+use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::runtime::Handle;
 use tokio::time::Instant;
@@ -48,7 +48,7 @@ impl Drop for ResumeGuard<'_> {
         // There may be no runtime while the node stops.
         if !self.is_resumed && Handle::try_current().is_ok() {
             let (gateway, snapshot_id) = (self.gateway.clone(), self.snapshot_id);
-            task::spawn(async move { drop(gateway.resume_shards(snapshot_id).await) });
+            tokio::spawn(async move { drop(gateway.resume_shards(snapshot_id).await) });
         }
     }
 }

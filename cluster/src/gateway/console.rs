@@ -7,7 +7,6 @@
 
 use super::admission::{ClientPeer, PresentedCredential, authenticate_caller};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use axum::Router;
 use axum::http::{Extensions, HeaderMap, HeaderValue, Uri, header};
@@ -21,8 +20,7 @@ use fen_api::request_id::RequestId;
 use fen_api::{Client, ClientOptions, ClusterConnection, wire};
 use fen_console::{AuthenticationError, Credential, Host, Login, User};
 use fen_net::CertificateId;
-use fen_raft::task;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use hyper::body::Incoming;
 use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo};
@@ -115,7 +113,7 @@ impl NodeConsoleHost {
         let services = self.api_router.clone();
         let connect = tower::service_fn(move |_address: Uri| {
             let (client, server) = tokio::io::duplex(IN_MEMORY_PIPE_BYTES);
-            task::spawn(serve(server, services.clone(), peer.clone(), headers.clone()));
+            tokio::spawn(serve(server, services.clone(), peer.clone(), headers.clone()));
             async move { Ok::<_, Infallible>(TokioIo::new(client)) }
         });
         let endpoint = Endpoint::from_static("http://console")

@@ -17,7 +17,6 @@ use crate::directory::command_content::{CommandContent, GatewayAuthorisationFact
 use crate::directory::{Directory, batch_split};
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::local_responses::collect_json_responses;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::books::WRONG_SHARD_RESPONSE;
@@ -35,6 +34,7 @@ use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
 use fen_book::{AccountId, Behaviour, LimitChange, Transfer, TransferId};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use tokio::time::timeout_at;

@@ -30,7 +30,6 @@ use fen_access::Operation;
 use fen_api::{ErrorCause, wire};
 use fen_ledger::FeedPosition;
 use fen_raft::GroupId;
-use fen_raft::task;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::pin::pin;
@@ -231,7 +230,7 @@ impl Gateway {
         let merged = MergedFeed::new(cursor, shards, request.follow);
         let feed = ChangeFeed { pages: pages_rx, missing_shards: merged.missing_shards.subscribe() };
         if let Some(unknown) = merged.cursor.0.keys().copied().find(|shard| !merged.shards.contains(shard)) {
-            task::spawn(self.clone().reject_unknown_shard(unknown, pages));
+            tokio::spawn(self.clone().reject_unknown_shard(unknown, pages));
             return Ok(feed);
         }
         let (parts_tx, parts) = mpsc::channel(1);
@@ -241,8 +240,8 @@ impl Gateway {
             let stream = self.clone().stream_shard_changes(*shard, request, outages, parts_tx.clone());
             // The shard checks each page against its own grants.
             match Caller::current() {
-                Some(caller) => task::spawn(caller.run_in_scope(stream)),
-                None => task::spawn(stream),
+                Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
+                None => tokio::spawn(stream),
             };
         }
         let checks = PageChecks {
@@ -253,8 +252,8 @@ impl Gateway {
         };
         let stream = merge(merged, parts, changes, pages, checks);
         match Caller::current() {
-            Some(caller) => task::spawn(caller.run_in_scope(stream)),
-            None => task::spawn(stream),
+            Some(caller) => tokio::spawn(caller.run_in_scope(stream)),
+            None => tokio::spawn(stream),
         };
         Ok(feed)
     }

@@ -38,7 +38,6 @@ use fen_api::wire::cluster_server::ClusterServer;
 use fen_api::wire::history_server::HistoryServer;
 use fen_api::wire::ledger_server::LedgerServer;
 use fen_net::{ClientAcceptor, Credentials};
-use fen_raft::task;
 use grpc_health::HealthService;
 use overload::OverloadControl;
 use std::net::SocketAddr;
@@ -131,7 +130,7 @@ impl GatewayListener {
         let runtime = ClientRuntime::start()?;
         let mut tasks = vec![runtime.spawn(acceptor.serve(shutdown.clone()))];
         let poll_tick = gateway.node_context.shard_router.clocks().poll_tick();
-        tasks.push(task::spawn(detect_pauses(gateway.pause_detector.clone(), poll_tick, shutdown.clone())));
+        tasks.push(tokio::spawn(detect_pauses(gateway.pause_detector.clone(), poll_tick, shutdown.clone())));
         let advertised = config.advertise.client.clone().unwrap_or_else(|| address.to_string());
         let mut console = format!("{}://{advertised}", if is_secure { "https" } else { "http" });
         if let Some(address) = config.client_limits.console_address {
@@ -155,7 +154,7 @@ impl GatewayListener {
             let router = monitoring
                 .into_router()
                 .layer(middleware::from_fn_with_state(names, cross_site::reject_cross_site_requests));
-            tasks.push(task::spawn(async move {
+            tasks.push(tokio::spawn(async move {
                 let router = axum::serve(listener, router).with_graceful_shutdown(shutdown_signal);
                 if let Err(error) = router.await {
                     tracing::error!(%error, "metrics listener stopped");

@@ -28,7 +28,6 @@
 use super::{CallContext, Gateway};
 use crate::directory::{Directory, ShardSplit};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::router::gather::{ShardResponses, require_all_shard_results};
 use crate::peer_request::{ShardQuery, SlotCheckedQuery};
 use crate::shard::caller::Caller;
@@ -36,7 +35,7 @@ use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_book::home::Home;
 use fen_raft::GroupId;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::Instant;

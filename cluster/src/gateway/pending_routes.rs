@@ -19,7 +19,6 @@ use crate::command_subjects;
 use crate::directory::Directory;
 use crate::directory::batch_split::{self, SplitTransferBatch};
 use crate::error::ServeError;
-use crate::join::try_join_all;
 use crate::node::router::gather::DUPLICATE_ID_SEARCH_WAIT;
 use crate::shard::kind;
 use bank_reversals::BankReversalRoutes;
@@ -29,6 +28,7 @@ use fen_book::clearing::{NO_TRANSFER, is_clearing};
 use fen_book::home::{SlotRoute, owning_slot, slot_route};
 use fen_book::{Behaviour, ChainEnd, CreateTransferStatus as Status, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
+use futures_util::future::try_join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use zerocopy::IntoBytes;
 

@@ -39,7 +39,7 @@ use fen_book::{
 };
 use fen_json::receivables::{AssignmentResponse, ReceivableResponse};
 use fen_json::report::report_query;
-use fen_raft::{GroupId, task};
+use fen_raft::GroupId;
 use fen_terms::Day;
 use outage::{is_remainder, remainder_payee_shards, shard_of_customer};
 use std::collections::{BTreeMap, BTreeSet};
@@ -456,7 +456,7 @@ impl Gateway {
                 // A separate task, because a paid remainder leaves the shard's list. If the call were cancelled
                 // then, nothing would set its value date.
                 let (gateway, task_call) = (self.clone(), call.with_leader_only_reads());
-                let settlement = task::spawn(async move {
+                let settlement = tokio::spawn(async move {
                     let work = gateway.pay_available_shards_first(group, due, &task_call);
                     Arc::new(Caller::cluster_internal()).run_in_scope(work).await
                 });

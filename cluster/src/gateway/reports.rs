@@ -8,7 +8,6 @@ use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::directory::command_content::read_operation_for_report;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::{self, ShardQuery};
 use crate::shard::new_ids::IdKind;
 use bytes::Bytes;
@@ -22,6 +21,7 @@ use fen_json::responses::MinorUnits;
 use fen_ledger::reports::{Portfolio, TrialBalance};
 use fen_ledger::statement::LINES_MAX;
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use prost::Message;
 use std::collections::BTreeMap;
 

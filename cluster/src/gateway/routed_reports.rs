@@ -3,7 +3,6 @@
 use super::locate::should_locate_by_home_shard;
 use super::{CallContext, Gateway, malformed_response};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::local_responses::{take_or_decode, with_local_responses};
 use crate::peer_request::{self, ShardQuery};
@@ -13,7 +12,7 @@ use fen_api::wire;
 use fen_book::AccountId;
 use fen_json::report::{Report, ReportDocument, ReportDocuments, TypedReportQuery};
 use fen_raft::GroupId;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use std::collections::BTreeMap;
 
 /// Builds a report about some ids.

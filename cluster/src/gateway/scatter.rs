@@ -4,7 +4,6 @@ use super::new_shards::{checks_slot_counts, shards_of_home, with_slot_check};
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::router::gather::{
     IsResultDetermined, PendingShardRead, ShardResponses, require_all_shard_results,
 };
@@ -15,7 +14,7 @@ use fen_book::AccountId;
 use fen_book::home::{self, Home};
 use fen_raft::GroupId;
 use futures_util::FutureExt;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use prost::Message;
 use std::collections::BTreeMap;
 

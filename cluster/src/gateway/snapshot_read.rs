@@ -26,7 +26,6 @@ use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::{ErrorDetail, ServeError};
-use crate::join::{join_all, try_join_all};
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::cut::{
     CutRequest, InFlightTransfer, InFlightTransfers, PastDayRequest, ShardStateAtCut,
@@ -42,7 +41,7 @@ use fen_book::home::{Home, SLOTS, Slot, Slots, home};
 use fen_book::{AccountId, Amount, Behaviour, EVENTS_MAX};
 use fen_ledger::reports::TrialBalanceLine;
 use fen_raft::GroupId;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all, try_join_all};
 use prost::Message;
 use std::collections::BTreeMap;
 use std::time::Duration;

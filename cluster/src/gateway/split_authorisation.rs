@@ -13,7 +13,6 @@ use super::{CallContext, Gateway};
 use crate::command_subjects;
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::access::record_rejection;
 use crate::peer_request::ShardQuery;
 use crate::shard::books::grants::preview::encode_access_preview_query;
@@ -28,6 +27,7 @@ use fen_book::loan::order::LoanAction;
 use fen_book::reversal::reversed_payment_id;
 use fen_book::{Behaviour, Transfer, TransferFlags};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 
 /// Returns whether a loan command contains a reversal, which may take held funds.
 fn reverses_loan_event(body: &[u8]) -> bool {

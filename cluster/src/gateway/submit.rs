@@ -19,7 +19,6 @@ use crate::directory::command_content::CommandContent;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::gateway::cross_shard_transfers;
-use crate::join::join_all;
 use crate::node::access::record_rejection;
 use crate::peer_request::{self, BATCH_JOB_OPERATIONS_MIN};
 use crate::shard::caller::Caller;
@@ -39,8 +38,7 @@ use fen_book::reversal::reversed_payment_id;
 use fen_book::{Account, AccountOpening, CreateTransferStatus, EVENTS_MAX, LimitChange, Transfer};
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_raft::task;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use prost::Message;
 use tokio::task::AbortHandle;
 
@@ -201,7 +199,7 @@ impl Gateway {
                 let command = wrap_command(command, slot_count);
                 Ok(merger.submit(&router, group, command, deadline).await?.bytes)
             };
-            let task = task::spawn(async move {
+            let task = tokio::spawn(async move {
                 match caller {
                     Some(caller) => caller.run_in_scope(work).await,
                     None => work.await,

@@ -5,7 +5,6 @@
 use super::{CallContext, Gateway, not_bootstrapped_error};
 use crate::directory::SkippedCommand;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::skipped::FailedCommand;
 use bytes::Bytes;
@@ -14,6 +13,7 @@ use fen_api::payment_files::{self, REGISTRY_ENTRIES_PER_PAGE_MAX};
 use fen_api::{records, wire};
 use fen_net::NodeId;
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 

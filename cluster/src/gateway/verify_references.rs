@@ -15,7 +15,6 @@ use super::locate::build_locate_query;
 use super::{CallContext, Gateway, malformed_response};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::join::try_join_all;
 use crate::node::security_courier::preview_loan_security_replies;
 use crate::peer_request::ShardQuery;
 use crate::shard::id_entries::{BackfillStage, IdEntry, IdPresence, IdQueryResponse};
@@ -26,6 +25,7 @@ use fen_book::read::security_differences::{
     SecurityDifference, SecurityDifferenceKind, find_security_differences,
 };
 use fen_raft::GroupId;
+use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 
 impl Gateway {

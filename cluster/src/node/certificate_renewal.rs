@@ -6,7 +6,6 @@ use crate::config::Config;
 use crate::error::NodeError;
 use crate::node::router::ShardRouter;
 use fen_net::{Credentials, NetError, NodeId, PemBundle, certificate_names, node_name};
-use fen_raft::task;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -30,7 +29,7 @@ pub(crate) async fn watch_certificate_files(
         let config = settings.borrow_and_update().clone();
         let (credentials, directory) = (credentials.clone(), router.directory());
         // Read on a blocking thread, so that a hung disk blocks no other task.
-        let reload = task::spawn_blocking(move || {
+        let reload = tokio::task::spawn_blocking(move || {
             reload_credentials(&config, &credentials, directory.access_control.revocation_lists_pem())
         });
         match reload.await {

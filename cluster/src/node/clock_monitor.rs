@@ -9,9 +9,9 @@
 use super::clocks::{CLOCK_SKEW_MAX_NS, ClockSample, PeerClockMonitor, to_nanoseconds};
 use super::disk_reports::PeerDiskReports;
 use super::router::ShardRouter;
-use crate::join::join_all;
 use fen_net::NodeId;
 use fen_raft::{ReplicationGroup, StateMachine};
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;

@@ -7,13 +7,12 @@
 use super::NodeContext;
 use super::router::ShardRouter;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::PeerRequest;
 use bytes::Bytes;
 use fen_access::audit::{AuditEntry, AuditQuery};
 use fen_console::Login;
 use fen_net::{CertificateId, NodeId};
-use fen_raft::task;
+use futures_util::future::join_all;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -61,7 +60,7 @@ impl NodeContext {
         query: AuditQuery,
     ) -> Result<Vec<AuditEntry>, ServeError> {
         let context = self.clone();
-        let reading = task::spawn_blocking(move || {
+        let reading = tokio::task::spawn_blocking(move || {
             let Some(audit) = context.access_control.audit() else { return Ok(Vec::new()) };
             context.files.merge_restored_audit_lines(audit.read(&query)?, &query)
         });

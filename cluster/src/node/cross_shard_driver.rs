@@ -35,7 +35,6 @@ use crate::shard::cross_shard_transfer::pacing::Pacing;
 use crate::shard::cross_shard_transfer::steps::{RoundHint, TRANSFERS_PER_STEP_MAX};
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
 use crate::shard::proposer::Proposer;
-use fen_raft::task;
 use grouping::StreamGroups;
 use responses::TargetShardResponses;
 use sender::{AggregatedOutcome, CrossShardStepSender};
@@ -99,7 +98,7 @@ impl CrossShardDriver {
         config: CrossShardConfig,
     ) {
         let step_sender = Arc::new(CrossShardStepSender::new(router.clone(), proposer.clone()));
-        task::spawn(
+        tokio::spawn(
             Self {
                 router,
                 proposer,

@@ -48,7 +48,6 @@ use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
-use fen_raft::task;
 use fen_store::disk::Disk;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
@@ -164,7 +163,7 @@ fn replicates_customer_records(directory: &Directory) -> bool {
 async fn run_blocking<T: Send + 'static>(
     operation: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> Result<T, ServeError> {
-    task::spawn_blocking(operation)
+    tokio::task::spawn_blocking(operation)
         .await
         .map_err(io::Error::other)
         .flatten()

@@ -14,11 +14,11 @@
 
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::node::disk_reports::DiskUsage;
 use fen_net::NodeId;
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};

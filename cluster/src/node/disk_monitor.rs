@@ -5,7 +5,6 @@
 use super::disk_reports::DiskUsage;
 use crate::directory::Directory;
 use crate::shard::shard_dir;
-use fen_raft::task;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -40,7 +39,7 @@ impl DiskMonitor {
             let assigned = directory.all_shard_entries().filter(|shard| shard.replica_nodes.contains(&node));
             let groups: Vec<u32> = assigned.map(|shard| shard.group).collect();
             let (shared, data_dir) = (self.0.clone(), data_dir.to_owned());
-            drop(task::spawn_blocking(move || {
+            drop(tokio::task::spawn_blocking(move || {
                 let started = Instant::now();
                 let usage = measure(&data_dir, &groups);
                 let interval = started.elapsed().saturating_mul(MEASUREMENT_INTERVAL_FACTOR);

@@ -7,13 +7,13 @@
 use crate::clock::ProposalClock as _;
 use crate::directory::{BalancerChange, Directory, DirectoryChange, NodeEntry};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use fen_access::principal::PrincipalKind;
 use fen_access::{AccessChange, Principal};
 use fen_api::ErrorCause;
 use fen_book::Behaviour;
 use fen_net::NodeId;
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;

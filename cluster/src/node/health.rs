@@ -15,7 +15,6 @@ use crate::clock::ProposalClock as _;
 use crate::compat_0_2_0_3::is_data_dir_mismatch;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::node::log_archive::{ArchiveStatus, LogArchiver};
 use crate::peer_request::PeerRequest;
@@ -28,7 +27,7 @@ use fen_api::problems::key_archive_failure;
 use fen_api::wire;
 use fen_net::{Credentials, NodeId};
 use fen_raft::GroupId;
-use fen_raft::task;
+use futures_util::future::join_all;
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
@@ -106,7 +105,7 @@ impl HealthProbeState {
                 *last.blocking_lock() = usage;
                 drop(guard);
             };
-            task::spawn_blocking(read).await
+            tokio::task::spawn_blocking(read).await
         };
         let _result = tokio::time::timeout(DISK_USAGE_TIMEOUT, query).await;
         *self.last_disk_usage.lock().await
@@ -125,7 +124,7 @@ impl HealthProbeState {
             if backup.is_checked { "right" } else { "unchecked" },
         );
         let text = format!("{} {state}\n", backup.at_ms);
-        let written = task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
+        let written = tokio::task::spawn_blocking(move || write_owner_only_file(&path, &text)).await;
         match written {
             Ok(Ok(())) => Ok(()),
             Ok(Err(error)) => Err(ServeError::storage_failure(format!("{LAST_BACKUP_TIME_FILE}: {error}"))),

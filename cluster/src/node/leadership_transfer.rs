@@ -3,10 +3,10 @@
 //! The wait is bounded by [`LEADERSHIP_TRANSFER_TIMEOUT`], because no new leader is available if all nodes stop at
 //! once.
 
-use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use fen_net::NodeId;
 use fen_raft::{GroupStatus, ReplicationGroup, StateMachine};
+use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 

@@ -8,7 +8,6 @@
 //! **Limits.** Shards with fewer than three voters are not repaired. If the only intact replica fails between the check
 //! and the end of the copy, the stopped replica waits for it. It also waits if its disk has no space for the copy.
 
-use crate::join::join_all;
 use crate::node::leadership_transfer::transfer_leadership;
 use crate::node::repair::remote_snapshot::verify_remote_pages;
 use crate::node::router::ShardRouter;
@@ -17,6 +16,7 @@ use crate::node::wait_log::WaitLog;
 use crate::shard::proposer::Proposer;
 use fen_net::NodeId;
 use fen_store::checkpoint::CheckpointError;
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

@@ -5,10 +5,10 @@
 
 use super::NodeContext;
 use super::router::ShardRouter;
-use crate::join::join_all;
 use fen_api::cluster_status::group_display_name;
 use fen_net::NodeId;
 use fen_raft::{GroupId, GroupStatus};
+use futures_util::future::join_all;
 use std::time::Duration;
 
 /// How long a replica may take to apply what its leader has committed.

@@ -28,7 +28,6 @@ use bytes::Buf;
 use fen_api::wire;
 use fen_ledger::shard::Repairer;
 use fen_net::NodeId;
-use fen_raft::task;
 use fen_raft::{Executor, GroupId, SnapshotInbox, SnapshotPart, StateSnapshotContent};
 use fen_store::journal::{Journal, JournalError};
 use fen_store::segment::{SegmentHash, parse_file_name};
@@ -173,7 +172,7 @@ pub(crate) fn build_segment_repairer(
     executor.may_block_on_workers().then(|| -> Repairer {
         // Each caller blocks until its reply arrives, so one slot is enough.
         let (requests, mut request_receiver) = mpsc::channel::<(u32, JournalError, oneshot::Sender<bool>)>(1);
-        task::spawn(async move {
+        tokio::spawn(async move {
             while let Some((number, error, reply)) = request_receiver.recv().await {
                 let is_readable = if error.is_corruption() {
                     try_repair_segment((&router, &executor), group, &journal, (number, &error)).await

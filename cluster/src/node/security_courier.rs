@@ -10,7 +10,6 @@
 use super::router::ShardRouter;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::kind;
@@ -20,6 +19,7 @@ use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::ops::ControlFlow;
 use std::sync::Arc;

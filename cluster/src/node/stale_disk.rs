@@ -10,12 +10,12 @@
 use super::identity::DataDirectoryIdentity;
 use super::router::ShardRouter;
 use crate::error::NodeError;
-use crate::join::join_all;
 use crate::peer_request::PeerRequest;
 use fen_net::{
     DiskHistory, Incarnation, Link, LinkPool, NetError, NodeId, NodeStart, ObservedDiskState, StreamKind,
 };
 use fen_raft::{Executor, GroupId, LocalLogsView};
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};

@@ -10,10 +10,10 @@
 
 use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use fen_api::{ErrorCause, wire};
 use fen_net::{NodeId, ReleaseVersions};
+use futures_util::future::join_all;
 use std::time::Duration;
 use tokio::time::Instant;
 

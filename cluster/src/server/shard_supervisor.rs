@@ -19,7 +19,6 @@ use crate::shard::shard_dir::{CorruptionError, ShardDir};
 use crate::shard::{ShardMachine, read_snapshot_mark, shard_dir};
 use fen_lookup::Lookup;
 use fen_net::{LinkPool, NodeId};
-use fen_raft::task;
 use fen_raft::{
     GroupContext, GroupError, GroupId, GroupRegistry, LogWriter, Members, Peer, ReplicationGroup,
     SnapshotInbox, SnapshotMetadata, StateMachine,
@@ -292,7 +291,7 @@ impl ShardStarter {
                 return Ok(machine);
             }
             Ok(outdated) => {
-                self.environment.executor.run_blocking(move || drop(outdated)).await?;
+                Box::pin(self.environment.executor.run_blocking(move || drop(outdated))).await?;
                 tracing::info!(
                     shard = id.0,
                     "shard ledger is missing or outdated; copying it from another replica"
@@ -364,7 +363,7 @@ impl ShardStarter {
                 entry.map(|entry| (NodeId(*node), Peer { address: entry.peer_address.clone() }))
             };
             let members: Members = shard.bootstrap_nodes.iter().filter_map(address).collect();
-            task::spawn(bootstrap_staggered(group.clone(), members, rank));
+            tokio::spawn(bootstrap_staggered(group.clone(), members, rank));
         }
         let shard_path = |data: &PathBuf| data.join(shard_dir(shard.group)).join("lookup");
         let lookup = self
@@ -379,10 +378,10 @@ impl ShardStarter {
         if let Some(lookup) = lookup {
             let previous = index_tasks.remove(&id);
             let maintenance = maintain_indexes(self.router.clone(), proposer.clone(), lookup, previous);
-            index_tasks.insert(id, task::spawn(maintenance));
+            index_tasks.insert(id, tokio::spawn(maintenance));
         }
-        task::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone(), self.started_at));
-        task::spawn(run_page_scrubber(self.router.clone(), proposer.clone()));
+        tokio::spawn(repair::run_shard_scrubber(self.router.clone(), proposer.clone(), self.started_at));
+        tokio::spawn(run_page_scrubber(self.router.clone(), proposer.clone()));
         CrossShardDriver::start(self.router.clone(), proposer, tracker, self.config.cross_shard);
         Ok(ShardStartOutcome::Started)
     }

@@ -39,7 +39,6 @@ use check::check_command_decodes;
 use fen_api::ErrorCause;
 use fen_lookup::Lookup;
 use fen_net::NodeId;
-use fen_raft::task;
 use fen_raft::{Executor, ReplicationGroup, StateSnapshot};
 use fen_store::disk_space::DiskSpace;
 use fen_store::journal::Journal;
@@ -167,7 +166,7 @@ impl Proposer {
         let (client_command_queue, commands) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let (cross_shard_step_queue, steps) = mpsc::channel(QUEUE_COMMANDS_MAX);
         let queued = CommandQueues::new(commands, steps, |queued: &QueuedCommand| queued.command.body.len());
-        task::spawn(run_batcher(
+        tokio::spawn(run_batcher(
             raft_group.clone(),
             clock.clone(),
             queued,
@@ -205,7 +204,7 @@ impl Proposer {
             archive_check,
             setting_order: Arc::default(),
         }));
-        task::spawn(advance_clock_when_idle(
+        tokio::spawn(advance_clock_when_idle(
             proposer.client_command_queue.downgrade(),
             proposer.raft_group.clone(),
             proposer.state_machine_hints.clone(),

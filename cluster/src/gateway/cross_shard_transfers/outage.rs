@@ -15,7 +15,6 @@
 
 use super::POST_OR_VOID;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{self, CrossShardBatch, PeerRequest, Priority, ShardQuery};
@@ -27,6 +26,7 @@ use fen_api::{records, wire};
 use fen_book::clearing::{Step, step_id, target_of_clearing_account};
 use fen_book::{EVENTS_MAX, Transfer, TransferFlags};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;

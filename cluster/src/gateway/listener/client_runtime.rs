@@ -4,7 +4,6 @@
 //! them would wait behind every client request that has arrived, even if all are rejected, and followers would hold an
 //! election. With separate threads, the kernel's scheduler gives Raft its share of the CPUs.
 
-use fen_raft::task;
 use futures_util::future::BoxFuture;
 use std::io;
 use std::time::Duration;
@@ -44,7 +43,7 @@ impl ClientRuntime {
         let runtime = self.runtime.take();
         let shut_down = move || runtime.map(|runtime| runtime.shutdown_timeout(BLOCKING_WORK_TIMEOUT));
         // This fails only if the node's own runtime is shutting down.
-        let _result = task::spawn_blocking(shut_down).await;
+        let _result = tokio::task::spawn_blocking(shut_down).await;
     }
 }
 

@@ -7,7 +7,6 @@ use crate::directory::{Directory, DirectoryChange};
 use crate::error::ServeError;
 use crate::gateway::receivables::lockstep::DayEndRound;
 use crate::gateway::{CallContext, Gateway, malformed_response, not_bootstrapped_error};
-use crate::join::join_all;
 use crate::peer_request;
 use crate::shard::kind;
 use bytes::Bytes;
@@ -16,6 +15,7 @@ use fen_book::BusinessDate;
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::status::LoanStatus;
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 
 /// The status that a shard returns when another caller has completed its day-end.
 const DAY_ALREADY_CLOSED_STATUS: LoanStatus = LoanStatus::DayAlreadyClosed;

@@ -12,7 +12,6 @@ use crate::directory::{Directory, DirectoryChange};
 use crate::error::{ServeError, malformed_response};
 use crate::gateway::shard_parts::{ShardPart, encode_by_shard};
 use crate::gateway::{CallContext, Gateway};
-use crate::join::join_all;
 use crate::node::router::gather::require_all_shard_results;
 use crate::peer_request::{ShardQuery, decode_message};
 use crate::shard::caller::Caller;
@@ -28,6 +27,7 @@ use fen_book::loan::status::LoanStatus;
 use fen_book::{Behaviour, BusinessDate, Timestamp};
 use fen_ledger::future_days;
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 

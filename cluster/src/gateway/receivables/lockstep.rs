@@ -28,7 +28,6 @@ use crate::directory::Directory;
 use crate::directory::closed_day::is_too_far_ahead;
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway};
-use crate::join::join_all;
 use crate::node::router::gather::ShardResponses;
 use crate::node::security_courier::drain_outboxes;
 use crate::peer_request::{self, ShardQuery};
@@ -38,6 +37,7 @@ use bytes::Bytes;
 use fen_book::loan::command::LoanCommand;
 use fen_book::{Behaviour, BusinessDate, Transfer};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 
 type ProgressByShard = BTreeMap<GroupId, DayEndProgress>;

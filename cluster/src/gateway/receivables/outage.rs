@@ -6,11 +6,11 @@ use super::PaymentStatusesById;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::gateway::{CallContext, Gateway};
-use crate::join::join_all;
 use fen_book::home::home;
 use fen_book::purpose::RULE_REMAINDER_TRANSFER_CODE;
 use fen_book::{AccountId, Transfer};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 

@@ -25,7 +25,6 @@ use fen_console::services::{
 };
 use fen_console::{AuthenticationError, Credential, Host};
 use fen_json::responses::Date;
-use fen_raft::task;
 use serde_json::{Value, json};
 use std::sync::Arc;
 use thiserror::Error;
@@ -99,7 +98,7 @@ fn workflow_route(
             Err(invalid) => error_response(&invalid),
         };
         let request_id = RequestId::current();
-        let task = task::spawn_blocking(move || RequestId::run_in_blocking_scope(request_id, work));
+        let task = tokio::task::spawn_blocking(move || RequestId::run_in_blocking_scope(request_id, work));
         task.await.unwrap_or_else(|_| {
             error_response_for_status(
                 StatusCode::SERVICE_UNAVAILABLE,

@@ -10,7 +10,6 @@ use axum::body::{Body, to_bytes};
 use axum::http::uri::Scheme;
 use axum::http::{Request, StatusCode, Uri, header};
 use fen_access::token::TokenValidator;
-use fen_raft::task;
 use hyper_util::rt::TokioIo;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, InvalidDnsNameError, ServerName};
@@ -108,7 +107,7 @@ pub(super) fn build_refreshing_issuer(
     }
     let (count_sender, refresh_count) = watch::channel(0);
     let refresh_trigger = Arc::new(Notify::new());
-    task::spawn(refresh_loop(
+    tokio::spawn(refresh_loop(
         Arc::downgrade(&token_validator),
         config.clone(),
         refresh_trigger.clone(),
@@ -161,7 +160,7 @@ async fn refresh_loop(
 async fn run_blocking<T: Send + 'static>(
     operation: impl FnOnce() -> io::Result<T> + Send + 'static,
 ) -> io::Result<T> {
-    task::spawn_blocking(operation).await.map_err(io::Error::other)?
+    tokio::task::spawn_blocking(operation).await.map_err(io::Error::other)?
 }
 
 async fn fetch_issuer_keys(address: &Uri, ca_file: Option<&Path>) -> Result<String, IssuerKeysError> {
@@ -208,7 +207,7 @@ async fn send_http_get(
     stream: impl AsyncRead + AsyncWrite + Send + Unpin + 'static,
 ) -> Result<String, IssuerKeysError> {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
-    let connection_task = task::spawn(connection);
+    let connection_task = tokio::spawn(connection);
     let path = address.path_and_query().map_or("/", |path| path.as_str());
     let host = address.authority().map_or("", |authority| authority.as_str());
     let request = Request::get(path).header(header::HOST, host).header(header::ACCEPT, "application/json");

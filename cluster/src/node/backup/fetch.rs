@@ -6,13 +6,13 @@ use super::{
     ProgressCallback, SnapshotSource, VerificationScope, rejection_error,
 };
 use crate::directory::DirectoryBackup;
-use crate::join::try_join_all;
 use crate::shard::snapshot::{SnapshotContents, SnapshotPageEntry, SnapshotSegmentEntry, pack_page_id};
 use bytes::Bytes;
 use fen_api::ClientError;
 use fen_api::wire::{self, backup_piece_request::ChunkSelector};
 use fen_store::checkpoint::PAGE_BYTES;
 use fen_store::segment::{SegmentHash, file_name};
+use futures_util::future::try_join_all;
 use sha2::{Digest, Sha256};
 use std::collections::{BTreeSet, HashSet};
 use std::path::Path;

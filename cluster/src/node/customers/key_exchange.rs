@@ -9,7 +9,6 @@ use super::protocol::{self, KeyRequest};
 use super::{key_archive, replicates_customer_records, run_blocking};
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
@@ -20,8 +19,7 @@ use fen_book::home::Slot;
 use fen_customers::SealedEntry;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use fen_raft::task;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use serde::de::DeserializeOwned;
@@ -150,7 +148,7 @@ impl NodeContext {
             let mut sends = FuturesUnordered::new();
             for node in self.nodes_needing_keys(group) {
                 let (context, request) = (self.clone(), KeyRequest::Store(chunk.to_vec()));
-                sends.push(task::spawn(async move {
+                sends.push(tokio::spawn(async move {
                     (node, context.send_key_request::<()>(node, request).await)
                 }));
             }

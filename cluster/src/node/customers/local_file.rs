@@ -7,7 +7,6 @@
 
 use super::{file_error, replicates_customer_records, run_blocking};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
@@ -15,6 +14,7 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_customers::{CustomerStore, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT};
 use fen_net::NodeId;
 use fen_raft::Executor;
+use futures_util::future::join_all;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read as _};
 use std::path::{Path, PathBuf};

@@ -16,14 +16,13 @@ use super::protocol::{self, CustomerLeaderRequest, RECORD_BYTES_PER_MESSAGE};
 use super::replicates_customer_records;
 use crate::directory::Directory;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::NodeContext;
 use crate::shard::customer_records::{CustomerRecordId, CustomerRecords, slot_of_customer};
 use fen_customers::{
     CustomerReply, CustomerRequest, CustomerStore, DetailField, EntryKind, SealedEntry, TOTAL_BUCKET_COUNT,
 };
 use fen_raft::GroupId;
-use fen_raft::task;
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -119,7 +118,7 @@ impl NodeContext {
         }
         // A large migration outlasts the request that starts it.
         let context = self.clone();
-        let migration = task::spawn(async move { context.migrate_shard(group).await });
+        let migration = tokio::spawn(async move { context.migrate_shard(group).await });
         migration.await.map_err(ServeError::internal)?
     }
 

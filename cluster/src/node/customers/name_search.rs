@@ -11,7 +11,6 @@ use crate::shard::customer_records::{CustomerRecordId, CustomerRecords};
 use fen_book::home::Slot;
 use fen_customers::{CustomerSearchHit, SearchIndex};
 use fen_raft::GroupId;
-use fen_raft::task;
 use std::collections::BTreeSet;
 use std::sync::PoisonError;
 use std::time::Duration;
@@ -119,7 +118,7 @@ impl NodeContext {
         }
         let dropped = std::mem::take(&mut *index);
         if !dropped.indexed_records.has_no_applied_commands() {
-            drop(task::spawn_blocking(move || drop(dropped)));
+            drop(tokio::task::spawn_blocking(move || drop(dropped)));
         }
         Ok(())
     }

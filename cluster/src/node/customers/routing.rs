@@ -10,7 +10,6 @@ use super::replicates_customer_records;
 use crate::clock::ProposalClock as _;
 use crate::directory::Directory;
 use crate::error::{ErrorDetail, ServeError};
-use crate::join::{join_all, try_join_all};
 use crate::node::NodeContext;
 use crate::node::router::backoff::RetryBackoff;
 use crate::peer_request::PeerRequest;
@@ -25,6 +24,7 @@ use fen_customers::{
 };
 use fen_raft::GroupId;
 use futures_util::StreamExt as _;
+use futures_util::future::{join_all, try_join_all};
 use futures_util::stream::FuturesUnordered;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeMap;

@@ -18,16 +18,16 @@ use crate::clock::ProposalClock;
 use crate::config::ArchiveConfig;
 use crate::directory::{IDLE_ENTRY_TAG, idle_entry_batch};
 use crate::entry_batch::{self, PackedCommand};
-use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::kind::PULSE;
 use crate::shard::proposer::Proposer;
 use bytes::Bytes;
 use fen_book::quantity::NANOSECONDS_PER_SECOND;
-use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, ReplicationGroup, StateMachine, task};
+use fen_raft::{CommittedEntry, Executor, GroupError, GroupId, ReplicationGroup, StateMachine};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{self as files, ArchiveError, LogOwner, LogRange};
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::io;
 use std::num::NonZeroU64;
@@ -539,7 +539,7 @@ impl LogArchiver {
             // In object storage a merge can take minutes, and all groups wait for each round.
             let (disk, executor) = (self.disk.clone(), self.executor.clone());
             let merge = move || merge_or_warn(&*disk, owner, &range, writer);
-            task::spawn(async move { drop(executor.run_blocking(merge).await) });
+            tokio::spawn(async move { drop(executor.run_blocking(merge).await) });
         }
         Ok(range)
     }

@@ -2,12 +2,12 @@
 
 use super::{TEXT_KEYS_PER_RESPONSE_MAX, keys_to_wire_ids};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::router::ShardRouter;
 use crate::peer_request::{PeerRequest, RemittanceTextsRequest};
 use bytes::Bytes;
 use fen_api::{records, wire};
 use fen_net::NodeId;
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use tokio::time::Instant;
 

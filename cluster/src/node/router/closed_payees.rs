@@ -6,7 +6,6 @@
 
 use super::ShardRouter;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
 use crate::shard::books::ShardLedger;
 use crate::shard::caller::Caller;
@@ -20,6 +19,7 @@ use fen_book::clearing::{Step, step_id};
 use fen_book::home::{Home, home};
 use fen_book::{AccountFlags, AccountId, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

@@ -23,10 +23,10 @@ pub(super) use open_rounds::OpenRounds;
 
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
-use crate::join::join_all;
 use bytes::Bytes;
 use fen_net::{NodeId, StreamKind};
-use fen_raft::{GroupId, task};
+use fen_raft::GroupId;
+use futures_util::future::join_all;
 use messages::{decode_decisions, decompress_step, encode_decisions};
 use open_rounds::{CollectedRound, Delivery, RoundProgress, collection_delay};
 use std::time::Duration;
@@ -85,8 +85,8 @@ impl ShardRouter {
         let router = self.clone();
         // A task of its own delivers the round, so that it does not depend on any one source's request.
         match progress {
-            RoundProgress::Complete(round) => drop(task::spawn(router.deliver_round(round))),
-            RoundProgress::Started(number) => drop(task::spawn(async move {
+            RoundProgress::Complete(round) => drop(tokio::spawn(router.deliver_round(round))),
+            RoundProgress::Started(number) => drop(tokio::spawn(async move {
                 if let Some(round) = router.open_credit_rounds.take_at_deadline(shard, number).await {
                     router.deliver_round(round).await;
                 }

@@ -6,12 +6,11 @@
 use super::fail_fast::without_fail_fast;
 use super::{PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::PeerRequest;
 use bytes::Bytes;
 use fen_net::NodeId;
 use fen_raft::GroupId;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use std::collections::BTreeMap;

@@ -4,7 +4,6 @@ use super::ShardRouter;
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::{ServeError, malformed_response};
-use crate::join::try_join_all;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
 use crate::shard::id_entries::{
@@ -14,6 +13,7 @@ use crate::shard::new_ids::{OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
+use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::time::Instant;

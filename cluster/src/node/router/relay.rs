@@ -24,12 +24,12 @@
 use super::peers::late_commands::can_undo_later_change;
 use super::{LEADER_POLL_INTERVAL, PEER_TIMEOUT, ShardRouter};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::peer_request::{self, PeerRequest};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_api::node_reports::EventKind;
 use fen_net::{Link, NetError, NodeId, StreamKind};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::BTreeMap;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;

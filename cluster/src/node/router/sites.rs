@@ -4,7 +4,6 @@ use super::ShardRouter;
 use crate::directory::SiteFence;
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::standby::state::SiteFailoverState;
 use crate::peer_request::{CrossShardBatch, PeerRequest, Priority};
 use crate::shard::kind::PULSE;
@@ -13,6 +12,7 @@ use bytes::Bytes;
 use fen_api::ErrorCause;
 use fen_net::NodeId;
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use tokio::time::Instant;
 
 impl ShardRouter {

@@ -15,11 +15,11 @@
 
 use super::ShardRouter;
 use crate::error::{ServeError, malformed_response};
-use crate::join::try_join_all;
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::new_ids::{IdAvailability, IdKind, IdWithOwner};
 use fen_api::{records, wire};
 use fen_raft::GroupId;
+use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::time::Duration;
 use tokio::time::Instant;

@@ -23,7 +23,6 @@ use crate::directory::{
 };
 use crate::entry_batch::to_standby_entry;
 use crate::environment::open_archive_with_key_file;
-use crate::join::try_join_all;
 use crate::node::router::ShardRouter;
 use crate::peer_request::PeerRequest;
 use crate::shard::machine::followed::propose::PrimarySiteEntries;
@@ -32,6 +31,7 @@ use fen_api::cluster_status::group_display_name;
 use fen_raft::{CommittedEntry, EntryBatch, Executor, GroupId};
 use fen_store::disk::Disk;
 use fen_store::log_archive::{ArchiveError, LogOwner};
+use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;

@@ -35,7 +35,6 @@ use crate::shard::proposer_hints::ProposerHints;
 use bytes::Bytes;
 use fen_api::BATCHING_DELAY_TIMEOUT;
 use fen_net::NodeId;
-use fen_raft::task;
 use fen_raft::{EntryBatch, MachineResponse, ReplicationGroup};
 use fen_store::disk_space::DiskSpace;
 use std::sync::Arc;
@@ -137,7 +136,7 @@ pub(super) async fn run_batcher(
         let entry_batch = EntryBatch { timestamp: clock.now(), body };
         let proposed_at = Instant::now();
         let proposal = group.start_proposal(entry_batch, required_term);
-        task::spawn(async move {
+        tokio::spawn(async move {
             let result = proposal.await.map_err(ServeError::from);
             if let Some(last_commit) = &mut small_permit {
                 **last_commit = proposed_at.elapsed();

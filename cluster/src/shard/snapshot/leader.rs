@@ -14,7 +14,6 @@ use fen_api::wire::{self, BackupSnapshotStep};
 use fen_raft::ReplicationGroup;
 #[cfg(feature = "mutations")]
 use fen_raft::mutations::{self, InjectableBug};
-use fen_raft::task;
 use prost::Message as _;
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -180,7 +179,7 @@ impl ShardSnapshotCoordinator {
         let applied_index_at_pause = group.read_index().await?;
         let pause = CrossShardPause { snapshot_id, raft_term, applied_index_at_pause, _guard: guard };
         self.lock_state().start_pause(pause)?;
-        task::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot_id));
+        tokio::spawn(resume_after_timeout(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
 
@@ -210,7 +209,7 @@ impl ShardSnapshotCoordinator {
         }
         state.retained_snapshot =
             Some(LatestSnapshot { snapshot_id, checkpoint_stage, accessed_at: Instant::now() });
-        task::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot_id));
+        tokio::spawn(expire_when_idle(Arc::downgrade(&self.state), snapshot_id));
         Ok(())
     }
 

@@ -5,11 +5,11 @@
 
 use super::{FailFastLimiter, PROBE_INTERVAL_AFTER_RESPONSE};
 use crate::error::ServeError;
-use crate::join::join_all;
 use crate::node::router::backoff::RetryBackoff;
 use crate::node::router::gather::require_all_shard_results;
 use crate::node::router::{PEER_TIMEOUT, ShardRouter};
 use fen_raft::GroupId;
+use futures_util::future::join_all;
 use std::collections::BTreeSet;
 use tokio::time::{Instant, sleep, timeout_at};
 

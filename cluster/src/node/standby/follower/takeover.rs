@@ -6,7 +6,6 @@
 
 use super::StandbyReplicator;
 use crate::directory::{Directory, SiteChange, SiteFence, Standby};
-use crate::join::try_join_all;
 use crate::node::log_archive;
 use crate::node::standby::error::StandbyError;
 use crate::node::standby::fence::{self, FenceFile};
@@ -14,6 +13,7 @@ use crate::node::standby::promotion::{PrimaryStateEvidence, PromotionDecision};
 use crate::shard::machine::followed::propose::PrimarySiteEntries;
 use fen_raft::GroupId;
 use fen_store::disk::Disk;
+use futures_util::future::try_join_all;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
