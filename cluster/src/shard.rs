@@ -5,6 +5,7 @@
 //! | [`proposer`] | collects commands into entry batches and proposes them to the group |
 //! | [`machine`] | applies log entries to the ledger, seals history, writes checkpoints |
 //! | [`books`] | accounts, transfers, history and in-flight cross-shard transfers |
+//! | [`kind`] | the numbers of the commands in the log |
 //! | [`cross_shard_transfer`] | the steps of a cross-shard transfer |
 //! | `customer_records` | names, addresses and payment texts, as ciphertext |
 //! | [`skipped`] | commands that fail an assertion, and how replicas agree to skip them |

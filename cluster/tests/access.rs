@@ -19,7 +19,7 @@ use fen_book::{AccountId, CreateTransferStatus, LimitChange};
 use fen_cluster::ServeError;
 use fen_cluster::entry_batch::PackedCommand;
 use fen_cluster::peer_request::{PeerRequest, ShardQuery};
-use fen_cluster::shard::cross_shard_transfer::steps::kind::REPLACE_GRANTS;
+use fen_cluster::shard::kind::REPLACE_GRANTS;
 use fen_customers::{CustomerDetails, CustomerRequest, DetailField};
 use fen_ledger::Change;
 use fen_net::{CertificateAuthority, SHARED_NODE_DNS_NAME};

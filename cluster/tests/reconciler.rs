@@ -13,7 +13,8 @@ use fen_cluster::directory::{Directory, DirectoryChange, SplitChange};
 use fen_cluster::entry_batch::PackedCommand;
 use fen_cluster::node::router::ShardRouter;
 use fen_cluster::peer_request::PeerRequest;
-use fen_cluster::shard::books::split_command::{SplitCommand, kind};
+use fen_cluster::shard::books::split_command::SplitCommand;
+use fen_cluster::shard::kind;
 use fen_net::NodeId;
 use fen_raft::{GroupId, GroupStatus};
 use std::collections::BTreeSet;
@@ -154,7 +155,7 @@ async fn split_restarts_if_its_copy_lacks_the_release() {
     let directory = first.directory();
     let (kept, moved) = directory.slots_after_split(directory.active_split().unwrap());
     let body = Bytes::copy_from_slice(SplitCommand::new(2, kept, moved).as_bytes());
-    let release = PeerRequest::SubmitCommand(PackedCommand { kind: kind::SPLIT_RELEASE_SLOTS_KIND, body });
+    let release = PeerRequest::SubmitCommand(PackedCommand { kind: kind::SPLIT_RELEASE_SLOTS, body });
     first.request_from_leader(GroupId(1), &release, Instant::now() + TIMEOUT).await.unwrap();
     assert_split_ends_with_shards(test_cluster, &[1, 3]).await;
 }

@@ -18,7 +18,8 @@ use fen_book::{
 use fen_cluster::ServeError;
 use fen_cluster::entry_batch::PackedCommand;
 use fen_cluster::peer_request::{CrossShardBatch, PeerRequest, Priority};
-use fen_cluster::shard::books::split_command::{SplitCommand, kind};
+use fen_cluster::shard::books::split_command::SplitCommand;
+use fen_cluster::shard::kind;
 use fen_cluster::shard::slot_check::wrap_batch;
 use fen_net::CertificateAuthority;
 use fen_raft::GroupId;
@@ -104,11 +105,9 @@ async fn split_between_check_and_command(
     let request = async {
         assert_eq!(error_code(cluster, confirm_receivable(10, payer, payee)).await, None);
         let busy = Some(tonic::Code::ResourceExhausted);
-        for (kind, expected) in [
-            (kind::SPLIT_RELEASE_SLOTS_KIND, None),
-            (kind::SPLIT_STOP_SERVING_KIND, busy),
-            (kind::SPLIT_RESUME_KIND, busy),
-        ] {
+        for (kind, expected) in
+            [(kind::SPLIT_RELEASE_SLOTS, None), (kind::SPLIT_STOP_SERVING, busy), (kind::SPLIT_RESUME, busy)]
+        {
             let step = PackedCommand { kind, body: Bytes::copy_from_slice(split.as_bytes()) };
             request_from_parent(cluster, PeerRequest::SubmitCommand(step)).await.unwrap();
             assert_eq!(error_code(cluster, limit.clone()).await, expected, "after command {kind}");

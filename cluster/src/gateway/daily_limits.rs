@@ -22,7 +22,7 @@ use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::books::WRONG_SHARD_RESPONSE;
 use crate::shard::books::grants::preview::{DUPLICATE_RESPONSE, encode_access_preview_query};
 use crate::shard::caller::{Caller, CommandDailyLimitShare};
-use crate::shard::cross_shard_transfer::steps::kind;
+use crate::shard::kind;
 use bytes::Bytes;
 use fen_access::allowed_sums::{self, DailyLimitCommand, DailyLimitOutcome, DailyLimitResponse};
 use fen_access::check::{ApprovalRole, EffectivePermissions};

@@ -25,7 +25,7 @@ use crate::node::router::ShardRouter;
 use crate::peer_request::{self, MembershipRequest, PeerRequest, ShardQuery};
 use crate::shard::books::grants::AUTHORIZATION_BEHAVIOUR_MIN as GRANTS_SINCE;
 use crate::shard::books::products::{ConditionalProduct, loan_or_agreement_kind};
-use crate::shard::cross_shard_transfer::steps;
+use crate::shard::kind;
 use crate::shard::membership::{self, MembershipStep, next_membership_step};
 use balancer::BalancerTimers;
 use bytes::Bytes;
@@ -490,8 +490,7 @@ impl ReconcilerRound<'_> {
             return;
         }
         let body = Bytes::copy_from_slice(&version.to_le_bytes());
-        let request =
-            PeerRequest::SubmitCommand(PackedCommand { kind: steps::kind::ACTIVATE_BEHAVIOUR, body });
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::ACTIVATE_BEHAVIOUR, body });
         match self.request_from_leader(GroupId(group), &request).await {
             Ok(_done) => {
                 self.try_change_directory(&DirectoryChange::ShardBehaviourVersionReached { group, version })
@@ -511,8 +510,7 @@ impl ReconcilerRound<'_> {
         }
         while let Some(update) = self.cluster_directory.access_control.next_grants_update(since) {
             let body = Bytes::from(serde_json::to_vec(&update).expect("grants always serialise"));
-            let request =
-                PeerRequest::SubmitCommand(PackedCommand { kind: steps::kind::REPLACE_GRANTS, body });
+            let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::REPLACE_GRANTS, body });
             if let Err(error) = self.request_from_leader(GroupId(group), &request).await {
                 self.pending_steps
                     .push(format!("shard {group}: the latest grants are not applied yet: {error}"));

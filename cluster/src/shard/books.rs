@@ -9,6 +9,7 @@
 
 mod admission;
 mod amount_limit;
+pub(crate) mod command;
 mod customers;
 pub(crate) mod cut;
 mod day_end;
@@ -36,20 +37,20 @@ use crate::shard::cross_shard_transfer::ranges::RANGES_ACCEPTED_RESPONSE;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::table::{CrossShardTable, CrossShardTransfer, OpenTransfers};
 use crate::shard::cross_shard_transfer::tracker::TransferMilestone;
-use crate::shard::customer_records::{self, CustomerRecords};
+use crate::shard::customer_records::CustomerRecords;
 use crate::shard::error::ledger_io_error;
-use crate::shard::id_entries;
 use crate::shard::id_records::ForwardingRecords;
-use crate::shard::lending_quotas::{self, LendingQuotas};
-use crate::shard::setting_requests::{IDENTIFIED_SETTING_KIND, SettingResults};
+use crate::shard::kind;
+use crate::shard::lending_quotas::LendingQuotas;
+use crate::shard::setting_requests::SettingResults;
 use crate::shard::slot_ownership::SlotOwnership;
 use bytes::Bytes;
+use command::{CrossShardStep, LedgerCommand, ShardCommand};
 use fen_access::ShardGrants;
 use fen_access::shard_grants::RequesterAndApprover;
 use fen_api::records::PackedResult;
 use fen_api::replies;
 use fen_book::clearing::{NO_TRANSFER, Step, is_clearing, step_id};
-use fen_book::command::kind;
 use fen_book::home::{Slot, home};
 use fen_book::purpose::PaymentStep;
 use fen_book::reversal::reversed_payment_id;
@@ -66,10 +67,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use zerocopy::FromBytes as _;
 use zerocopy::IntoBytes;
-
-/// The command kind that records a receivable's payment in a recovered ledger. The body is the transfer. It is applied offline
-/// and never logged.
-pub(crate) const RECOVERED_RECEIVABLE_PAYMENT_KIND: u16 = 390;
 
 /// The account code of clearing accounts.
 const CLEARING_ACCOUNT_CODE: Code = Code::new(1);
@@ -323,44 +320,59 @@ impl ShardLedger {
     /// Returns an error if the log holds an entry that no leader would write, or if history cannot be read.
     /// The node must then stop.
     pub fn apply(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
-        if split_command::kind::is_split_command(number) {
-            self.apply_split_command(proposed_time_ns, number, body)?;
-            self.split_id_records(number);
-            self.drop_unserved_customer_records();
-            self.lending_quotas.revoke_all();
-            return Ok(Bytes::new());
+        match ShardCommand::decode(number, body).map_err(invalid_entry_error)? {
+            ShardCommand::SlotChecked(checked) => {
+                // A shard that was never split has no count.
+                if ![0, checked.slot_count].contains(&self.routing_slot_count()) {
+                    return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+                }
+                self.apply(proposed_time_ns, checked.kind, checked.body)
+            }
+            ShardCommand::IdentifiedSetting(setting) => {
+                self.apply_identified_setting(proposed_time_ns, &setting)
+            }
+            ShardCommand::DayEndWithLoanIds(chunk) => {
+                self.apply_day_end_with_loan_ids(proposed_time_ns, &chunk)
+            }
+            ShardCommand::ConditionalProduct(product) => {
+                self.apply_conditional_product(proposed_time_ns, &product)
+            }
+            ShardCommand::Split(step, command) => self.apply_split_command(proposed_time_ns, step, &command),
+            ShardCommand::CustomerRecords(command) => {
+                Ok(self.apply_customer_command(proposed_time_ns, *command))
+            }
+            ShardCommand::RecoveredReceivablePayment => {
+                let payment =
+                    Transfer::read_from_bytes(body).map_err(|_| invalid_entry_error("malformed payment"))?;
+                self.storage.record_recovered_receivable_payment(&payment);
+                Ok(Bytes::new())
+            }
+            ShardCommand::SetCaller => self.apply_set_caller_command(body).map(|()| Bytes::new()),
+            ShardCommand::ChangeForwardingRecords
+            | ShardCommand::AdvanceBackfillStage
+            | ShardCommand::LendingQuota
+            | ShardCommand::Ledger(_)
+                if !self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body) =>
+            {
+                Ok(Bytes::from_static(WRONG_SHARD_RESPONSE))
+            }
+            ShardCommand::ChangeForwardingRecords => self.change_forwarding_records(body),
+            ShardCommand::AdvanceBackfillStage => self.advance_backfill_stage(body),
+            ShardCommand::LendingQuota => self.apply_quota_command(proposed_time_ns, body),
+            ShardCommand::Ledger(command) => {
+                self.apply_ledger_command(proposed_time_ns, command, number, body)
+            }
         }
-        if number == customer_records::RECORDS_COMMAND_KIND {
-            return self.apply_customer_command(proposed_time_ns, body);
-        }
-        if number == RECOVERED_RECEIVABLE_PAYMENT_KIND {
-            let payment =
-                Transfer::read_from_bytes(body).map_err(|_| invalid_entry_error("malformed payment"))?;
-            self.storage.record_recovered_receivable_payment(&payment);
-            return Ok(Bytes::new());
-        }
-        if number == IDENTIFIED_SETTING_KIND {
-            return self.apply_identified_setting(proposed_time_ns, body);
-        }
-        if number == super::conversion_ids::DAY_END_WITH_LOAN_IDS_KIND {
-            return self.apply_day_end_with_loan_ids(proposed_time_ns, body);
-        }
-        if number == products::CONDITIONAL_PRODUCT_KIND {
-            return self.apply_conditional_product(proposed_time_ns, body);
-        }
-        if number == steps::kind::SET_CALLER {
-            self.apply_set_caller_command(body)?;
-            return Ok(Bytes::new());
-        }
-        if !self.serves_all_customers(number, body)? || !self.admits_new_ids(number, body) {
-            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
-        }
-        if id_entries::is_record_command(number) {
-            return self.apply_forwarding_record_command(number, body);
-        }
-        if number == lending_quotas::QUOTA_COMMAND_KIND {
-            return self.apply_quota_command(proposed_time_ns, body);
-        }
+    }
+
+    /// Applies a command that this shard serves, unless its caller's grants, an outstanding payment or a quota prevent it.
+    fn apply_ledger_command(
+        &mut self,
+        proposed_time_ns: u64,
+        command: LedgerCommand,
+        number: u16,
+        body: &[u8],
+    ) -> io::Result<Bytes> {
         self.leader_timestamp = proposed_time_ns;
         if let Some(rejection) = self.access_denial_response(number, body)? {
             return Ok(rejection);
@@ -372,7 +384,7 @@ impl ShardLedger {
             Ok(products) => products,
             Err(response) => return Ok(response),
         };
-        let response = self.apply_admitted_command(proposed_time_ns, number, body);
+        let response = self.apply_admitted_command(proposed_time_ns, command, number, body);
         self.clear_quota_restrictions(&limited_products);
         response
     }
@@ -381,77 +393,94 @@ impl ShardLedger {
     fn apply_admitted_command(
         &mut self,
         proposed_time_ns: u64,
+        command: LedgerCommand,
         number: u16,
         body: &[u8],
     ) -> io::Result<Bytes> {
         let counts = self.command_limit_usage(number, body);
-        let response = match number {
-            steps::kind::RESERVE_ON_SOURCE => self.apply_outgoing_transfers(
+        let response = match command {
+            LedgerCommand::CrossShard(step) => self.apply_cross_shard_step(proposed_time_ns, step, body)?,
+            LedgerCommand::ActivateBehaviour => {
+                let version = <[u8; 2]>::try_from(body)
+                    .map_err(|_| invalid_entry_error("a behaviour version must be two bytes"))?;
+                self.set_behaviour_version(u16::from_le_bytes(version))?;
+                Bytes::new()
+            }
+            LedgerCommand::ReplaceGrants => self.apply_grants(proposed_time_ns, body)?,
+            LedgerCommand::DailyAllowance => self.apply_daily_total(proposed_time_ns, body)?,
+            LedgerCommand::Book => self.apply_book_command(proposed_time_ns, number, body)?,
+        };
+        self.record_usage(counts, number, &response);
+        self.cross_shard_transfers.void_expired(self.storage.book());
+        self.cross_shard_transfers.compact();
+        Ok(response)
+    }
+
+    fn apply_cross_shard_step(
+        &mut self,
+        proposed_time_ns: u64,
+        step: CrossShardStep,
+        body: &[u8],
+    ) -> io::Result<Bytes> {
+        match step {
+            CrossShardStep::Reserve => self.apply_outgoing_transfers(
                 proposed_time_ns,
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
                 CrossShardFlags::Trusted,
-            )?,
-            steps::kind::APPLY_LEG_ON_TARGET => {
+            ),
+            CrossShardStep::ApplyLeg => {
                 let (pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
                 self.apply_incoming_transfers(
                     proposed_time_ns,
                     pair,
                     legs,
                     steps::RoundHint::is_present(body),
-                )?
+                )
             }
-            steps::kind::ABANDON_LEG_ON_TARGET => {
+            CrossShardStep::AbandonLeg => {
                 let (_pair, legs) = steps::decode_step(body).map_err(invalid_entry_error)?;
-                self.abort_legs(proposed_time_ns, legs)?
+                self.abort_legs(proposed_time_ns, legs)
             }
-            steps::kind::DECIDE_ON_SOURCE => self.apply_leg_decisions(
+            CrossShardStep::Decide => self.apply_leg_decisions(
                 proposed_time_ns,
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
-            )?,
-            steps::kind::ACCEPT_RANGES_ON_SOURCE => {
+            ),
+            CrossShardStep::AcceptRanges => {
                 let ranges = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
                 self.accept_ranges(proposed_time_ns, ranges)?;
-                Bytes::from_static(RANGES_ACCEPTED_RESPONSE)
+                Ok(Bytes::from_static(RANGES_ACCEPTED_RESPONSE))
             }
-            steps::kind::END_LEG_ON_TARGET => {
+            CrossShardStep::EndLeg => {
                 let (_pair, ends) = steps::decode_step(body).map_err(invalid_entry_error)?;
-                self.resolve_legs(proposed_time_ns, ends)?
+                self.resolve_legs(proposed_time_ns, ends)
             }
-            steps::kind::ACTIVATE_BEHAVIOUR => {
-                let version = <[u8; 2]>::try_from(body)
-                    .map_err(|_| invalid_entry_error("a behaviour version must be two bytes"))?;
-                self.set_behaviour_version(u16::from_le_bytes(version))?;
-                Bytes::new()
-            }
-            steps::kind::REPLACE_GRANTS => self.apply_grants(proposed_time_ns, body)?,
-            steps::kind::DAILY_ALLOWANCE => self.apply_daily_total(proposed_time_ns, body)?,
-            steps::kind::RECORD_LEG_END_ON_SOURCE => self.remove_completed_transfers(
+            CrossShardStep::RecordLegEnd => Ok(self.remove_completed_transfers(
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
-            ),
+            )),
+        }
+    }
+
+    /// Applies one of the book's own commands. Posts and voids may concern cross-shard transfers.
+    fn apply_book_command(&mut self, proposed_time_ns: u64, number: u16, body: &[u8]) -> io::Result<Bytes> {
+        match number {
             kind::CREATE_TRANSFERS if self.may_resolve_cross_shard(body)? => self.apply_outgoing_transfers(
                 proposed_time_ns,
                 steps::borrow_aligned_records(body).map_err(invalid_entry_error)?,
                 CrossShardFlags::Untrusted,
-            )?,
+            ),
             kind::CREATE_TRANSFERS_WITH_BALANCES | kind::END_CHAINS
                 if !self.cross_shard_transfers.is_empty() || self.resolves_payee_leg(number, body)? =>
             {
-                self.apply_with_local_reservations(proposed_time_ns, number, body)?
+                self.apply_with_local_reservations(proposed_time_ns, number, body)
             }
             kind::SET_BEHAVIOUR_VERSION => {
-                return Err(invalid_entry_error(
-                    "only the cluster directory may change a shard's behaviour version",
-                ));
+                Err(invalid_entry_error("only the cluster directory may change a shard's behaviour version"))
             }
-            _book => replies::encode_reply(&self.timestamp_and_apply(
-                proposed_time_ns,
-                &Command::decode_log_entry(number, body).map_err(invalid_entry_error)?,
-            )?),
-        };
-        self.record_usage(counts, number, &response);
-        self.cross_shard_transfers.void_expired(self.storage.book());
-        self.cross_shard_transfers.compact();
-        Ok(response)
+            _other => {
+                let command = Command::decode_log_entry(number, body).map_err(invalid_entry_error)?;
+                Ok(replies::encode_reply(&self.timestamp_and_apply(proposed_time_ns, &command)?))
+            }
+        }
     }
 
     /// Assigns a timestamp to a command and applies it to the book.

@@ -8,10 +8,8 @@
 
 use super::id_entries::{self, IdEntry, SingleByteEncoding};
 use crate::entry_batch::PackedCommand;
+use crate::shard::kind;
 use bytes::Bytes;
-
-/// The kind number of a day-end chunk with loan ids. Since behaviour version 6.
-pub(crate) const DAY_END_WITH_LOAN_IDS_KIND: u16 = 327;
 
 /// Whether a receivable's loan can have the receivable's id.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -45,6 +43,6 @@ impl<'a> DayEndWithLoanIds<'a> {
         let entries = id_entries::encode(&self.ids);
         let entry_bytes = u32::try_from(entries.len()).expect("a command's ids take less than 4 GiB");
         let body = [self.day_end, &entries[..], &entry_bytes.to_le_bytes()[..]].concat();
-        PackedCommand { kind: DAY_END_WITH_LOAN_IDS_KIND, body: Bytes::from(body) }
+        PackedCommand { kind: kind::DAY_END_WITH_LOAN_IDS, body: Bytes::from(body) }
     }
 }

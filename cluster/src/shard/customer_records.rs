@@ -36,8 +36,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::{Arc, LazyLock};
 
-/// The command kind of a [`CustomerRecordsCommand`].
-pub(crate) const RECORDS_COMMAND_KIND: u16 = 360;
 /// The checkpoint table of the resident records. Present from behaviour version 6, once the shard has any.
 pub(crate) const CUSTOMER_RECORDS_TABLE_ID: u16 = 285;
 /// The checkpoint table of the paged payment texts. It is restored after that of the resident records.

@@ -9,12 +9,6 @@
 use crate::shard::new_ids::{IdKind, IdWithOwner, OwningCustomer};
 use bytes::{Buf, BufMut, Bytes};
 
-/// The command kind that changes forwarding records. The body has [`ForwardingRecordChange`] entries, and the
-/// response has the resulting [`IdPresence`] of each.
-pub(crate) const CHANGE_FORWARDING_RECORDS: u16 = 330;
-/// The command kind that advances a shard's [`BackfillStage`]. The body is one byte, and the response is empty.
-pub(crate) const ADVANCE_BACKFILL_STAGE: u16 = 331;
-
 /// The size of an encoded entry.
 pub(crate) const ID_ENTRY_BYTES: usize = 34;
 
@@ -157,21 +151,6 @@ pub(crate) fn encode<C: SingleByteEncoding>(entries: &[IdEntry<C>]) -> Bytes {
 /// Decodes a list of entries, or returns `None` if it is malformed.
 pub(crate) fn decode<C: SingleByteEncoding>(bytes: &[u8]) -> Option<Vec<IdEntry<C>>> {
     bytes.chunks(ID_ENTRY_BYTES).map(IdEntry::read).collect()
-}
-
-/// Returns whether a command kind is `CHANGE_FORWARDING_RECORDS` or `ADVANCE_BACKFILL_STAGE`.
-pub(crate) fn is_record_command(number: u16) -> bool {
-    matches!(number, CHANGE_FORWARDING_RECORDS | ADVANCE_BACKFILL_STAGE)
-}
-
-/// Returns whether every replica can decode the body of such a command.
-pub(crate) fn is_valid_command(number: u16, body: &[u8]) -> bool {
-    if number == CHANGE_FORWARDING_RECORDS {
-        body.len() <= fen_book::EVENTS_MAX * ID_ENTRY_BYTES
-            && decode::<ForwardingRecordChange>(body).is_some()
-    } else {
-        matches!(body, [stage] if BackfillStage::from_number(*stage).is_some())
-    }
 }
 
 /// A shard's response to a query about ids.

@@ -30,8 +30,6 @@ use fen_book::other_shards::ProductUsage;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The command kind of a [`QuotaCommand`], in JSON. Since behaviour version 6.
-pub(crate) const QUOTA_COMMAND_KIND: u16 = 340;
 /// The checkpoint table of the quotas. Present once the shard has any.
 pub(crate) const QUOTAS_TABLE_ID: u16 = 290;
 /// The first byte of the response to a command that needs larger quotas. A JSON list of [`QuotaDemand`]s follows.

@@ -27,9 +27,10 @@ use super::proposer_hints::ProposerHints;
 use crate::entry_batch::{self, PackedCommand};
 use crate::environment::ApplyObserver;
 use crate::log_time::LogTime;
-use crate::shard::books::{ShardLedger, split_command};
+use crate::shard::books::ShardLedger;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
+use crate::shard::kind;
 use crate::shard::shard_dir::ShardDir;
 use crate::shard::skipped::{FailedCommand, ShardFailures, quarantined_item};
 use crate::shard::snapshot::{
@@ -292,10 +293,8 @@ impl ShardMachine {
 
     fn apply_command(&mut self, timestamp: u64, command: &PackedCommand) -> io::Result<Bytes> {
         let body = self.aligned_command_buffer.align(&command.body);
-        let response = self.shard_ledger.apply_with_slot_check(timestamp, command.kind, body)?;
-        if [split_command::kind::SPLIT_TAKE_OVER_KIND, split_command::kind::SPLIT_RESUME_KIND]
-            .contains(&command.kind)
-        {
+        let response = self.shard_ledger.apply(timestamp, command.kind, body)?;
+        if [kind::SPLIT_TAKE_OVER, kind::SPLIT_RESUME].contains(&command.kind) {
             self.release_memory_after_split();
         }
         let open_chunk = self.shard_ledger.shard().book().journal_tail().open_chunk();
@@ -449,7 +448,6 @@ impl Drop for ShardMachine {
 /// funds.
 #[cfg(feature = "mutations")]
 fn injected_bug_skips_command(command: &PackedCommand, shard: &Shard) -> bool {
-    use crate::shard::kind;
     use fen_book::{AccountFlags, Transfer, TransferFlags};
     use fen_raft::mutations::{InjectableBug, is_injected};
     let Ok(transfer) = Transfer::read_from_bytes(&command.body) else { return false };

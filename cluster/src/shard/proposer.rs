@@ -23,7 +23,6 @@ use crate::shard::caller::{CALLER_BYTES_MAX, Caller, LoggedIdentity};
 use crate::shard::carried_reservation_cache::CarriedReservationCache;
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::cross_shard_transfer::tracker::CrossShardTracker;
-use crate::shard::id_entries;
 use crate::shard::kind;
 use crate::shard::new_ids::{IdAnnouncementGuard, PendingCreationIds};
 use crate::shard::proposer_hints::ProposerHints;
@@ -339,7 +338,7 @@ impl Proposer {
             Box::pin(self.archive_check.check_keys(&self.raft_group, keys)).await?;
         }
         let kib = u32::try_from(command.body.len() >> 10).unwrap_or(u32::MAX).saturating_add(1);
-        let (queue, memory_budget) = if steps::kind::is_from_another_shard(command.kind) {
+        let (queue, memory_budget) = if kind::is_from_another_shard(command.kind) {
             (&self.cross_shard_step_queue, &self.cross_shard_memory_budget)
         } else {
             (&self.client_command_queue, &self.memory_budget)
@@ -349,15 +348,17 @@ impl Proposer {
         // These commands pause during a backup like cross-shard steps. A backup that contains an object must also
         // contain its forwarding record, and one that contains a quota grant must contain the freezes that preceded
         // it.
-        let is_cross_shard_step = steps::kind::is_from_another_shard(command.kind)
-            || id_entries::is_record_command(command.kind)
-            || command.kind == crate::shard::lending_quotas::QUOTA_COMMAND_KIND;
+        let is_cross_shard_step = kind::is_from_another_shard(command.kind)
+            || matches!(
+                command.kind,
+                kind::CHANGE_FORWARDING_RECORDS | kind::ADVANCE_BACKFILL_STAGE | kind::LENDING_QUOTA
+            );
         let step = if is_cross_shard_step {
             Some(self.snapshot_coordinator.admit_cross_shard_step()?)
         } else {
             None
         };
-        if command.kind == steps::kind::APPLY_LEG_ON_TARGET {
+        if command.kind == kind::APPLY_LEG_ON_TARGET {
             let (source, _) = steps::decode_source_and_target(&command.body);
             self.cross_shard_tracker.pacing_selector().record_credits(source, Instant::now());
         }

@@ -22,8 +22,6 @@ use prost::Message as _;
 use serde::{Deserialize, Serialize};
 use std::sync::OnceLock;
 
-/// The kind number of a setting with a request id.
-pub(crate) const IDENTIFIED_SETTING_KIND: u16 = 326;
 /// The checkpoint table of [`SettingResults`]. Present from behaviour version 6.
 pub(crate) const SETTING_RESULTS_TABLE_ID: u16 = 291;
 /// The first behaviour version in which all nodes can apply a setting with a request id.
@@ -65,7 +63,7 @@ pub(crate) fn attach_request_id(command: PackedCommand, id: Option<RequestId>) -
     let (number, nonce, time) =
         (command.kind.to_le_bytes(), id.nonce.to_le_bytes(), id.issued_at_ns.to_le_bytes());
     let body = [&command.body[..], &number[..], &nonce[..], &time[..]].concat();
-    PackedCommand { kind: IDENTIFIED_SETTING_KIND, body: Bytes::from(body) }
+    PackedCommand { kind: kind::IDENTIFIED_SETTING, body: Bytes::from(body) }
 }
 
 /// Returns the id for the part of a batch that starts at this position. One shard can receive several parts, even equal ones.

@@ -14,7 +14,7 @@
 //! `node/failed_commands.rs` reports failures to the cluster directory, and the shard supervisor reopens the replicas.
 
 use crate::entry_batch::PackedCommand;
-use crate::shard::books::products::{CONDITIONAL_PRODUCT_KIND, ConditionalProduct, loan_or_agreement_kind};
+use crate::shard::books::products::{ConditionalProduct, loan_or_agreement_kind};
 use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::slot_check::unwrap_command;
@@ -121,19 +121,19 @@ fn op_name(packed: &PackedCommand) -> &'static str {
     let (number, body) = unwrap_command(packed);
     match number {
         kind::CREATE_ACCOUNTS | kind::OPEN_ACCOUNTS => "create_accounts",
-        kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | steps::kind::RESERVE_ON_SOURCE => {
+        kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | kind::RESERVE_ON_SOURCE => {
             "create_transfers"
         }
         kind::SET_LIMITS => "set_limits",
         kind::END_CHAINS => "post_pending_chains",
         kind::LOANS => op(&Command::Loans(body)),
         kind::AGREEMENTS => op(&Command::Agreements(body)),
-        CONDITIONAL_PRODUCT_KIND => ConditionalProduct::decode(&packed.body).map_or("cluster", |product| {
+        kind::CONDITIONAL_PRODUCT => ConditionalProduct::decode(&packed.body).map_or("cluster", |product| {
             let body = packed.body.slice_ref(product.command);
             op_name(&PackedCommand { kind: loan_or_agreement_kind(&body), body })
         }),
         kind::PULSE => "pulse",
-        step if steps::kind::is_cross_shard_step_kind(step) => "payment_between_shards",
+        step if kind::is_cross_shard_step_kind(step) => "payment_between_shards",
         _cluster => "cluster",
     }
 }
@@ -143,7 +143,7 @@ fn op_name(packed: &PackedCommand) -> &'static str {
 pub(crate) fn packed_command_digest(packed: &PackedCommand) -> String {
     let (number, body) = unwrap_command(packed);
     let mut digest = Sha256::new().chain_update(number.to_le_bytes());
-    if number == steps::kind::APPLY_LEG_ON_TARGET && steps::RoundHint::is_present(body) {
+    if number == kind::APPLY_LEG_ON_TARGET && steps::RoundHint::is_present(body) {
         digest.update(steps::RoundHint::NONE.attach(Bytes::copy_from_slice(body)));
     } else {
         digest.update(body);
@@ -342,7 +342,7 @@ mod tests {
             if let Some((delay_ms_max, request_count)) = hint {
                 body = steps::RoundHint { delay_ms_max, request_count }.attach(body);
             }
-            packed_command_digest(&PackedCommand { kind: steps::kind::APPLY_LEG_ON_TARGET, body })
+            packed_command_digest(&PackedCommand { kind: kind::APPLY_LEG_ON_TARGET, body })
         };
         assert_eq!(digest(7, Some((4, 5))), digest(7, None));
         assert_eq!(digest(7, Some((128, 23))), digest(7, None));

@@ -17,41 +17,31 @@
 //! with other requests, and the leader does not defer its commit notification. Plain transfers are wrapped only on a single
 //! shard, for a user with a daily limit.
 
-use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
-use crate::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE};
-use crate::shard::caller::CALLER_BYTES_MAX;
-use crate::shard::conversion_ids::{DAY_END_WITH_LOAN_IDS_KIND, DayEndWithLoanIds};
-use crate::shard::cross_shard_transfer::steps::kind::RESERVE_ON_SOURCE;
-use crate::shard::kind::{LOANS, body_layout};
-use crate::shard::setting_requests::{IDENTIFIED_SETTING_KIND, IdentifiedSetting};
+use crate::entry_batch::PackedCommand;
+use crate::shard::conversion_ids::DayEndWithLoanIds;
+use crate::shard::kind::{self, body_layout};
+use crate::shard::setting_requests::IdentifiedSetting;
 use bytes::Bytes;
 use fen_api::records::RECORD_BYTES;
-use fen_book::EVENTS_MAX;
-use std::io;
-
-/// The kind number of a command with a slot check.
-pub(crate) const SLOT_CHECKED_KIND: u16 = 325;
 
 /// The size of the kind and the slot count.
-const TRAILER_BYTES: usize = 6;
-// The largest batch still fits into a log entry with its check and its caller.
-const _: () = assert!(EVENTS_MAX * RECORD_BYTES + TRAILER_BYTES + CALLER_BYTES_MAX <= BODY_BYTES_MAX);
+pub(super) const TRAILER_BYTES: usize = 6;
 
 /// The decoded body of a command with a slot check.
-struct SlotCheckedBody<'a> {
-    slot_count: u32,
-    kind: u16,
-    body: &'a [u8],
+pub(crate) struct SlotCheckedBody<'a> {
+    pub(crate) slot_count: u32,
+    pub(crate) kind: u16,
+    pub(crate) body: &'a [u8],
 }
 
 impl<'a> SlotCheckedBody<'a> {
     /// Returns `None` if the trailer is truncated or does not name a client's command, which also excludes nesting.
-    fn decode(encoded: &'a [u8]) -> Option<Self> {
+    pub(crate) fn decode(encoded: &'a [u8]) -> Option<Self> {
         let (rest, slot_count) = encoded.split_last_chunk::<4>()?;
         let (body, kind) = rest.split_last_chunk::<2>()?;
         let (slot_count, kind) = (u32::from_le_bytes(*slot_count), u16::from_le_bytes(*kind));
         let is_from_client =
-            matches!(kind, RESERVE_ON_SOURCE | IDENTIFIED_SETTING_KIND | DAY_END_WITH_LOAN_IDS_KIND)
+            matches!(kind, kind::RESERVE_ON_SOURCE | kind::IDENTIFIED_SETTING | kind::DAY_END_WITH_LOAN_IDS)
                 || body_layout(kind).is_some();
         is_from_client.then_some(Self { slot_count, kind, body })
     }
@@ -60,42 +50,42 @@ impl<'a> SlotCheckedBody<'a> {
 /// Adds a slot check to a command, if there is a count. A command that already has a check keeps it, because the earlier
 /// check is the stricter one.
 pub fn wrap_command(command: PackedCommand, slot_count: Option<u32>) -> PackedCommand {
-    let Some(slot_count) = slot_count.filter(|_| command.kind != SLOT_CHECKED_KIND) else { return command };
+    let Some(slot_count) = slot_count.filter(|_| command.kind != kind::SLOT_CHECKED) else { return command };
     let (kind, slot_count) = (command.kind.to_le_bytes(), slot_count.to_le_bytes());
     let body = [&command.body[..], &kind[..], &slot_count[..]].concat();
-    PackedCommand { kind: SLOT_CHECKED_KIND, body: Bytes::from(body) }
+    PackedCommand { kind: kind::SLOT_CHECKED, body: Bytes::from(body) }
 }
 
 /// Returns a command's kind and body without its slot check, its request id and its loan ids. A malformed one is not removed.
 pub fn unwrap_command(command: &PackedCommand) -> (u16, &[u8]) {
     let (mut kind, mut body) = (command.kind, &command.body[..]);
-    if kind == SLOT_CHECKED_KIND
+    if kind == kind::SLOT_CHECKED
         && let Some(checked) = SlotCheckedBody::decode(body)
     {
         (kind, body) = (checked.kind, checked.body);
     }
-    if kind == IDENTIFIED_SETTING_KIND
+    if kind == kind::IDENTIFIED_SETTING
         && let Some(setting) = IdentifiedSetting::decode(body)
     {
         return (setting.kind, setting.body);
     }
-    if kind == DAY_END_WITH_LOAN_IDS_KIND
+    if kind == kind::DAY_END_WITH_LOAN_IDS
         && let Some(chunk) = DayEndWithLoanIds::decode(body)
     {
-        return (LOANS, chunk.day_end);
+        return (kind::LOANS, chunk.day_end);
     }
     (kind, body)
 }
 
 /// Returns the count of a command's slot check, if it has one.
 pub(crate) fn checked_slot_count(command: &PackedCommand) -> Option<u32> {
-    let body = Some(&command.body).filter(|_| command.kind == SLOT_CHECKED_KIND)?;
+    let body = Some(&command.body).filter(|_| command.kind == kind::SLOT_CHECKED)?;
     SlotCheckedBody::decode(body).map(|checked| checked.slot_count)
 }
 
 /// Like [`wrap_command`], for a batch of cross-shard transfers on its way to the source's leader.
 pub fn wrap_batch(records: Bytes, slot_count: Option<u32>) -> Bytes {
-    wrap_command(PackedCommand { kind: RESERVE_ON_SOURCE, body: records }, slot_count).body
+    wrap_command(PackedCommand { kind: kind::RESERVE_ON_SOURCE, body: records }, slot_count).body
 }
 
 /// Returns the records and the slot count that [`wrap_batch`] received. A batch has no kind number, so its length shows
@@ -109,35 +99,9 @@ pub(crate) fn unwrap_batch(batch: &Bytes) -> (Bytes, Option<u32>) {
     (batch.clone(), None)
 }
 
-impl ShardLedger {
-    /// Like [`ShardLedger::apply`], for a command that may have a slot check.
-    ///
-    /// # Errors
-    /// Returns the same errors as [`ShardLedger::apply`].
-    pub fn apply_with_slot_check(
-        &mut self,
-        proposed_time_ns: u64,
-        number: u16,
-        body: &[u8],
-    ) -> io::Result<Bytes> {
-        if number != SLOT_CHECKED_KIND {
-            return self.apply(proposed_time_ns, number, body);
-        }
-        let malformed =
-            || io::Error::new(io::ErrorKind::InvalidData, "invalid log entry: malformed slot check");
-        let checked = SlotCheckedBody::decode(body).ok_or_else(malformed)?;
-        // A shard that was never split has no count.
-        if ![0, checked.slot_count].contains(&self.routing_slot_count()) {
-            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
-        }
-        self.apply(proposed_time_ns, checked.kind, checked.body)
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::shard::kind;
 
     #[test]
     fn commands_and_batches_round_trip() {
@@ -157,7 +121,7 @@ mod tests {
     fn checks_are_never_nested() {
         let wrapped = wrap_command(PackedCommand { kind: kind::LOANS, body: Bytes::new() }, Some(4_096));
         assert_eq!(wrap_command(wrapped.clone(), Some(2_048)), wrapped);
-        let nested = [&wrapped.body[..], &SLOT_CHECKED_KIND.to_le_bytes()[..], &[0; 4][..]].concat();
+        let nested = [&wrapped.body[..], &kind::SLOT_CHECKED.to_le_bytes()[..], &[0; 4][..]].concat();
         assert!(SlotCheckedBody::decode(&nested).is_none());
         assert!(SlotCheckedBody::decode(&wrapped.body[1..]).is_none());
     }

@@ -19,7 +19,7 @@ use zerocopy::IntoBytes as _;
 fn sample_snapshot(behaviour: u16) -> Vec<u8> {
     let mut machine = empty_test_machine();
     if behaviour > INITIAL_BEHAVIOUR {
-        apply(&mut machine, 1, steps::kind::ACTIVATE_BEHAVIOUR, &behaviour.to_le_bytes());
+        apply(&mut machine, 1, kind::ACTIVATE_BEHAVIOUR, &behaviour.to_le_bytes());
     }
     apply(
         &mut machine,
@@ -36,7 +36,7 @@ fn sample_snapshot(behaviour: u16) -> Vec<u8> {
         debit_account_id: customer_account_id(5),
         ..sample_bank_payment(3, customer_account_id(9), TransferFlags::NONE)
     };
-    apply(&mut machine, 4, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
+    apply(&mut machine, 4, kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
 
     let members = [(NodeId(1), Peer { address: "127.0.0.1:7101".to_owned() })];
     let mut written = machine.checkpoint(SnapshotMetadata::bootstrap(&members.into()).unwrap()).unwrap();

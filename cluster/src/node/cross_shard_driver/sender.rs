@@ -19,9 +19,10 @@ use crate::peer_request::PeerRequest;
 use crate::shard::cross_shard_transfer::decisions::decode_decisions;
 use crate::shard::cross_shard_transfer::ranges::{self, RANGES_ACCEPTED_RESPONSE};
 use crate::shard::cross_shard_transfer::steps::{
-    self, LegDecision, LegEnd, RoundHint, TRANSFERS_PER_STEP_MAX, kind,
+    self, LegDecision, LegEnd, RoundHint, TRANSFERS_PER_STEP_MAX,
 };
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use crate::shard::kind;
 use crate::shard::proposer::Proposer;
 use bytes::{Bytes, BytesMut};
 use fen_api::records;

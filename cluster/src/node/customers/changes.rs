@@ -21,7 +21,8 @@ use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
 use crate::node::NodeContext;
 use crate::peer_request::PeerRequest;
-use crate::shard::customer_records::{CustomerRecordId, RECORDS_COMMAND_KIND, VERSION_CONFLICT_RESPONSE};
+use crate::shard::customer_records::{CustomerRecordId, VERSION_CONFLICT_RESPONSE};
+use crate::shard::kind;
 use crate::shard::setting_order::OrderingToken;
 use fen_customers::CustomerRequest;
 use fen_raft::GroupId;
@@ -117,7 +118,7 @@ impl NodeContext {
             return Ok(());
         }
         let request = PeerRequest::SubmitCommand(PackedCommand {
-            kind: RECORDS_COMMAND_KIND,
+            kind: kind::CUSTOMER_RECORDS,
             body: plan.command.encode(),
         });
         let response =

@@ -19,7 +19,8 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::node::router::PEER_TIMEOUT;
 use crate::peer_request::{self, PeerRequest, ShardQuery};
-use crate::shard::books::split_command::{SplitCommand, kind};
+use crate::shard::books::split_command::SplitCommand;
+use crate::shard::kind;
 use bytes::Bytes;
 use fen_net::NodeId;
 use fen_raft::GroupId;
@@ -78,7 +79,7 @@ impl ReconcilerRound<'_> {
                 .await;
                 return Ok(format!("all its nodes have a copy of shard {parent}"));
             }
-            self.submit_split_command(parent_id, kind::SPLIT_RELEASE_SLOTS_KIND, group, shard_split).await?;
+            self.submit_split_command(parent_id, kind::SPLIT_RELEASE_SLOTS, group, shard_split).await?;
             let response = self.request_from_leader(parent_id, &PeerRequest::ReadIndex).await?;
             let at = <[u8; 8]>::try_from(&response[..]).map(u64::from_le_bytes);
             let at = at.map_err(|_| ServeError::malformed("cannot read the parent shard's log index"))?;
@@ -107,8 +108,8 @@ impl ReconcilerRound<'_> {
         if self.cluster_directory.has_balancer() && shard_split.copied_parent_log_index.is_none() {
             return self.record_new_shard_origin(group, parent).await;
         }
-        self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER_KIND, parent, shard_split).await?;
-        self.submit_split_command(parent_id, kind::SPLIT_STOP_SERVING_KIND, group, shard_split).await?;
+        self.submit_split_command(child_id, kind::SPLIT_TAKE_OVER, parent, shard_split).await?;
+        self.submit_split_command(parent_id, kind::SPLIT_STOP_SERVING, group, shard_split).await?;
         self.try_change_directory(&DirectoryChange::OpenNewShard { group }).await;
         Ok(format!("it has taken over from shard {parent}"))
     }
@@ -181,19 +182,14 @@ impl ReconcilerRound<'_> {
             // `release` only if it has already applied one.
             self.submit_split_command(
                 GroupId(shard_split.parent_shard),
-                kind::SPLIT_RELEASE_SLOTS_KIND,
+                kind::SPLIT_RELEASE_SLOTS,
                 group,
                 shard_split,
             )
             .await?;
         }
-        self.submit_split_command(
-            GroupId(shard_split.parent_shard),
-            kind::SPLIT_RESUME_KIND,
-            group,
-            shard_split,
-        )
-        .await?;
+        self.submit_split_command(GroupId(shard_split.parent_shard), kind::SPLIT_RESUME, group, shard_split)
+            .await?;
         self.try_change_directory(&DirectoryChange::SplitDone { group }).await;
         Ok(match end {
             SplitOutcome::NewShardServing => "split completed".to_owned(),

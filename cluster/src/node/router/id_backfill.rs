@@ -13,9 +13,8 @@ use super::ShardRouter;
 use crate::directory::Directory;
 use crate::error::ServeError;
 use crate::peer_request::ShardQuery;
-use crate::shard::id_entries::{
-    ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdQueryResponse, SingleByteEncoding,
-};
+use crate::shard::id_entries::{BackfillStage, ForwardingRecordChange, IdQueryResponse, SingleByteEncoding};
+use crate::shard::kind;
 use bytes::Bytes;
 use fen_book::Behaviour;
 use fen_raft::GroupId;
@@ -142,9 +141,14 @@ impl ShardRouter {
 
     async fn submit_backfill_stage(&self, group: GroupId, stage: BackfillStage) -> Result<(), ServeError> {
         let body = Bytes::from(vec![stage.number()]);
-        self.submit_as_internal_caller(group, ADVANCE_BACKFILL_STAGE, body, Instant::now() + STEP_TIMEOUT)
-            .await
-            .map(drop)
+        self.submit_as_internal_caller(
+            group,
+            kind::ADVANCE_BACKFILL_STAGE,
+            body,
+            Instant::now() + STEP_TIMEOUT,
+        )
+        .await
+        .map(drop)
     }
 }
 

@@ -369,8 +369,7 @@ mod tests {
     use super::*;
     use crate::directory::{DirectoryChange, NodeEntry};
     use crate::shard::books::WRONG_SHARD_RESPONSE;
-    use crate::shard::books::split_command::{SplitCommand, kind as split_kind};
-    use crate::shard::cross_shard_transfer::steps::kind::ACTIVATE_BEHAVIOUR;
+    use crate::shard::books::split_command::SplitCommand;
     use crate::shard::cross_shard_transfer::table::CrossShardTable;
     use crate::shard::machine::tests::{customer_account_id, sample_account};
     use fen_book::AccountId;
@@ -391,8 +390,7 @@ mod tests {
     fn is_applied(books: &mut ShardLedger, number: u16, body: &[u8]) -> bool {
         let mut aligned = vec![0_u128; body.len().div_ceil(16)];
         aligned.as_mut_bytes()[..body.len()].copy_from_slice(body);
-        let response =
-            books.apply_with_slot_check(NOW_NS, number, &aligned.as_bytes()[..body.len()]).unwrap();
+        let response = books.apply(NOW_NS, number, &aligned.as_bytes()[..body.len()]).unwrap();
         &response[..] != WRONG_SHARD_RESPONSE
     }
 
@@ -405,7 +403,7 @@ mod tests {
         let store = PageStore::open(disk.clone(), checkpoint).unwrap();
         let shard = Shard::restore(&store, Arc::new(Journal::open(disk, journal).unwrap())).unwrap();
         let mut books = ShardLedger::new(1, shard, CrossShardTable::default(), None);
-        assert!(is_applied(&mut books, ACTIVATE_BEHAVIOUR, &version.to_le_bytes()));
+        assert!(is_applied(&mut books, kind::ACTIVATE_BEHAVIOUR, &version.to_le_bytes()));
 
         let entry = NodeEntry { peer_address: "p:1".to_owned(), client_address: "c:1".to_owned() };
         let found = DirectoryChange::Found { nodes: [(1, entry)].into(), shards: 1, replicas: 0 };
@@ -453,11 +451,7 @@ mod tests {
             // The product does not exist, so the id stays unused.
             assert!(is_applied(&mut books, command.kind, &command.body));
 
-            for step in [
-                split_kind::SPLIT_RELEASE_SLOTS_KIND,
-                split_kind::SPLIT_STOP_SERVING_KIND,
-                split_kind::SPLIT_RESUME_KIND,
-            ] {
+            for step in [kind::SPLIT_RELEASE_SLOTS, kind::SPLIT_STOP_SERVING, kind::SPLIT_RESUME] {
                 assert!(is_applied(&mut books, step, split.as_bytes()));
             }
             let was_applied = is_applied(&mut books, command.kind, &command.body);

@@ -6,9 +6,8 @@ use crate::entry_batch::PackedCommand;
 use crate::error::{ServeError, malformed_response};
 use crate::peer_request::{PeerRequest, ShardQuery};
 use crate::shard::caller::Caller;
-use crate::shard::id_entries::{
-    self, CHANGE_FORWARDING_RECORDS, ForwardingRecordChange, IdEntry, IdPresence, IdQueryResponse,
-};
+use crate::shard::id_entries::{self, ForwardingRecordChange, IdEntry, IdPresence, IdQueryResponse};
+use crate::shard::kind;
 use crate::shard::new_ids::{OwningCustomer, home_slot_of_id};
 use bytes::Bytes;
 use fen_book::Behaviour;
@@ -58,7 +57,7 @@ impl ShardRouter {
         for (home, changes) in by_home {
             commands.push(self.submit_as_internal_caller(
                 home,
-                CHANGE_FORWARDING_RECORDS,
+                kind::CHANGE_FORWARDING_RECORDS,
                 id_entries::encode(&changes),
                 deadline,
             ));

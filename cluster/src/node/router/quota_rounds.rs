@@ -11,7 +11,6 @@ use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::error::{ServeError, malformed_response};
 use crate::peer_request::PeerRequest;
-use crate::shard::books::products::CONDITIONAL_PRODUCT_KIND;
 use crate::shard::caller::Caller;
 use crate::shard::kind;
 use crate::shard::lending_quotas::{
@@ -57,7 +56,7 @@ impl ShardRouter {
         proposer: &Proposer,
         command: PackedCommand,
     ) -> Result<Bytes, ServeError> {
-        if !matches!(unwrap_command(&command).0, kind::LOANS | kind::AGREEMENTS | CONDITIONAL_PRODUCT_KIND) {
+        if !matches!(unwrap_command(&command).0, kind::LOANS | kind::AGREEMENTS | kind::CONDITIONAL_PRODUCT) {
             return self.submit_claiming_ids(proposer, command).await;
         }
         let response = self.submit_claiming_ids(proposer, command.clone()).await?;
@@ -234,8 +233,7 @@ impl ShardRouter {
         deadline: Instant,
     ) -> Result<QuotaResponse, ServeError> {
         let body = Bytes::from(serde_json::to_vec(&command).expect("a quota command always serialises"));
-        let request =
-            PeerRequest::SubmitCommand(PackedCommand { kind: lending_quotas::QUOTA_COMMAND_KIND, body });
+        let request = PeerRequest::SubmitCommand(PackedCommand { kind: kind::LENDING_QUOTA, body });
         let response = self.request_from_leader(group, &request, deadline).await;
         let response = response.map_err(|error| error.in_remote_step(QUOTA_ROUND_FAILURE))?;
         serde_json::from_slice(&response.bytes).map_err(|_| malformed_response())

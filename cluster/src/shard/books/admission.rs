@@ -4,12 +4,12 @@
 
 use super::{ShardLedger, invalid_entry_error};
 use crate::command_subjects::is_consent_copy;
-use crate::shard::cross_shard_transfer::steps::{self, LegEnd, kind};
+use crate::shard::cross_shard_transfer::steps::{self, LegEnd};
 use crate::shard::error::CommandRecordsError;
+use crate::shard::kind;
 use crate::shard::slot_ownership::SlotOwnership;
 use fen_book::agreement::command::{AgreementAction, AgreementCommand, AgreementOperation};
 use fen_book::clearing::{Step, step_id};
-use fen_book::command::kind as book;
 use fen_book::home::{Home, SlotRoute, home, slot_route};
 use fen_book::loan::command::LoanCommand;
 use fen_book::loan::order::LoanOperation;
@@ -46,12 +46,12 @@ impl ShardLedger {
             return Ok(false);
         }
         let pending_ids: Vec<TransferId> = match number {
-            book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES | kind::RESERVE_ON_SOURCE => {
+            kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES | kind::RESERVE_ON_SOURCE => {
                 let events: &[Transfer] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
                 let unrouted = events.iter().filter(|event| slot_route(event) == SlotRoute::WithPending);
                 unrouted.map(|event| event.pending_id).collect()
             }
-            book::END_CHAINS => {
+            kind::END_CHAINS => {
                 let ends: &[ChainEnd] = steps::borrow_aligned_records(body).map_err(invalid_entry_error)?;
                 ends.iter().map(|end| end.pending_id).collect()
             }
@@ -75,19 +75,19 @@ fn is_paid_from_suspense(event: &Transfer) -> bool {
 impl SlotAdmissionCheck<'_> {
     fn serves_all_customers(&self, number: u16, body: &[u8]) -> Result<bool, CommandRecordsError> {
         Ok(match number {
-            book::CREATE_ACCOUNTS => steps::borrow_aligned_records::<Account>(body)?
+            kind::CREATE_ACCOUNTS => steps::borrow_aligned_records::<Account>(body)?
                 .iter()
                 .all(|account| self.admits_account_opening(account.id)),
-            book::OPEN_ACCOUNTS => {
+            kind::OPEN_ACCOUNTS => {
                 steps::borrow_aligned_records::<AccountOpening>(body)?.iter().all(|opening| {
                     self.admits_account_opening(opening.account.id)
                         && self.slot_ownership.accepts_writes(opening.contra_account_id)
                 })
             }
-            book::SET_LIMITS => steps::borrow_aligned_records::<LimitChange>(body)?
+            kind::SET_LIMITS => steps::borrow_aligned_records::<LimitChange>(body)?
                 .iter()
                 .all(|change| self.admits_limit_change(change.account_id)),
-            book::CREATE_TRANSFERS | book::CREATE_TRANSFERS_WITH_BALANCES => {
+            kind::CREATE_TRANSFERS | kind::CREATE_TRANSFERS_WITH_BALANCES => {
                 steps::borrow_aligned_records::<Transfer>(body)?
                     .iter()
                     .all(|event| self.admits_transfer(event))
@@ -95,10 +95,10 @@ impl SlotAdmissionCheck<'_> {
             kind::RESERVE_ON_SOURCE => steps::borrow_aligned_records::<Transfer>(body)?
                 .iter()
                 .all(|event| self.admits_transfer(event) || is_paid_from_suspense(event)),
-            book::END_CHAINS => steps::borrow_aligned_records::<ChainEnd>(body)?
+            kind::END_CHAINS => steps::borrow_aligned_records::<ChainEnd>(body)?
                 .iter()
                 .all(|end| self.owns_reservation_chain(end.pending_id)),
-            book::LOANS => match LoanCommand::decode(body) {
+            kind::LOANS => match LoanCommand::decode(body) {
                 Ok(LoanCommand::PutProduct(_) | LoanCommand::DayEnd { .. }) => {
                     self.slot_ownership.departing_customers.is_none()
                 }
@@ -106,7 +106,7 @@ impl SlotAdmissionCheck<'_> {
                 // An undecodable command has no effect on any shard.
                 Err(_) => true,
             },
-            book::AGREEMENTS => match AgreementCommand::decode(body) {
+            kind::AGREEMENTS => match AgreementCommand::decode(body) {
                 Ok(AgreementCommand::PutProduct(_)) => self.slot_ownership.departing_customers.is_none(),
                 Ok(AgreementCommand::Orders(orders)) => {
                     orders.iter().all(|order| self.admits_agreement(order))

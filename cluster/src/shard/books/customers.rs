@@ -1,10 +1,9 @@
 //! Applies commands to a shard's customer records, and restricts the records to the slots that it serves.
 
-use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
+use super::{ShardLedger, WRONG_SHARD_RESPONSE};
 use crate::shard::customer_records::{CustomerRecords, CustomerRecordsCommand, VERSION_CONFLICT_RESPONSE};
 use bytes::Bytes;
 use fen_book::home::{Slot, Slots};
-use std::io;
 
 /// A shard's customer records at one log position.
 #[derive(Clone)]
@@ -41,21 +40,23 @@ impl ShardLedger {
         CustomerRecordsView { records: self.customer_records.clone(), accepts_commands, served_slots }
     }
 
-    pub(super) fn apply_customer_command(&mut self, proposed_time_ns: u64, body: &[u8]) -> io::Result<Bytes> {
-        let command = CustomerRecordsCommand::decode(body)
-            .ok_or_else(|| invalid_entry_error("malformed customer command"))?;
+    pub(super) fn apply_customer_command(
+        &mut self,
+        proposed_time_ns: u64,
+        command: CustomerRecordsCommand,
+    ) -> Bytes {
         let owns_all = self.slot_ownership.as_ref().is_none_or(|ownership| {
             ownership.shard == self.shard_number
                 && command.expected_versions().all(|(id, _)| ownership.accepts_writes_in_slot(id.slot()))
         });
         if !owns_all || !self.storage.book().behaviour().logs_customer_records() {
-            return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
+            return Bytes::from_static(WRONG_SHARD_RESPONSE);
         }
-        Ok(if self.customer_records.apply(command, proposed_time_ns) {
+        if self.customer_records.apply(command, proposed_time_ns) {
             Bytes::new()
         } else {
             Bytes::from_static(VERSION_CONFLICT_RESPONSE)
-        })
+        }
     }
 
     /// Drops the records of the other shard once a split can no longer be aborted.

@@ -5,11 +5,11 @@
 //! against claims from other shards: a claim fails if the object exists, and a creation must be retried if
 //! another slot has claimed the id.
 
-use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error, split_command};
+use super::split_command::SplitStep;
+use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
 use crate::shard::conversion_ids::{ConversionIdStatus, DayEndWithLoanIds};
 use crate::shard::id_entries::{
-    self, ADVANCE_BACKFILL_STAGE, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence,
-    IdQueryResponse, SingleByteEncoding,
+    self, BackfillStage, ForwardingRecordChange, IdEntry, IdPresence, IdQueryResponse, SingleByteEncoding,
 };
 use crate::shard::id_records::ForwardingRecords;
 use crate::shard::kind;
@@ -108,10 +108,8 @@ impl ShardLedger {
     pub(super) fn apply_day_end_with_loan_ids(
         &mut self,
         proposed_time_ns: u64,
-        body: &[u8],
+        chunk: &DayEndWithLoanIds<'_>,
     ) -> io::Result<Bytes> {
-        let chunk =
-            DayEndWithLoanIds::decode(body).ok_or_else(|| invalid_entry_error("malformed loan ids"))?;
         // Another slot may have claimed an id whose home is this shard since the leader checked.
         let ids = chunk.ids.iter().map(|entry| {
             let is_reserved = entry.action_or_status == ConversionIdStatus::Reserved;
@@ -124,13 +122,14 @@ impl ShardLedger {
         response
     }
 
-    pub(super) fn apply_forwarding_record_command(&mut self, number: u16, body: &[u8]) -> io::Result<Bytes> {
-        if number == ADVANCE_BACKFILL_STAGE {
-            let stage = body.first().copied().and_then(BackfillStage::from_number);
-            self.id_forwarding_records
-                .advance_backfill_stage(stage.ok_or_else(|| invalid_entry_error("unknown stage"))?);
-            return Ok(Bytes::new());
-        }
+    pub(super) fn advance_backfill_stage(&mut self, body: &[u8]) -> io::Result<Bytes> {
+        let stage = body.first().copied().and_then(BackfillStage::from_number);
+        self.id_forwarding_records
+            .advance_backfill_stage(stage.ok_or_else(|| invalid_entry_error("unknown stage"))?);
+        Ok(Bytes::new())
+    }
+
+    pub(super) fn change_forwarding_records(&mut self, body: &[u8]) -> io::Result<Bytes> {
         let changes = id_entries::decode::<ForwardingRecordChange>(body);
         let changes = changes.ok_or_else(|| invalid_entry_error("malformed forwarding record"))?;
         if !changes.iter().all(|change| self.may_write_forwarding_record(change.id_with_owner.id)) {
@@ -164,14 +163,14 @@ impl ShardLedger {
 
     /// Updates the records after a split command: adds them for the objects that the split separates from their
     /// home slots, and drops those of slots that another shard now serves.
-    pub(super) fn split_id_records(&mut self, number: u16) {
+    pub(super) fn split_id_records(&mut self, step: SplitStep) {
         let Some(ownership) = self.slot_ownership().filter(|ownership| ownership.shard == self.shard_number)
         else {
             return;
         };
         let served = ownership.served_slots;
-        let is_release = number == split_command::kind::SPLIT_RELEASE_SLOTS_KIND
-            && self.storage.book().behaviour().forwards_ids_from_home_slots();
+        let is_release =
+            step == SplitStep::ReleaseSlots && self.storage.book().behaviour().forwards_ids_from_home_slots();
         if let Some(moving) =
             ownership.departing_customers.as_ref().filter(|_| is_release).map(|leaving| leaving.slots)
         {

@@ -9,16 +9,13 @@
 //! body: expected version number u32 (0 for an unknown product), 12 zeros, the book's `PutProduct` command
 //! ```
 
-use super::{ShardLedger, WRONG_SHARD_RESPONSE, invalid_entry_error};
+use super::{ShardLedger, WRONG_SHARD_RESPONSE};
 use crate::entry_batch::PackedCommand;
 use crate::shard::kind;
 use bytes::Bytes;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::loan::command::LoanCommand;
 use std::io;
-
-/// The kind number of a conditional product command.
-pub(crate) const CONDITIONAL_PRODUCT_KIND: u16 = 324;
 
 /// Keeps the book's command aligned.
 const HEADER_BYTES: usize = 16;
@@ -35,7 +32,7 @@ impl<'a> ConditionalProduct<'a> {
         let mut body = self.expected_version.to_le_bytes().to_vec();
         body.resize(HEADER_BYTES, 0);
         body.extend_from_slice(self.command);
-        PackedCommand { kind: CONDITIONAL_PRODUCT_KIND, body: Bytes::from(body) }
+        PackedCommand { kind: kind::CONDITIONAL_PRODUCT, body: Bytes::from(body) }
     }
 
     /// Returns `None` if the header is truncated. The book's command is not decoded.
@@ -69,10 +66,9 @@ impl ShardLedger {
     pub(super) fn apply_conditional_product(
         &mut self,
         proposed_time_ns: u64,
-        body: &[u8],
+        product: &ConditionalProduct<'_>,
     ) -> io::Result<Bytes> {
-        let ConditionalProduct { expected_version, command } = ConditionalProduct::decode(body)
-            .ok_or_else(|| invalid_entry_error("truncated conditional product command"))?;
+        let &ConditionalProduct { expected_version, command } = product;
         if self.product_version_number(command) != expected_version {
             return Ok(Bytes::from_static(WRONG_SHARD_RESPONSE));
         }

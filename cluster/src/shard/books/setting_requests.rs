@@ -1,6 +1,6 @@
 //! Applies settings that have a request id; see `shard/setting_requests.rs`.
 
-use super::{ShardLedger, invalid_entry_error};
+use super::ShardLedger;
 use crate::shard::setting_requests::{IdentifiedSetting, SettingResults};
 use bytes::Bytes;
 use std::io;
@@ -20,18 +20,16 @@ impl ShardLedger {
     pub(super) fn apply_identified_setting(
         &mut self,
         proposed_time_ns: u64,
-        body: &[u8],
+        setting: &IdentifiedSetting<'_>,
     ) -> io::Result<Bytes> {
-        let setting =
-            IdentifiedSetting::decode(body).ok_or_else(|| invalid_entry_error("malformed request id"))?;
-        if let Some(response) = self.setting_results.response_to_copy(&setting, proposed_time_ns) {
+        if let Some(response) = self.setting_results.response_to_copy(setting, proposed_time_ns) {
             return Ok(response);
         }
         let applied_before = self.storage.applied();
         let response = self.apply(proposed_time_ns, setting.kind, setting.body)?;
         // A command that needs another shard, an approval or a quota has not reached the book, and is sent again with its id.
         if self.storage.applied() != applied_before {
-            self.setting_results.record(&setting, &response, proposed_time_ns);
+            self.setting_results.record(setting, &response, proposed_time_ns);
         }
         Ok(response)
     }

@@ -16,6 +16,7 @@ use crate::shard::cross_shard_transfer::table::CrossShardTransfer;
 use crate::shard::slot_ownership::{
     BalancesOfOtherShards, DepartingCustomers, ReportingEpoch, ShardHistoryStart, SlotOwnership,
 };
+use bytes::Bytes;
 use fen_book::clearing::{SHARD_NUMBER_MAX, Step, clearing_account, step_id};
 use fen_book::home::{Home, Slots, home};
 use fen_book::purpose::PaymentStep;
@@ -29,21 +30,13 @@ use std::io;
 use std::iter;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
 
-/// The command kind numbers.
-pub mod kind {
-    /// On the parent: releases the customers that will move to the other shard.
-    pub const SPLIT_RELEASE_SLOTS_KIND: u16 = 272;
-    /// On the child: starts serving those customers.
-    pub const SPLIT_TAKE_OVER_KIND: u16 = 273;
-    /// On the parent: stops serving those customers.
-    pub const SPLIT_STOP_SERVING_KIND: u16 = 274;
-    /// On the parent: resumes normal operation, now that all nodes know the child.
-    pub const SPLIT_RESUME_KIND: u16 = 275;
-
-    /// Returns whether a command kind is one of these.
-    pub fn is_split_command(number: u16) -> bool {
-        (SPLIT_RELEASE_SLOTS_KIND..=SPLIT_RESUME_KIND).contains(&number)
-    }
+/// The steps of a split. See the module documentation.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum SplitStep {
+    ReleaseSlots,
+    TakeOver,
+    StopServing,
+    Resume,
 }
 
 /// The body of each split command.
@@ -87,14 +80,17 @@ impl ShardLedger {
         })
     }
 
-    pub(super) fn apply_split_command(&mut self, proposal: u64, number: u16, body: &[u8]) -> io::Result<()> {
-        let command = SplitCommand::read_from_bytes(body)
-            .map_err(|_| invalid_entry_error("invalid size of a shard split command"))?;
-        match number {
-            kind::SPLIT_RELEASE_SLOTS_KIND => self.release_slots(proposal, &command),
-            kind::SPLIT_TAKE_OVER_KIND => self.adopt_incoming_slots(proposal),
-            kind::SPLIT_STOP_SERVING_KIND => self.stop_serving_moved_customers(proposal, command.other_shard),
-            _resume => {
+    pub(super) fn apply_split_command(
+        &mut self,
+        proposal: u64,
+        step: SplitStep,
+        command: &SplitCommand,
+    ) -> io::Result<Bytes> {
+        match step {
+            SplitStep::ReleaseSlots => self.release_slots(proposal, command)?,
+            SplitStep::TakeOver => self.adopt_incoming_slots(proposal)?,
+            SplitStep::StopServing => self.stop_serving_moved_customers(proposal, command.other_shard)?,
+            SplitStep::Resume => {
                 if let Some(slot_ownership) = &mut self.slot_ownership {
                     slot_ownership
                         .departing_customers
@@ -103,9 +99,12 @@ impl ShardLedger {
                         slot_ownership.highest_split_partner_shard.max(command.other_shard);
                 }
                 self.apply_slot_ownership();
-                Ok(())
             }
         }
+        self.split_id_records(step);
+        self.drop_unserved_customer_records();
+        self.lending_quotas.revoke_all();
+        Ok(Bytes::new())
     }
 
     /// Configures the book with the slots that it serves.

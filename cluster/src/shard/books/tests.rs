@@ -11,10 +11,11 @@ mod operations;
 mod products;
 mod setting_requests;
 
-use super::split_command::{SplitCommand, kind as split_order};
+use super::split_command::SplitCommand;
 use super::*;
-use crate::shard::cross_shard_transfer::steps::{EventDisposition, LegEnd, kind};
+use crate::shard::cross_shard_transfer::steps::{EventDisposition, LegEnd};
 use crate::shard::cross_shard_transfer::table::CrossShardStage;
+use crate::shard::kind;
 use fen_api::records;
 use fen_book::command::kind as book_kind;
 use fen_book::home::{Slots, owning_slot};
@@ -285,7 +286,7 @@ impl TestBank {
     /// Moves the second half of the customers to a new shard, running `between_steps` between the steps.
     fn split_shard(&mut self, mut between_steps: impl FnMut(&mut Self)) {
         let command = SplitCommand::new(2, staying_slots(), moving_slots());
-        self.apply(0, split_order::SPLIT_RELEASE_SLOTS_KIND, command.as_bytes());
+        self.apply(0, kind::SPLIT_RELEASE_SLOTS, command.as_bytes());
         between_steps(self);
         let mut child = copy_for_child_shard(&mut self.shards[0], 2);
         let early = child.apply(self.now, kind::RESERVE_ON_SOURCE, &[]).unwrap();
@@ -293,16 +294,14 @@ impl TestBank {
         between_steps(self);
         let to_child = SplitCommand::new(1, staying_slots(), moving_slots());
         for _attempt in 0..2 {
-            child
-                .apply_split_command(self.now, split_order::SPLIT_TAKE_OVER_KIND, to_child.as_bytes())
-                .unwrap();
-            self.apply(0, split_order::SPLIT_STOP_SERVING_KIND, command.as_bytes());
+            child.apply(self.now, kind::SPLIT_TAKE_OVER, to_child.as_bytes()).unwrap();
+            self.apply(0, kind::SPLIT_STOP_SERVING, command.as_bytes());
         }
         self.shards.push(child);
-        self.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
+        self.apply(0, kind::SPLIT_RESUME, command.as_bytes());
         // A late command from a completed split changes nothing.
         let before = self.shards[0].state_digest();
-        self.apply(0, split_order::SPLIT_RELEASE_SLOTS_KIND, command.as_bytes());
+        self.apply(0, kind::SPLIT_RELEASE_SLOTS, command.as_bytes());
         assert_eq!(self.shards[0].state_digest(), before);
     }
 }
@@ -508,8 +507,8 @@ fn aborted_split_leaves_customers_on_the_parent() {
         assert_same_result(&mut unsplit, &mut split, event);
     }
     let command = SplitCommand::new(2, staying_slots(), moving_slots());
-    split.apply(0, split_order::SPLIT_RELEASE_SLOTS_KIND, command.as_bytes());
-    split.apply(0, split_order::SPLIT_RESUME_KIND, command.as_bytes());
+    split.apply(0, kind::SPLIT_RELEASE_SLOTS, command.as_bytes());
+    split.apply(0, kind::SPLIT_RESUME, command.as_bytes());
     for event in reserved.into_iter().chain([
         sample_transfer(4, f, s, 1),
         sample_transfer(5, s, f, 2),
@@ -586,4 +585,43 @@ fn timestamps_that_ran_ahead_converge_monotonically() {
         last = clock(&bank);
     }
     assert!(bank.now - started < 2 * 3_700 * SECOND_NS, "an hour of skew is absorbed within two hours");
+}
+
+/// A copy that has not taken over rejects most commands before it reads them, so they must not be decoded earlier.
+#[test]
+fn malformed_commands_stop_a_replica_unless_it_rejects_them_first() {
+    let mut bank = TestBank::new();
+    bank.apply(
+        0,
+        kind::SPLIT_RELEASE_SLOTS,
+        SplitCommand::new(2, staying_slots(), moving_slots()).as_bytes(),
+    );
+    let mut copy = copy_for_child_shard(&mut bank.shards[0], 2);
+    let always_read = [
+        kind::SLOT_CHECKED,
+        kind::IDENTIFIED_SETTING,
+        kind::DAY_END_WITH_LOAN_IDS,
+        kind::CONDITIONAL_PRODUCT,
+        kind::SPLIT_TAKE_OVER,
+        kind::CUSTOMER_RECORDS,
+        kind::RECOVERED_RECEIVABLE_PAYMENT,
+        kind::SET_CALLER,
+    ];
+    for number in always_read {
+        assert!(copy.apply(bank.now, number, &[0xff]).is_err(), "kind {number}");
+    }
+    let read_if_served = [
+        kind::CHANGE_FORWARDING_RECORDS,
+        kind::ADVANCE_BACKFILL_STAGE,
+        kind::LENDING_QUOTA,
+        kind::DECIDE_ON_SOURCE,
+        kind::ACTIVATE_BEHAVIOUR,
+        kind::REPLACE_GRANTS,
+        kind::DAILY_ALLOWANCE,
+        u16::MAX,
+    ];
+    for number in read_if_served {
+        assert_eq!(copy.apply(bank.now, number, &[0xff]).unwrap(), WRONG_SHARD_RESPONSE, "kind {number}");
+        assert!(bank.shards[0].apply(bank.now, number, &[0xff]).is_err(), "kind {number}");
+    }
 }

@@ -19,6 +19,7 @@
 
 use crate::peer_request::BATCH_JOB_OPERATIONS_MIN;
 use crate::shard::error::CommandRecordsError;
+use crate::shard::kind;
 use bytes::{BufMut, Bytes, BytesMut};
 use fen_api::records::{self, PackedResult, RESULT_BYTES};
 use fen_book::clearing::{SHARD_NUMBER_MAX, is_clearing, source_of_clearing_account};
@@ -27,48 +28,6 @@ use fen_book::reversal::reversed_payment_id;
 use fen_book::{Amount, Code, CreateTransferStatus, Timestamp, Transfer, TransferFlags, TransferId};
 use fen_raft::BurstRole;
 use zerocopy::{FromBytes, Immutable, IntoBytes, KnownLayout};
-
-/// The command kind numbers.
-pub mod kind {
-    /// On the source: reserve.
-    pub const RESERVE_ON_SOURCE: u16 = 256;
-    /// On the target: apply the leg.
-    pub const APPLY_LEG_ON_TARGET: u16 = 257;
-    /// On the source: post or void.
-    pub const DECIDE_ON_SOURCE: u16 = 258;
-    /// On the target: post or void a pending leg.
-    pub const END_LEG_ON_TARGET: u16 = 259;
-    /// On the source: record that the leg has ended.
-    pub const RECORD_LEG_END_ON_SOURCE: u16 = 260;
-    /// On the target: permanently reject a leg that fails an assertion on every attempt. Since behaviour
-    /// version 5.
-    pub const ABANDON_LEG_ON_TARGET: u16 = 261;
-    /// On the source: post ranges of payments. Since behaviour version 6.
-    pub const ACCEPT_RANGES_ON_SOURCE: u16 = 262;
-
-    /// Not a step: activates the behaviour version in the two-byte body.
-    pub const ACTIVATE_BEHAVIOUR: u16 = 320;
-    /// Not a step: sets the caller of the following commands in the same entry to the principal in the body.
-    /// An empty body means the cluster itself, which is restored at the end of each entry. See
-    /// `books/grants.rs`.
-    pub const SET_CALLER: u16 = 321;
-    /// Not a step: replaces the grants with those in the JSON body. Since behaviour version 3.
-    pub const REPLACE_GRANTS: u16 = 322;
-    /// Not a step: a user's allowance for one day across all shards, in JSON. Since behaviour version 5, and
-    /// only on the first shard.
-    pub const DAILY_ALLOWANCE: u16 = 323;
-
-    /// Returns whether a kind number is a cross-shard step.
-    pub fn is_cross_shard_step_kind(number: u16) -> bool {
-        (RESERVE_ON_SOURCE..=ACCEPT_RANGES_ON_SOURCE).contains(&number)
-    }
-
-    /// Returns whether the command results from a step in another shard's log. All others result from a
-    /// client request.
-    pub fn is_from_another_shard(number: u16) -> bool {
-        is_cross_shard_step_kind(number) && number != RESERVE_ON_SOURCE
-    }
-}
 
 /// Marks a cross-shard transfer on its way to the source's log. Clients may not set this flag, and no book
 /// sees it.

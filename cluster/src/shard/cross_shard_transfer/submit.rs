@@ -5,10 +5,11 @@ use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::peer_request::{BATCH_JOB_OPERATIONS_MIN, Priority};
 use crate::shard::cross_shard_transfer::pacing::{BatchShape, Pacing};
-use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, kind};
+use crate::shard::cross_shard_transfer::steps::{self, EventDisposition};
 use crate::shard::cross_shard_transfer::tracker::{
     CrossShardTracker, TransferMilestone, TransferOutcomeWaiter,
 };
+use crate::shard::kind;
 use crate::shard::proposer::Proposer;
 use crate::shard::slot_check::{unwrap_batch, wrap_command};
 use bytes::{Bytes, BytesMut};

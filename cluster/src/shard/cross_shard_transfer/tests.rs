@@ -3,9 +3,10 @@
 
 #![allow(clippy::unwrap_used, reason = "a test reports failure by panicking")]
 
-use super::steps::{self, EventDisposition, LegDecision, LegEnd, kind};
+use super::steps::{self, EventDisposition, LegDecision, LegEnd};
 use super::table::{CrossShardStage, CrossShardTable, OpenTransfers};
 use crate::shard::books::ShardLedger;
+use crate::shard::kind;
 use bytes::Bytes;
 use fen_api::records;
 use fen_book::clearing::{Step, clearing_account, step_id, to_submitted_transfer};

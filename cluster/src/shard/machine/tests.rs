@@ -85,10 +85,10 @@ fn waiter_is_notified_whichever_node_settles_the_payment() {
         &[(payment.id, TransferMilestone::TargetShardDecided)],
         crate::shard::cross_shard_transfer::pacing::Pacing::Online,
     );
-    apply(&mut machine, 2, steps::kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
+    apply(&mut machine, 2, kind::RESERVE_ON_SOURCE, steps::mark_cross_shard(&payment, 2).as_bytes());
     assert_eq!(listener.try_recv(), [], "the payment is still in flight");
     let decision = LegDecision::new(payment.id, CreateTransferStatus::Created, payment.amount);
-    apply(&mut machine, 3, steps::kind::DECIDE_ON_SOURCE, decision.as_bytes());
+    apply(&mut machine, 3, kind::DECIDE_ON_SOURCE, decision.as_bytes());
     let outcomes: Vec<(usize, u16)> =
         listener.try_recv().into_iter().map(|(index, result)| (index, result.status)).collect();
     assert_eq!(outcomes, [(0, CreateTransferStatus::Created.number())]);
@@ -101,7 +101,7 @@ fn compression_is_allowed_only_from_behaviour_version_6() {
     let hints = machine.proposer_hints();
     for (index, version) in [(1, 5_u16), (2, 6)] {
         assert!(!hints.allows_compression());
-        apply(&mut machine, index, steps::kind::ACTIVATE_BEHAVIOUR, &version.to_le_bytes());
+        apply(&mut machine, index, kind::ACTIVATE_BEHAVIOUR, &version.to_le_bytes());
     }
     assert!(hints.allows_compression());
 }

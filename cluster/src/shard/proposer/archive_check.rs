@@ -14,7 +14,6 @@
 use crate::entry_batch::PackedCommand;
 use crate::error::ServeError;
 use crate::shard::ShardMachine;
-use crate::shard::cross_shard_transfer::steps;
 use crate::shard::kind;
 use crate::shard::slot_check::unwrap_command;
 use fen_book::{Command, ReferencedKeys, TransferId};
@@ -103,7 +102,7 @@ fn archive_unavailable_error(reason: impl std::fmt::Display) -> ServeError {
 /// Returns the keys that a client's command refers to, or `None` for any other command.
 fn referenced_keys(command: &PackedCommand) -> Option<ReferencedKeys> {
     let (number, body) = unwrap_command(command);
-    let book_kind = if number == steps::kind::RESERVE_ON_SOURCE { kind::CREATE_TRANSFERS } else { number };
+    let book_kind = if number == kind::RESERVE_ON_SOURCE { kind::CREATE_TRANSFERS } else { number };
     kind::body_layout(book_kind)?;
     let mut words = vec![0_u128; body.len().div_ceil(size_of::<u128>())];
     let aligned = &mut words.as_mut_bytes()[..body.len()];
@@ -114,6 +113,7 @@ fn referenced_keys(command: &PackedCommand) -> Option<ReferencedKeys> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::shard::cross_shard_transfer::steps;
     use crate::shard::machine::tests::{customer_account_id, sample_bank_payment};
     use crate::shard::slot_check::wrap_command;
     use bytes::Bytes;
@@ -129,8 +129,8 @@ mod tests {
         };
         let marked = steps::mark_cross_shard(&payment, 2);
         assert_eq!(ids(kind::CREATE_TRANSFERS, payment.as_bytes()), Some(vec![payment.id]));
-        assert_eq!(ids(steps::kind::RESERVE_ON_SOURCE, marked.as_bytes()), Some(vec![payment.id]));
-        assert_eq!(ids(steps::kind::APPLY_LEG_ON_TARGET, marked.as_bytes()), None);
+        assert_eq!(ids(kind::RESERVE_ON_SOURCE, marked.as_bytes()), Some(vec![payment.id]));
+        assert_eq!(ids(kind::APPLY_LEG_ON_TARGET, marked.as_bytes()), None);
         let command =
             PackedCommand { kind: kind::CREATE_TRANSFERS, body: Bytes::copy_from_slice(payment.as_bytes()) };
         let checked = wrap_command(command, Some(4_096));

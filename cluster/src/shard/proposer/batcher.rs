@@ -81,7 +81,7 @@ pub(super) async fn run_batcher(
             continue;
         }
         // Steps from other shards complete transfers that were already admitted.
-        if !steps::kind::is_from_another_shard(first.command.kind)
+        if !kind::is_from_another_shard(first.command.kind)
             && backlog::should_shed(
                 first.queued_at.elapsed(),
                 first.command.body.len(),
@@ -192,8 +192,8 @@ impl BatchBuilder {
         self.append_caller_marker_if_changed(queued.principal);
         self.command_bytes += queued.command.body.len();
         self.has_only_large_commands &= queued.command.body.len() >= BATCH_JOB_COMMAND_BYTES
-            && !steps::kind::is_from_another_shard(queued.command.kind);
-        if queued.command.kind == steps::kind::APPLY_LEG_ON_TARGET
+            && !kind::is_from_another_shard(queued.command.kind);
+        if queued.command.kind == kind::APPLY_LEG_ON_TARGET
             && let Some(hint) = steps::RoundHint::read(&queued.command.body)
         {
             self.waiting_credits = Some(WaitingCredits::add(self.waiting_credits, hint, queued.queued_at));
@@ -212,7 +212,7 @@ impl BatchBuilder {
     fn append_caller_marker_if_changed(&mut self, principal: Option<LoggedIdentity>) {
         if principal != self.last_caller {
             let body = principal.as_ref().map(LoggedIdentity::encode).unwrap_or_default();
-            self.packer.add_command(&PackedCommand { kind: steps::kind::SET_CALLER, body });
+            self.packer.add_command(&PackedCommand { kind: kind::SET_CALLER, body });
             self.waiters.push(None);
             self.last_caller = principal;
         }
@@ -424,7 +424,7 @@ mod tests {
 
     /// Returns a credit of a round of five that may wait for this long, or one without a hint for zero.
     fn queued_credit(delay_ms_max: u16) -> (QueuedCommand, oneshot::Receiver<Result<Bytes, ServeError>>) {
-        let (mut queued, caller) = queued_command(steps::kind::APPLY_LEG_ON_TARGET, 0);
+        let (mut queued, caller) = queued_command(kind::APPLY_LEG_ON_TARGET, 0);
         let body = steps::encode_step((1, 2), &[fen_book::Transfer::default()]);
         queued.command.body = steps::RoundHint { delay_ms_max, request_count: 5 }.attach(body);
         (queued, caller)

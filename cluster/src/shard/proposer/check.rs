@@ -3,80 +3,91 @@
 
 use crate::entry_batch::{BODY_BYTES_MAX, PackedCommand};
 use crate::error::ServeError;
-use crate::shard::books::products::{CONDITIONAL_PRODUCT_KIND, ConditionalProduct, loan_or_agreement_kind};
-use crate::shard::books::split_command::{self, SplitCommand};
-use crate::shard::conversion_ids::DAY_END_WITH_LOAN_IDS_KIND;
+use crate::shard::books::command::{CrossShardStep, LedgerCommand, ShardCommand};
+use crate::shard::books::products::loan_or_agreement_kind;
+use crate::shard::caller::CALLER_BYTES_MAX;
 use crate::shard::cross_shard_transfer::ranges::AcceptedRange;
 use crate::shard::cross_shard_transfer::steps::{self, LegDecision, LegEnd, TRANSFERS_PER_STEP_MAX};
-use crate::shard::customer_records::{self, CustomerRecordsCommand};
 use crate::shard::error::CommandRecordsError;
-use crate::shard::id_entries;
+use crate::shard::id_entries::{
+    self, BackfillStage, ForwardingRecordChange, ID_ENTRY_BYTES, SingleByteEncoding as _,
+};
 use crate::shard::kind::{self, BodyLayout};
-use crate::shard::lending_quotas::{self, QuotaCommand};
-use crate::shard::setting_requests::IDENTIFIED_SETTING_KIND;
-use crate::shard::slot_check::{SLOT_CHECKED_KIND, unwrap_command};
+use crate::shard::lending_quotas::QuotaCommand;
+use crate::shard::slot_check::TRAILER_BYTES;
 use fen_access::allowed_sums::DailyLimitCommand;
 use fen_access::shard_grants::GrantsUpdate;
+use fen_api::records::RECORD_BYTES;
 use fen_book::agreement::command::AgreementCommand;
 use fen_book::clearing::clearing_account;
 use fen_book::loan::command::LoanCommand;
 use fen_book::non_money::BODY_MAX;
 use fen_book::{EVENTS_MAX, Transfer, TransferId};
 
+// The largest batch still fits into a log entry with its slot check and its caller.
+const _: () = assert!(EVENTS_MAX * RECORD_BYTES + TRAILER_BYTES + CALLER_BYTES_MAX <= BODY_BYTES_MAX);
+
 /// Rejects any command that the state machine could not decode.
 pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
-    if matches!(command.kind, SLOT_CHECKED_KIND | IDENTIFIED_SETTING_KIND | DAY_END_WITH_LOAN_IDS_KIND) {
-        return check_wrapped_command_decodes(command);
-    }
-    if steps::kind::is_cross_shard_step_kind(command.kind) {
-        return check_cross_shard_step_decodes(command).map_err(ServeError::invalid_input);
-    }
-    if split_command::kind::is_split_command(command.kind) {
-        let has_valid_size = command.body.len() == size_of::<SplitCommand>();
-        let malformed = || ServeError::invalid_input("malformed shard split command");
-        return if has_valid_size { Ok(()) } else { Err(malformed()) };
-    }
-    let reject = |reason: &str| Err(ServeError::invalid_input(reason));
-    if id_entries::is_record_command(command.kind) {
-        let is_valid = id_entries::is_valid_command(command.kind, &command.body);
-        return if is_valid { Ok(()) } else { reject("malformed forwarding records") };
-    }
-    if command.kind == steps::kind::REPLACE_GRANTS {
-        let is_valid =
-            command.body.len() <= BODY_MAX && serde_json::from_slice::<GrantsUpdate>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("malformed grants update") };
-    }
-    if command.kind == steps::kind::DAILY_ALLOWANCE {
-        let is_valid = command.body.len() <= BODY_MAX
-            && serde_json::from_slice::<DailyLimitCommand>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("malformed daily total command") };
-    }
-    if command.kind == customer_records::RECORDS_COMMAND_KIND {
-        let is_valid =
-            command.body.len() <= BODY_BYTES_MAX && CustomerRecordsCommand::decode(&command.body).is_some();
-        return if is_valid { Ok(()) } else { reject("malformed customer command") };
-    }
-    if command.kind == lending_quotas::QUOTA_COMMAND_KIND {
-        let is_valid = serde_json::from_slice::<QuotaCommand>(&command.body).is_ok();
-        return if is_valid { Ok(()) } else { reject("malformed quota command") };
-    }
-    if command.kind == CONDITIONAL_PRODUCT_KIND {
-        let Some(product) = ConditionalProduct::decode(&command.body) else {
-            return reject("malformed conditional product command");
-        };
-        let body = command.body.slice_ref(product.command);
-        return check_command_decodes(&PackedCommand { kind: loan_or_agreement_kind(&body), body });
-    }
-    if command.kind == steps::kind::ACTIVATE_BEHAVIOUR {
-        return if command.body.len() == 2 {
-            Ok(())
-        } else {
-            reject("a behaviour version must be two bytes")
-        };
-    }
-    let Some(record_bytes) = kind::body_layout(command.kind) else {
-        return reject(&format!("command {} is not known to this release", command.kind));
+    let body = &command.body[..];
+    let check_inner = |kind, body: &[u8]| {
+        check_command_decodes(&PackedCommand { kind, body: command.body.slice_ref(body) })
     };
+    let check_wrapped = |kind, body: &[u8]| check_inner(kind, body).and_then(|()| check_body_size(command));
+    let require =
+        |is_valid: bool, reason: &str| if is_valid { Ok(()) } else { Err(ServeError::invalid_input(reason)) };
+    match ShardCommand::decode(command.kind, body).map_err(ServeError::invalid_input)? {
+        ShardCommand::SlotChecked(checked) => check_wrapped(checked.kind, checked.body),
+        ShardCommand::IdentifiedSetting(setting) => check_wrapped(setting.kind, setting.body),
+        ShardCommand::DayEndWithLoanIds(chunk) => check_wrapped(kind::LOANS, chunk.day_end),
+        ShardCommand::ConditionalProduct(product) => {
+            check_inner(loan_or_agreement_kind(product.command), product.command)
+        }
+        ShardCommand::Split(..) => Ok(()),
+        ShardCommand::CustomerRecords(_) => {
+            require(body.len() <= BODY_BYTES_MAX, "malformed customer command")
+        }
+        // The first is never logged, and only the batcher adds the second.
+        ShardCommand::RecoveredReceivablePayment | ShardCommand::SetCaller => {
+            Err(unknown_kind_error(command.kind))
+        }
+        ShardCommand::ChangeForwardingRecords => require(
+            body.len() <= EVENTS_MAX * ID_ENTRY_BYTES
+                && id_entries::decode::<ForwardingRecordChange>(body).is_some(),
+            "malformed forwarding records",
+        ),
+        ShardCommand::AdvanceBackfillStage => require(
+            matches!(body, [stage] if BackfillStage::from_number(*stage).is_some()),
+            "malformed forwarding records",
+        ),
+        ShardCommand::LendingQuota => {
+            require(serde_json::from_slice::<QuotaCommand>(body).is_ok(), "malformed quota command")
+        }
+        ShardCommand::Ledger(LedgerCommand::CrossShard(step)) => {
+            check_cross_shard_step_decodes(step, command).map_err(ServeError::invalid_input)
+        }
+        ShardCommand::Ledger(LedgerCommand::ActivateBehaviour) => {
+            require(body.len() == 2, "a behaviour version must be two bytes")
+        }
+        ShardCommand::Ledger(LedgerCommand::ReplaceGrants) => require(
+            body.len() <= BODY_MAX && serde_json::from_slice::<GrantsUpdate>(body).is_ok(),
+            "malformed grants update",
+        ),
+        ShardCommand::Ledger(LedgerCommand::DailyAllowance) => require(
+            body.len() <= BODY_MAX && serde_json::from_slice::<DailyLimitCommand>(body).is_ok(),
+            "malformed daily total command",
+        ),
+        ShardCommand::Ledger(LedgerCommand::Book) => check_book_command_decodes(command),
+    }
+}
+
+fn unknown_kind_error(number: u16) -> ServeError {
+    ServeError::invalid_input(format!("command {number} is not known to this release"))
+}
+
+/// Like [`check_command_decodes`], for the book's own commands.
+fn check_book_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
+    let record_bytes = kind::body_layout(command.kind).ok_or_else(|| unknown_kind_error(command.kind))?;
     check_body_size(command)?;
     match record_bytes {
         BodyLayout::Opaque if command.kind == kind::AGREEMENTS => {
@@ -86,7 +97,8 @@ pub(super) fn check_command_decodes(command: &PackedCommand) -> Result<(), Serve
         BodyLayout::Fixed { record_bytes: bytes, record_count_max: max } => {
             let records = command.body.len() / bytes.max(1);
             if command.body.len() != records * bytes {
-                return reject(&format!("{} bytes is not a multiple of the record size", command.body.len()));
+                let reason = format!("{} bytes is not a multiple of the record size", command.body.len());
+                return Err(ServeError::invalid_input(reason));
             }
             if records > max {
                 return Err(ServeError::limit_exceeded(
@@ -109,33 +121,20 @@ fn check_body_size(command: &PackedCommand) -> Result<(), ServeError> {
     Ok(())
 }
 
-/// Like [`check_command_decodes`], for a command with a slot check, a request id or loan ids.
-fn check_wrapped_command_decodes(command: &PackedCommand) -> Result<(), ServeError> {
-    let (number, body) = unwrap_command(command);
-    if number == SLOT_CHECKED_KIND {
-        return Err(ServeError::invalid_input("malformed slot check"));
-    }
-    if number == IDENTIFIED_SETTING_KIND {
-        return Err(ServeError::invalid_input("malformed request id"));
-    }
-    if number == DAY_END_WITH_LOAN_IDS_KIND {
-        return Err(ServeError::invalid_input("malformed loan ids"));
-    }
-    check_command_decodes(&PackedCommand { kind: number, body: command.body.slice_ref(body) })?;
-    check_body_size(command)
-}
-
 /// Like [`check_command_decodes`], for cross-shard steps.
-fn check_cross_shard_step_decodes(command: &PackedCommand) -> Result<(), CommandRecordsError> {
+fn check_cross_shard_step_decodes(
+    step: CrossShardStep,
+    command: &PackedCommand,
+) -> Result<(), CommandRecordsError> {
     let ((source, target), rest) =
         (steps::decode_source_and_target(&command.body), command.body.get(steps::STEP_HEADER_BYTES..));
-    let (steps, max) = match command.kind {
-        steps::kind::RESERVE_ON_SOURCE => {
+    let (steps, max) = match step {
+        CrossShardStep::Reserve => {
             let events = steps::iter_unaligned_records::<Transfer>(&command.body)
                 .ok_or(CommandRecordsError::Malformed)?;
             (events.len(), EVENTS_MAX)
         }
-        steps::kind::APPLY_LEG_ON_TARGET | steps::kind::ABANDON_LEG_ON_TARGET => {
+        CrossShardStep::ApplyLeg | CrossShardStep::AbandonLeg => {
             let mut legs = rest
                 .and_then(steps::iter_unaligned_records::<Transfer>)
                 .ok_or(CommandRecordsError::Malformed)?;
@@ -145,7 +144,7 @@ fn check_cross_shard_step_decodes(command: &PackedCommand) -> Result<(), Command
             }
             (count, TRANSFERS_PER_STEP_MAX)
         }
-        steps::kind::DECIDE_ON_SOURCE => {
+        CrossShardStep::Decide => {
             let mut verdicts = steps::iter_unaligned_records::<LegDecision>(&command.body)
                 .ok_or(CommandRecordsError::Malformed)?;
             let count = verdicts.len();
@@ -154,19 +153,19 @@ fn check_cross_shard_step_decodes(command: &PackedCommand) -> Result<(), Command
             }
             (count, TRANSFERS_PER_STEP_MAX)
         }
-        steps::kind::ACCEPT_RANGES_ON_SOURCE => {
+        CrossShardStep::AcceptRanges => {
             let ranges = steps::iter_unaligned_records::<AcceptedRange>(&command.body)
                 .ok_or(CommandRecordsError::Malformed)?;
             let payments = ranges.map(|range| range.payment_count.max(1)).fold(0, u64::saturating_add);
             (usize::try_from(payments).unwrap_or(usize::MAX), TRANSFERS_PER_STEP_MAX)
         }
-        steps::kind::END_LEG_ON_TARGET => (
+        CrossShardStep::EndLeg => (
             rest.and_then(steps::iter_unaligned_records::<LegEnd>)
                 .ok_or(CommandRecordsError::Malformed)?
                 .len(),
             TRANSFERS_PER_STEP_MAX,
         ),
-        _ended => (
+        CrossShardStep::RecordLegEnd => (
             steps::iter_unaligned_records::<TransferId>(&command.body)
                 .ok_or(CommandRecordsError::Malformed)?
                 .len(),

@@ -7,11 +7,8 @@
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
 use crate::shard::books::ShardLedger;
-use crate::shard::id_entries::{
-    self, CHANGE_FORWARDING_RECORDS, ForwardingRecordChange, IdEntry, IdPresence,
-};
+use crate::shard::id_entries::{self, ForwardingRecordChange, IdEntry, IdPresence};
 use crate::shard::kind;
-use crate::shard::lending_quotas::QUOTA_COMMAND_KIND;
 use crate::shard::new_ids::OwningCustomer;
 use fen_book::EVENTS_MAX;
 use fen_book::agreement::command::{AGREEMENT_OPERATIONS_MAX, AgreementCommand, AgreementOperation};
@@ -55,16 +52,16 @@ impl<'a> LendingRecovery<'a> {
     }
 
     pub(super) fn into_commands(self) -> Vec<PackedCommand> {
-        let records = self
-            .missing_records
-            .chunks(EVENTS_MAX)
-            .map(|chunk| PackedCommand { kind: CHANGE_FORWARDING_RECORDS, body: id_entries::encode(chunk) });
+        let records = self.missing_records.chunks(EVENTS_MAX).map(|chunk| PackedCommand {
+            kind: kind::CHANGE_FORWARDING_RECORDS,
+            body: id_entries::encode(chunk),
+        });
         let messages = self.security_messages.chunks(AGREEMENT_OPERATIONS_MAX).map(|chunk| PackedCommand {
             kind: kind::AGREEMENTS,
             body: AgreementCommand::Orders(chunk.to_vec()).encode().into(),
         });
         let freezes = self.recovered_ledger.lending_quotas().freeze_commands().map(|freeze| PackedCommand {
-            kind: QUOTA_COMMAND_KIND,
+            kind: kind::LENDING_QUOTA,
             body: serde_json::to_vec(&freeze).expect("quota commands always serialise").into(),
         });
         records.chain(messages).chain(freezes).collect()

@@ -12,9 +12,10 @@
 use super::steps::{LostShardStep, has_posted};
 use crate::directory::Directory;
 use crate::entry_batch::PackedCommand;
-use crate::shard::books::{RECOVERED_RECEIVABLE_PAYMENT_KIND, ShardLedger};
-use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision, LegEnd, kind};
+use crate::shard::books::ShardLedger;
+use crate::shard::cross_shard_transfer::steps::{self, EventDisposition, LegDecision, LegEnd};
 use crate::shard::cross_shard_transfer::table::{CrossShardStage, CrossShardTransfer};
+use crate::shard::kind;
 use bytes::Bytes;
 use data_encoding::HEXLOWER;
 use fen_api::records;
@@ -229,7 +230,7 @@ impl ReconciliationAttempt<'_> {
             LostShardStep::OrderedDayEndPayment { payment, is_posted } => {
                 if is_posted || has_posted(&self.shard_ledger, payment.id)? {
                     self.apply(
-                        RECOVERED_RECEIVABLE_PAYMENT_KIND,
+                        kind::RECOVERED_RECEIVABLE_PAYMENT,
                         Bytes::copy_from_slice(payment.as_bytes()),
                     )?;
                 }

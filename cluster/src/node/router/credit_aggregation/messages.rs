@@ -10,7 +10,7 @@
 use crate::entry_batch::{EntryBatchPacker, PackedCommand, unpack_entry_batch};
 use crate::peer_request::put_log_time;
 use crate::shard::cross_shard_transfer::steps::RoundHint;
-use crate::shard::cross_shard_transfer::steps::kind::APPLY_LEG_ON_TARGET;
+use crate::shard::kind::APPLY_LEG_ON_TARGET;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use fen_net::NodeId;
 use fen_raft::GroupId;

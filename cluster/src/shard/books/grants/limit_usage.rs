@@ -6,7 +6,8 @@ use crate::command_subjects::{
     MovedAmount, amounts_moved_by_agreements, amounts_moved_by_chain_ends, amounts_moved_by_loan_events,
     amounts_moved_by_records, owning_customer_id,
 };
-use crate::shard::cross_shard_transfer::steps::{self, kind};
+use crate::shard::cross_shard_transfer::steps;
+use crate::shard::kind;
 use bytes::Bytes;
 use fen_access::allowed_sums::DailyLimitCommand;
 use fen_access::role::Permission;

@@ -7,9 +7,8 @@
 
 use crate::clients::{CNY_LEDGER, ClientHistory, decode_transfer_status};
 use crate::trace::RunTrace;
-use fen_book::command::kind;
 use fen_cluster::shard::books::{WRONG_SHARD_RESPONSE, parse_rejection};
-use fen_cluster::shard::cross_shard_transfer::steps;
+use fen_cluster::shard::kind;
 use serde_json::Value;
 use std::collections::BTreeMap;
 
@@ -32,12 +31,12 @@ impl PaymentGrantChecker {
     /// Reads the next command and the ledger's response to it.
     pub fn read(&mut self, command_kind: u16, body: &[u8], response: &[u8]) {
         match command_kind {
-            steps::kind::SET_CALLER => {
+            kind::SET_CALLER => {
                 self.current_principal =
                     String::from_utf8_lossy(body.get(4..).unwrap_or_default()).into_owned();
             }
-            steps::kind::REPLACE_GRANTS if response != WRONG_SHARD_RESPONSE => self.apply_grants_update(body),
-            kind::CREATE_TRANSFERS | steps::kind::RESERVE_ON_SOURCE => {
+            kind::REPLACE_GRANTS if response != WRONG_SHARD_RESPONSE => self.apply_grants_update(body),
+            kind::CREATE_TRANSFERS | kind::RESERVE_ON_SOURCE => {
                 let may_pay = !self.are_grants_enforced
                     || self.may_pay_by_principal.get(&self.current_principal).copied().unwrap_or(false);
                 let rejection = parse_rejection(response);

@@ -14,7 +14,6 @@ use crate::trace::RunTrace;
 use fen_api::{records, wire};
 use fen_book::agreement::command::{AgreementAction, AgreementCommand};
 use fen_book::agreement::status::AgreementStatus;
-use fen_book::command::kind;
 use fen_book::purpose::rule::SpendingRule;
 use fen_book::receivables::order::ReceivableAction;
 use fen_book::receivables::status::ReceivableStatus;
@@ -22,6 +21,7 @@ use fen_book::receivables::view::{How, ReceivableView};
 use fen_book::{Account, AccountFlags, AccountId, CreateTransferStatus as Status, Transfer, TransferId};
 use fen_cluster::directory::Directory;
 use fen_cluster::shard::cross_shard_transfer::steps;
+use fen_cluster::shard::kind;
 use fen_raft::GroupId;
 use prost::Message;
 use std::collections::btree_map::Entry;
@@ -345,7 +345,7 @@ impl SpendingRuleChecker<'_> {
                 let mut done = done.filter(|(_, result)| result.status == Status::Created.number());
                 done.try_for_each(|(transfer, _)| self.record_and_check_payment(transfer))
             }
-            steps::kind::RESERVE_ON_SOURCE => {
+            kind::RESERVE_ON_SOURCE => {
                 let transfers = steps::copy_unaligned_records::<Transfer>(&command.body).unwrap_or_default();
                 let results = steps::decode_step_results(&command.response).unwrap_or_default();
                 for (transfer, (result, state)) in transfers.iter().zip(results) {
@@ -367,7 +367,7 @@ impl SpendingRuleChecker<'_> {
                 }
                 Ok(())
             }
-            steps::kind::DECIDE_ON_SOURCE => {
+            kind::DECIDE_ON_SOURCE => {
                 for decision in
                     steps::copy_unaligned_records::<steps::LegDecision>(&command.body).unwrap_or_default()
                 {

@@ -10,11 +10,11 @@ use crate::log_recorder::{LogRecorder, ShardLog};
 use crate::rng::Rng;
 use bytes::Bytes;
 use fen_book::BusinessDate;
-use fen_book::command::kind;
 use fen_cluster::entry_batch;
 use fen_cluster::log_time::LogPrefixScanner;
-use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE, parse_rejection, split_command};
+use fen_cluster::shard::books::{ShardLedger, WRONG_SHARD_RESPONSE, parse_rejection};
 use fen_cluster::shard::cross_shard_transfer::table::CrossShardTable;
+use fen_cluster::shard::kind;
 use fen_cluster::shard::shard_dir::ShardDir;
 use fen_cluster::shard::slot_check::unwrap_command;
 use fen_ledger::shard::Shard;
@@ -131,8 +131,7 @@ impl LogRecorder {
             }
             has_released |= replayed.iter().any(|replayed| {
                 // The body starts with the new shard's number. An earlier split may have been abandoned.
-                replayed.kind == split_command::kind::SPLIT_RELEASE_SLOTS_KIND
-                    && replayed.body.starts_with(&shard.to_le_bytes())
+                replayed.kind == kind::SPLIT_RELEASE_SLOTS && replayed.body.starts_with(&shard.to_le_bytes())
             });
         }
         if book.shard().applied().get() != applied {
@@ -156,7 +155,7 @@ fn apply(
         let mut aligned = vec![0_u128; bytes.div_ceil(size_of::<u128>())];
         let body = &mut aligned.as_mut_bytes()[..bytes];
         body.copy_from_slice(&command.body);
-        let response = book.apply_with_slot_check(entry_batch.timestamp, command.kind, body)?;
+        let response = book.apply(entry_batch.timestamp, command.kind, body)?;
         let (kind, body) = unwrap_command(&command);
         grants.read(kind, body, &response);
         // Skip commands that reached the wrong shard and were redirected, and those rejected as unauthorised.
