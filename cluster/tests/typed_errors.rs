@@ -10,14 +10,6 @@ use std::path::Path;
 
 /// The functions that keep a string error for released programs, by crate and module.
 const RELEASED: &[(&str, &[&str])] = &[
-    ("cluster/api::export", &["decode_export_line"]),
-    ("cluster/api::feed", &["decode_feed_change", "decode_feed_request"]),
-    // A macro that generates the converters of `records` and `reports`.
-    ("cluster/api::mapping", &["$"]),
-    ("cluster/api::records", &["decode_account_position"]),
-    ("cluster/api::search", &["decode_account_search", "decode_transfer_search", "decode_turnover_request"]),
-    ("cluster/api::statements", &["decode_loan_postings", "decode_statement", "decode_statement_line"]),
-    ("cluster/api::token", &["from_environment", "new"]),
     ("ledger/core/book::agreement::command", &["decode"]),
     ("ledger/core/book::command", &["decode", "decode_log_entry"]),
     ("ledger/core/book::loan::command", &["check", "decode"]),

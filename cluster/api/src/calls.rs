@@ -127,27 +127,25 @@ impl Client {
         ids: &[AccountId],
     ) -> Result<Vec<Option<AccountWithReservations>>, ClientError> {
         let message = wire::Ids { ids: ids.iter().map(|id| id_to_wire(id.get())).collect() };
-        let found: Result<_, String> =
-            call!(self.call_with_retry, new_ledger_client.lookup_positions(message))
-                .await?
-                .found
-                .iter()
-                .map(records::decode_account_position)
-                .collect();
+        let found: Result<_, _> = call!(self.call_with_retry, new_ledger_client.lookup_positions(message))
+            .await?
+            .found
+            .iter()
+            .map(records::decode_account_position)
+            .collect();
         found.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 
     /// Returns the accounts that match a filter, across all shards.
     pub async fn query_accounts(&self, filter: &QueryFilter) -> Result<Vec<Account>, ClientError> {
         let message = records::encode_query_filter(filter);
-        let accounts: Result<_, String> =
-            call!(self.call_with_retry, new_ledger_client.query_accounts(message))
-                .await?
-                .found
-                .iter()
-                .filter_map(|found| found.account.as_ref())
-                .map(records::decode_account)
-                .collect();
+        let accounts: Result<_, _> = call!(self.call_with_retry, new_ledger_client.query_accounts(message))
+            .await?
+            .found
+            .iter()
+            .filter_map(|found| found.account.as_ref())
+            .map(records::decode_account)
+            .collect();
         accounts.map_err(|_| ClientError::Garbled("invalid account record"))
     }
 

@@ -3,6 +3,7 @@
 //! Each Raft group (the replicas of one shard, or of the cluster's metadata) is reported from its leader's view.
 //! Unresponsive nodes are listed, and do not prevent reporting on the other nodes.
 
+use crate::membership_status::MembershipStatus;
 use crate::{compat_0_2_0_3, wire};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -28,6 +29,8 @@ pub struct ClusterStatus {
     /// Whether the node that supplied `reply` is missing from most other nodes' membership lists. If so, that node was
     /// removed from the cluster and its view is stale.
     pub has_left: bool,
+    /// The departing nodes and under-replicated shards.
+    pub membership: MembershipStatus,
 }
 
 /// Returns a Raft group's display name: `directory` for group 0, and `shard N` for any other.
@@ -46,8 +49,8 @@ pub fn replica_stop_reason(health: &wire::HealthReply, group: u32) -> Option<&St
 }
 
 impl ClusterStatus {
-    /// Combines one node's view of the cluster with each node's own status. `plan` and `releases` are left
-    /// empty.
+    /// Combines one node's view of the cluster with each node's own status. `plan`, `releases` and `membership`
+    /// are left empty.
     pub fn from_node_responses(
         mut reply: wire::StatusReply,
         response: Vec<(u64, Result<NodeStatusResponse, String>)>,

@@ -271,9 +271,9 @@ impl ClusterConnection {
         after: &str,
     ) -> Result<ExportResponse, ConnectionError> {
         let page = self.block_on(self.client().export(request, after))?;
-        let lines: Result<_, String> = page.lines.iter().map(export::decode_export_line).collect();
+        let lines: Result<_, _> = page.lines.iter().map(export::decode_export_line).collect();
         Ok(ExportResponse {
-            lines: lines.map_err(ConnectionError::Unreachable)?,
+            lines: lines.map_err(|error| ConnectionError::Unreachable(error.to_string()))?,
             next_cursor: Some(page.next).filter(|next| !next.is_empty()),
             errors: page.faults,
         })

@@ -50,7 +50,6 @@ impl From<fen_ledger::InvalidRequest> for ClientError {
 /// A client error together with its stable code and its cause.
 #[derive(Clone, Debug, Error)]
 #[error("{error}")]
-#[non_exhaustive]
 pub struct CodedError {
     /// The stable error code, with details such as the proposal id or the unavailable shard.
     pub code: ErrorCode,

@@ -2,7 +2,7 @@
 
 use crate::client::{Client, call};
 use crate::error::ClientError;
-use crate::mapping::{MessageField as _, message_mappings};
+use crate::mapping::{FieldError, MessageField as _, message_mappings};
 use crate::services::new_history_client;
 use crate::statements::{decode_period, encode_period};
 use crate::{records, wire};
@@ -55,8 +55,8 @@ pub fn encode_shard_export_page(shard: u32, page: &ExportPage) -> wire::ShardExp
 }
 
 /// Decodes an exported record, and returns it with the number of the shard that booked it.
-pub fn decode_export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), String> {
-    Ok((message.shard, ExportLine::from_wire(message).map_err(|error| error.to_string())?))
+pub fn decode_export_line(message: &wire::ExportLine) -> Result<(u32, ExportLine), FieldError> {
+    Ok((message.shard, ExportLine::from_wire(message)?))
 }
 
 impl Client {

@@ -3,12 +3,12 @@
 
 use crate::client::{Client, is_retryable};
 use crate::error::{ClientError, error_code_from_status};
-use crate::mapping::{MessageField as _, message_mappings};
+use crate::mapping::{FieldError, MessageField as _, message_mappings};
 use crate::services::new_ledger_client;
 use crate::{records, wire};
 use fen_book::non_money::NonMoneyRecord;
 use fen_ledger::feed::Gap;
-use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest};
+use fen_ledger::{Change, FeedPage, FeedPosition, FeedRequest, LedgerError};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::time::Instant;
@@ -32,19 +32,30 @@ message_mappings! {
     NonMoneyRecord as AppliedCommand { code, ledger, about, product_id, day } and { stamp: timestamp, body: command };
 }
 
+/// The reason why a change feed request is invalid.
+#[derive(Debug, thiserror::Error)]
+pub enum FeedRequestError {
+    /// The start position cannot be parsed.
+    #[error(transparent)]
+    InvalidPosition(#[from] LedgerError),
+    /// The filter's code does not fit in 16 bits.
+    #[error("code must be at most 65535")]
+    CodeOutOfRange,
+}
+
 /// Decodes the change feed request for one shard. The start position refers to that shard only.
-pub fn decode_feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, String> {
+pub fn decode_feed_request(message: &wire::FeedRequest) -> Result<FeedRequest, FeedRequestError> {
     let from = if message.from.is_empty() { Ok(FeedPosition::BEGIN) } else { message.from.parse() };
     let code = message.code.map(u16::try_from).transpose();
     Ok(FeedRequest {
-        from: from.map_err(|error: fen_ledger::LedgerError| error.to_string())?,
+        from: from?,
         limit: if message.limit == 0 {
             CHANGES_PER_PAGE_MAX
         } else {
             message.limit.min(CHANGES_PER_PAGE_MAX)
         },
         ledger: message.ledger,
-        code: code.map_err(|_| "code must be at most 65535".to_owned())?,
+        code: code.map_err(|_| FeedRequestError::CodeOutOfRange)?,
         product: message.product_id.map(|id| records::u128_from_wire(Some(id))),
     })
 }
@@ -78,7 +89,7 @@ pub fn encode_feed_page(shard: u32, page: &FeedPage) -> wire::FeedPage {
 }
 
 /// Decodes one entry of the change feed. Returns `None` for a kind of change added in a newer release.
-pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, String> {
+pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, FieldError> {
     use wire::change::ChangePayload;
     let Some(kind) = &message.what else { return Ok(None) };
     Ok(Some(match kind {
@@ -86,9 +97,7 @@ pub fn decode_feed_change(message: &wire::FeedChange) -> Result<Option<Change>, 
         ChangePayload::Transfer(record) => Change::Transfer(records::decode_transfer(record)?),
         ChangePayload::Expired(record) => Change::Expired(records::decode_transfer(record)?),
         ChangePayload::Burned(record) => Change::Burned(records::decode_transfer(record)?),
-        ChangePayload::Applied(record) => {
-            Change::Applied(NonMoneyRecord::from_wire(record).map_err(|error| error.to_string())?)
-        }
+        ChangePayload::Applied(record) => Change::Applied(NonMoneyRecord::from_wire(record)?),
     }))
 }
 
@@ -286,7 +295,7 @@ mod tests {
             ..wire::FeedRequest::default()
         };
         assert_eq!(decode_feed_request(&request("3.2.1", 7)).unwrap().from, position);
-        assert!(decode_feed_request(&request("3.2", 7)).unwrap_err().contains("position"));
-        assert!(decode_feed_request(&request("", 70_000)).unwrap_err().contains("code"));
+        assert!(decode_feed_request(&request("3.2", 7)).unwrap_err().to_string().contains("position"));
+        assert!(decode_feed_request(&request("", 70_000)).unwrap_err().to_string().contains("code"));
     }
 }

@@ -17,7 +17,6 @@ const METADATA_FINDINGS_MAX: usize = 100;
 
 /// The kind of problem that a health check or a verification found. `docs/reference/error-codes.md` lists the codes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub enum FindingCode {
     /// The peer named by [`Finding::node`] rejects the reporting node.
     RejectedByPeer,
@@ -81,7 +80,6 @@ impl FindingCode {
 
 /// A problem that a health check or a verification has found.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Finding {
     /// The kind of problem.
     pub code: FindingCode,

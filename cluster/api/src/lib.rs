@@ -6,13 +6,11 @@
 
 mod access;
 mod backup;
-#[doc(hidden)]
 pub mod batching;
 mod batching_delay;
 mod calls;
 mod client;
 pub mod cluster_status;
-#[doc(hidden)]
 pub mod compat_0_2_0_3;
 mod connection;
 mod customer_accounts;
@@ -26,7 +24,6 @@ pub mod findings;
 mod identified_calls;
 mod liveness;
 mod mapping;
-#[doc(hidden)]
 pub mod membership_status;
 pub mod node_reports;
 mod nodes;
@@ -37,7 +34,6 @@ mod rebalance;
 pub mod records;
 pub mod replies;
 pub mod reports;
-#[doc(hidden)]
 pub mod request_id;
 mod retried_chains;
 pub mod search;
@@ -91,9 +87,10 @@ pub use connection::ClusterConnection;
 pub use error::{ClientError, CodedError, ErrorCause, ErrorCode, with_error_code};
 pub use feed::Feed;
 pub use fen_ledger::{NewAccount, OpenedAccount, allow_future_days};
+pub use mapping::FieldError;
 pub use security::{ClientSecurity, ReadFileError};
 pub use sites::{accepts_data_loss, is_switchover, promote_request};
-pub use token::{TOKEN_VARIABLE, Token, TokenFileError};
+pub use token::{TOKEN_VARIABLE, Token, TokenError};
 
 /// Maximum message size in either direction: a full batch of records plus framing.
 pub const MESSAGE_BYTES_MAX: usize = 4 << 20;

@@ -15,24 +15,40 @@ use std::str::FromStr;
 use std::sync::Arc;
 use thiserror::Error;
 
-/// The reason why a wire value cannot be represented in its domain type. The message lacks a subject ("is not a valid
-/// hash"): [`decode_field`] prefixes the field's name. Released functions return the error as a `String`.
-#[derive(Debug, Error)]
-pub(crate) enum FieldError {
+/// The reason why a field of a protobuf message cannot be represented in its domain type.
+///
+/// Decoders return [`FieldError::InNestedField`], which supplies the subject that the other messages lack.
+#[derive(Clone, PartialEq, Eq, Debug, Error)]
+pub enum FieldError {
+    /// The value does not fit in 16 bits.
     #[error("is {0}; the maximum is 65535")]
     ExceedsU16(u32),
+    /// A hash does not have 32 bytes.
     #[error("is not a valid hash")]
     InvalidHash,
+    /// An amount is not a decimal integer.
     #[error("is not a valid amount")]
     InvalidAmount,
+    /// A total is not a decimal integer of at most 256 bits.
     #[error("{0}")]
     InvalidTotal(<Total as FromStr>::Err),
+    /// A newer release added this value of an enum.
     #[error("is not supported by this release")]
     UnknownVariant,
+    /// A list has the wrong number of items.
     #[error("must be {expected}")]
-    WrongLength { expected: usize },
-    #[error("{name} {source}")]
-    InNestedField { name: &'static str, source: Box<Self> },
+    WrongLength {
+        /// The required number.
+        expected: usize,
+    },
+    /// The error is in this field.
+    #[error("{name} {reason}")]
+    InNestedField {
+        /// The field's name in the protocol.
+        name: &'static str,
+        /// The error in the field's value.
+        reason: Box<Self>,
+    },
 }
 
 /// Joins the 64-bit halves of a protobuf `Uint128` into a `u128`. An absent value is zero.
@@ -140,7 +156,7 @@ pub(crate) fn decode_field<T: MessageField<M>, M>(
     name: &'static str,
     wire_value: &M,
 ) -> Result<T, FieldError> {
-    T::from_wire(wire_value).map_err(|error| FieldError::InNestedField { name, source: Box::new(error) })
+    T::from_wire(wire_value).map_err(|error| FieldError::InNestedField { name, reason: Box::new(error) })
 }
 
 /// Implements the conversions between a Rust type and its protobuf message.
@@ -190,8 +206,8 @@ macro_rules! message_mappings {
 
         $(
             $(#[doc = $to])+
-            $vis fn $from_wire(message: &$crate::wire::$message) -> Result<$value, String> {
-                $crate::mapping::MessageField::from_wire(message).map_err(|error| error.to_string())
+            $vis fn $from_wire(message: &$crate::wire::$message) -> Result<$value, $crate::FieldError> {
+                $crate::mapping::MessageField::from_wire(message)
             }
 
             $(#[doc = $from])+

@@ -71,9 +71,8 @@ pub fn encode_payment_file_entry(entry: &BatchEntry) -> wire::PaymentFileEntry {
 }
 
 /// Decodes a payment file's registry entry. Returns `None` if this release does not support the entry.
-#[allow(clippy::needless_pass_by_value, reason = "callers written for released versions pass it by value")]
-pub fn decode_payment_file_entry(message: wire::PaymentFileEntry) -> Option<BatchEntry> {
-    BatchEntry::from_wire(&message).ok()
+pub fn decode_payment_file_entry(message: &wire::PaymentFileEntry) -> Option<BatchEntry> {
+    BatchEntry::from_wire(message).ok()
 }
 
 /// The units of a standing instruction's payment interval, indexed by wire number.
@@ -212,7 +211,7 @@ pub fn decode_payment_file_reply(message: wire::PaymentFileReply) -> Option<Batc
     Some(BatchReply {
         outcome: TimestampedStatus { timestamp: Timestamp::new(result.timestamp), status },
         entry: match message.entry {
-            Some(entry_msg) => Some(Box::new(decode_payment_file_entry(entry_msg)?)),
+            Some(entry_msg) => Some(Box::new(decode_payment_file_entry(&entry_msg)?)),
             None => None,
         },
     })
@@ -248,7 +247,7 @@ impl Client {
             limit: REGISTRY_ENTRIES_PER_PAGE_MAX,
         };
         let list = call!(self.call_with_retry, new_payment_files_client.list(message)).await?;
-        let entries: Option<_> = list.entries.into_iter().map(decode_payment_file_entry).collect();
+        let entries: Option<_> = list.entries.iter().map(decode_payment_file_entry).collect();
         Ok((entries.ok_or(UNSUPPORTED_REGISTRY_ENTRY_ERROR)?, list.business_date.map(BusinessDate::new)))
     }
 

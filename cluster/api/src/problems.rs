@@ -8,14 +8,13 @@ mod host;
 mod key_archive;
 
 pub use diagnosis::{Diagnosis, Problem};
-#[doc(hidden)]
 pub use key_archive::{key_archive_failure, log_archives};
 
 use crate::cluster_status::group_display_name;
 
 use crate::cluster_status::ClusterStatus;
 use crate::compat_0_2_0_3::parse_rejected_node_id;
-use crate::membership_status::{MembershipStatus, UnderReplicatedShard};
+use crate::membership_status::UnderReplicatedShard;
 use crate::wire;
 use fen_terms::shown::count;
 use std::collections::{BTreeMap, BTreeSet};
@@ -31,16 +30,12 @@ const ARCHIVE_LAG_WARNING_MS: u64 = 120_000;
 /// A standby site that lags by more than this is reported. A standby is normally a few seconds behind.
 const STANDBY_LAG_WARNING_MS: u64 = 60_000;
 
+const UNDER_REPLICATED_CODE: &str = "under_replicated";
+
 impl ClusterStatus {
     /// Returns the cluster's problems with their codes, most severe first.
     pub fn diagnoses(&self) -> Vec<Diagnosis> {
-        collect_problems(self, &[])
-    }
-
-    /// Like [`Self::diagnoses`], and also reports under-replicated shards.
-    #[doc(hidden)]
-    pub fn diagnoses_with_membership(&self, membership: &MembershipStatus) -> Vec<Diagnosis> {
-        collect_problems(self, &membership.under_replicated_shards)
+        collect_problems(self)
     }
 
     /// Like [`Self::diagnoses`], without the codes.
@@ -49,18 +44,19 @@ impl ClusterStatus {
     }
 
     /// Returns the largest difference between the clocks of two responding nodes, in milliseconds.
-    #[doc(hidden)]
     pub fn clock_spread_ms(&self) -> u64 {
         host::clock_spread_ms(&self.healths)
     }
 
-    /// Returns whether the cluster is initialised and has no problems.
+    /// Returns whether the cluster is initialised and has no problems. Under-replication alone is no failure: a cluster
+    /// may have been reduced on purpose, and cannot record that.
     pub fn is_healthy(&self) -> bool {
-        self.problems().is_empty() && !self.reply.nodes.is_empty()
+        self.diagnoses().iter().all(|diagnosis| diagnosis.code == UNDER_REPLICATED_CODE)
+            && !self.reply.nodes.is_empty()
     }
 }
 
-fn collect_problems(status: &ClusterStatus, under_replicated: &[UnderReplicatedShard]) -> Vec<Diagnosis> {
+fn collect_problems(status: &ClusterStatus) -> Vec<Diagnosis> {
     let serving = status.groups.iter().filter(|group| !status.is_being_created(group));
     let mut problems: Vec<Diagnosis> =
         serving.filter_map(|group| cannot_commit_problem(status, group)).collect();
@@ -99,7 +95,7 @@ fn collect_problems(status: &ClusterStatus, under_replicated: &[UnderReplicatedS
     for group in &status.groups {
         problems.extend(replica_problems(status, group));
     }
-    problems.extend(under_replicated.iter().map(under_replication_problem));
+    problems.extend(status.membership.under_replicated_shards.iter().map(under_replication_problem));
     problems.extend(host::clock_skew_problems(&status.healths));
     for health in &status.healths {
         host::append_host_problems(health, &mut problems);
@@ -353,7 +349,7 @@ fn replica_problems(status: &ClusterStatus, group: &wire::RaftGroupStatus) -> Ve
 
 fn under_replication_problem(shard: &UnderReplicatedShard) -> Diagnosis {
     Diagnosis::new(
-        "under_replicated",
+        UNDER_REPLICATED_CODE,
         format!(
             "{} has only {} of {} replicas",
             group_display_name(shard.shard),

@@ -4,7 +4,7 @@
 
 pub use crate::mapping::{u128_from_wire, u128_to_wire};
 
-use crate::mapping::message_mappings;
+use crate::mapping::{FieldError, message_mappings};
 use crate::wire;
 use bytes::{Bytes, BytesMut};
 use fen_book::{
@@ -121,7 +121,7 @@ pub fn encode_account_position(position: &AccountWithReservations) -> wire::Acco
 /// exist.
 pub fn decode_account_position(
     message: &wire::AccountWithPendingTransfers,
-) -> Result<Option<AccountWithReservations>, String> {
+) -> Result<Option<AccountWithReservations>, FieldError> {
     let Some(found) = &message.account else { return Ok(None) };
     let pendings = message.pendings.iter().map(decode_open_pending_transfer).collect();
     Ok(Some(AccountWithReservations {
@@ -139,7 +139,7 @@ pub enum EventError {
     MissingAmount(&'static str),
     /// A value does not fit its field.
     #[error("{0}")]
-    OutOfRange(String),
+    OutOfRange(FieldError),
 }
 
 /// Encodes the amount of a request, in which zero differs from an absent amount.

@@ -114,9 +114,11 @@ pub fn encode_transfer_search(search: &TransferSearch, period: &Period, after: &
 }
 
 /// Converts a message to a transfer search and, separately, its period.
-pub fn decode_transfer_search(message: &wire::TransferSearch) -> Result<(TransferSearch, Period), String> {
+pub fn decode_transfer_search(
+    message: &wire::TransferSearch,
+) -> Result<(TransferSearch, Period), FieldError> {
     let (direction, limit) = (sort_direction(message.newest_first), effective_search_limit(message.limit));
-    let search = TransferSearch::from_wire(message).map_err(|error| error.to_string())?;
+    let search = TransferSearch::from_wire(message)?;
     Ok((TransferSearch { direction, limit, ..search }, decode_period(message.period.as_ref())))
 }
 
@@ -132,9 +134,9 @@ pub fn encode_account_search(search: &AccountSearch, period: &Period, after: &st
 }
 
 /// Converts a message to an account search and, separately, its period.
-pub fn decode_account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), String> {
+pub fn decode_account_search(message: &wire::AccountSearch) -> Result<(AccountSearch, Period), FieldError> {
     let (direction, limit) = (sort_direction(message.newest_first), effective_search_limit(message.limit));
-    let search = AccountSearch::from_wire(message).map_err(|error| error.to_string())?;
+    let search = AccountSearch::from_wire(message)?;
     Ok((AccountSearch { direction, limit, ..search }, decode_period(message.period.as_ref())))
 }
 
@@ -150,11 +152,11 @@ pub fn encode_turnover_request(request: &TurnoverQuery) -> wire::TurnoverRequest
 }
 
 /// Converts a message to a request for turnover (transfer sums and counts).
-pub fn decode_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, String> {
+pub fn decode_turnover_request(message: &wire::TurnoverRequest) -> Result<TurnoverQuery, FieldError> {
     Ok(TurnoverQuery {
-        account_id: decode_field("account_id", &message.account_id).map_err(|error| error.to_string())?,
+        account_id: decode_field("account_id", &message.account_id)?,
         ledger: message.ledger,
-        code: decode_field("code", &message.code).map_err(|error| error.to_string())?,
+        code: decode_field("code", &message.code)?,
         period: decode_period(message.period.as_ref()),
         split: if message.by_day { TurnoverGranularity::Days } else { TurnoverGranularity::Whole },
     })
@@ -185,7 +187,7 @@ impl Client {
     ) -> Result<(FoundTransfers, Option<String>), ClientError> {
         let message = encode_transfer_search(search, period, after);
         let found = call!(self.call_with_retry, new_history_client.search_transfers(message)).await?;
-        let transfers: Result<_, String> = found.transfers.iter().map(records::decode_transfer).collect();
+        let transfers: Result<_, _> = found.transfers.iter().map(records::decode_transfer).collect();
         let transfers = transfers.map_err(|_| ClientError::Garbled("a transfer record is invalid"))?;
         let errors = found.faults.into_iter().map(Arc::from).collect();
         Ok((FoundTransfers { transfers, faults: errors }, next_page_cursor(found.next)))
@@ -200,7 +202,7 @@ impl Client {
     ) -> Result<(Vec<Account>, Option<String>), ClientError> {
         let message = encode_account_search(search, period, after);
         let found = call!(self.call_with_retry, new_history_client.search_accounts(message)).await?;
-        let accounts: Result<_, String> = found.accounts.iter().map(records::decode_account).collect();
+        let accounts: Result<_, _> = found.accounts.iter().map(records::decode_account).collect();
         let accounts = accounts.map_err(|_| ClientError::Garbled("an account record is invalid"))?;
         Ok((accounts, next_page_cursor(found.next)))
     }

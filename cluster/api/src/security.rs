@@ -7,7 +7,6 @@ use thiserror::Error;
 /// A certificate, key or token file that cannot be read.
 #[derive(Debug, Error)]
 #[error("{}: {source}", .path.display())]
-#[non_exhaustive]
 pub struct ReadFileError {
     /// The path of the file that cannot be read.
     pub path: PathBuf,

@@ -7,13 +7,12 @@ use tonic::Request;
 use tonic::metadata::MetadataValue;
 
 /// The metadata key that lets a standby site be promoted despite data loss. It is not a field of
-/// [`wire::PromoteStandbyRequest`], because released programs construct that message with a struct literal.
+/// [`wire::PromoteStandbyRequest`], because nodes of earlier releases read it from the metadata.
 const ACCEPT_DATA_LOSS_METADATA_KEY: &str = "fen-accept-data-loss";
 /// The metadata key that marks a promotion as a planned switchover.
 const SWITCHOVER_METADATA_KEY: &str = "fen-switchover";
 
 /// Builds the request that promotes the standby `site`, so that it takes over from the site that it follows.
-#[doc(hidden)]
 pub fn promote_request(site: &str, accept_data_loss: bool) -> Request<wire::PromoteStandbyRequest> {
     promote_request_with_flag(site, accept_data_loss.then_some(ACCEPT_DATA_LOSS_METADATA_KEY))
 }
@@ -30,13 +29,11 @@ fn promote_request_with_flag(
 }
 
 /// Returns whether a request to promote a standby site accepts data loss.
-#[doc(hidden)]
 pub fn accepts_data_loss(request: &Request<wire::PromoteStandbyRequest>) -> bool {
     request.metadata().get(ACCEPT_DATA_LOSS_METADATA_KEY).is_some_and(|value| value == "1")
 }
 
 /// Returns whether a request to promote a standby site is part of a planned switchover.
-#[doc(hidden)]
 pub fn is_switchover(request: &Request<wire::PromoteStandbyRequest>) -> bool {
     request.metadata().get(SWITCHOVER_METADATA_KEY).is_some_and(|value| value == "1")
 }
@@ -56,7 +53,6 @@ impl Client {
 
     /// Like [`Client::promote`], but the standby takes over only after the primary has confirmed the fence, so nothing
     /// is lost. A later [`Client::promote`] turns the promotion into a failover.
-    #[doc(hidden)]
     pub fn promote_for_switchover(&self, site: &str) -> ClientFuture<'_, ()> {
         self.send_promote_request(site, Some(SWITCHOVER_METADATA_KEY))
     }

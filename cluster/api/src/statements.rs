@@ -2,7 +2,7 @@
 
 use crate::client::{Client, call, id_to_wire};
 use crate::error::ClientError;
-use crate::mapping::{MessageField as _, decode_field, message_mappings};
+use crate::mapping::{FieldError, MessageField as _, decode_field, message_mappings};
 use crate::services::new_ledger_client;
 use crate::{records, replies, wire};
 use fen_book::{AccountId, BusinessDate, Timestamp, Transfer};
@@ -95,23 +95,25 @@ pub fn encode_statement(shard: u32, statement: &Statement) -> wire::Statement {
 }
 
 /// Converts a message to a statement line.
-pub fn decode_statement_line(message: &wire::StatementLine) -> Result<StatementLine, String> {
-    StatementLine::from_wire(message).map_err(|error| error.to_string())
+pub fn decode_statement_line(message: &wire::StatementLine) -> Result<StatementLine, FieldError> {
+    StatementLine::from_wire(message)
 }
 
 /// Converts a message to a statement page and the cursor of the next page. Returns `None` if the account does
 /// not exist.
-pub fn decode_statement(message: &wire::Statement) -> Result<Option<(Statement, Option<String>)>, String> {
+pub fn decode_statement(
+    message: &wire::Statement,
+) -> Result<Option<(Statement, Option<String>)>, FieldError> {
     let Some(account) = &message.account else { return Ok(None) };
     let statement = Statement {
         account: records::decode_account(account)?,
         opening: message.opening.map(replies::decode_balances),
         closing: message.closing.map(replies::decode_balances),
-        lines: decode_field("lines", &message.lines).map_err(|error| error.to_string())?,
+        lines: decode_field("lines", &message.lines)?,
         // A cluster's page cursor may cover several shards, and only the node's gateway parses it. It is returned
         // separately, as opaque text.
         next: None,
-        faults: decode_field("faults", &message.faults).map_err(|error| error.to_string())?,
+        faults: decode_field("faults", &message.faults)?,
     };
     Ok(Some((statement, Some(message.next.clone()).filter(|next| !next.is_empty()))))
 }
@@ -126,7 +128,7 @@ pub fn decode_loan_statement_request(message: &wire::LoanStatementRequest) -> (L
 }
 
 /// Converts a message to a loan's postings.
-pub fn decode_loan_postings(message: &wire::LoanStatement) -> Result<Vec<Transfer>, String> {
+pub fn decode_loan_postings(message: &wire::LoanStatement) -> Result<Vec<Transfer>, FieldError> {
     let record =
         |posting: &wire::LoanPosting| records::decode_transfer(&posting.transfer.unwrap_or_default());
     message.postings.iter().map(record).collect()

@@ -53,20 +53,25 @@ fn build_bearer_header(text: &str) -> Option<HeaderValue> {
     has_jwt_format(text.trim()).then_some(header)
 }
 
-/// An error from loading a bearer token from a file.
+/// An error from loading a bearer token.
 #[derive(Debug, thiserror::Error)]
-#[non_exhaustive]
-pub enum TokenFileError {
+pub enum TokenError {
     /// The file cannot be read.
     #[error(transparent)]
     Read(#[from] ReadFileError),
     /// The file at this path does not contain a JSON Web Token.
     #[error("{}: the file does not contain a token (three parts separated by dots)", .0.display())]
     NotAToken(PathBuf),
+    /// The text is not a JSON Web Token.
+    #[error("not a token: expected three parts separated by dots")]
+    Malformed,
+    /// The token or the file in [`TOKEN_VARIABLE`] has this error.
+    #[error("{TOKEN_VARIABLE}: {0}")]
+    InEnvironment(Box<Self>),
 }
 
-fn read_bearer_header(file: &Path) -> Result<HeaderValue, TokenFileError> {
-    build_bearer_header(&read_text_file(file)?).ok_or_else(|| TokenFileError::NotAToken(file.to_owned()))
+fn read_bearer_header(file: &Path) -> Result<HeaderValue, TokenError> {
+    build_bearer_header(&read_text_file(file)?).ok_or_else(|| TokenError::NotAToken(file.to_owned()))
 }
 
 impl Token {
@@ -74,9 +79,8 @@ impl Token {
     ///
     /// # Errors
     /// Returns an error if the text is not a token.
-    pub fn new(text: &str) -> Result<Self, String> {
-        let authorization_header =
-            build_bearer_header(text).ok_or("not a token: expected three parts separated by dots")?;
+    pub fn new(text: &str) -> Result<Self, TokenError> {
+        let authorization_header = build_bearer_header(text).ok_or(TokenError::Malformed)?;
         Ok(Self(Arc::new(Mutex::new(TokenState { authorization_header, token_file_and_read_time: None }))))
     }
 
@@ -84,7 +88,7 @@ impl Token {
     ///
     /// # Errors
     /// Returns an error if the file cannot be read or does not contain a token.
-    pub fn from_file(file: &Path) -> Result<Self, TokenFileError> {
+    pub fn from_file(file: &Path) -> Result<Self, TokenError> {
         let authorization_header = read_bearer_header(file)?;
         let state = TokenState {
             authorization_header,
@@ -98,16 +102,16 @@ impl Token {
     ///
     /// # Errors
     /// Returns an error if the value is neither a token nor a token file.
-    pub fn from_environment() -> Result<Option<Self>, String> {
+    pub fn from_environment() -> Result<Option<Self>, TokenError> {
         let Some(value) = std::env::var_os(TOKEN_VARIABLE).filter(|value| !value.is_empty()) else {
             return Ok(None);
         };
         let token =
             match value.to_str().filter(|text| has_jwt_format(text.trim()) && !Path::new(text).exists()) {
                 Some(text) => Self::new(text),
-                None => Self::from_file(Path::new(&value)).map_err(|error| error.to_string()),
+                None => Self::from_file(Path::new(&value)),
             };
-        token.map(Some).map_err(|reason| format!("{TOKEN_VARIABLE}: {reason}"))
+        token.map(Some).map_err(|error| TokenError::InEnvironment(Box::new(error)))
     }
 
     fn current_bearer_header(&self) -> HeaderValue {

@@ -4,7 +4,6 @@ use crate::logins::Login;
 use axum::http::Extensions;
 use fen_access::role::Permissions;
 use fen_api::Client;
-use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::ClusterReport;
 use fen_api::request_id::RequestId;
 use fen_connection::Connection;
@@ -89,11 +88,6 @@ pub trait Host: Send + Sync + 'static {
 
     /// Returns the status of all nodes, or `None` for an embedded ledger.
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>>;
-
-    /// Returns the departing nodes and under-replicated shards. An embedded ledger has none.
-    fn membership_status(&self) -> MembershipStatus {
-        MembershipStatus::default()
-    }
 
     /// Returns a new id for a form that changes customer records, or `None` for an embedded ledger.
     fn issue_request_id(&self) -> Option<RequestId> {

@@ -14,7 +14,6 @@ use fen_access::Principal;
 use fen_access::role::Permissions;
 use fen_access::token::TokenError;
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
-use fen_api::membership_status::MembershipStatus;
 use fen_api::node_reports::{ClusterReport, NodeReport};
 use fen_api::request_id::RequestId;
 use fen_api::{Client, ClientOptions, ClusterConnection, wire};
@@ -155,6 +154,7 @@ impl NodeConsoleHost {
         let status = ClusterStatus {
             plan,
             releases,
+            membership: directory.membership_status(),
             ..ClusterStatus::from_node_responses(self.node_context.status(), statuses)
         };
         ClusterReport { standing: status, reports }
@@ -254,10 +254,6 @@ impl Host for NodeConsoleHost {
 
     fn find_login(&self, hash: String) -> BoxFuture<'_, Option<Login>> {
         Box::pin(self.node_context.find_login_on_peers(hash))
-    }
-
-    fn membership_status(&self) -> MembershipStatus {
-        self.node_context.shard_router.directory().membership_status()
     }
 
     fn cluster_report(&self) -> BoxFuture<'_, Option<ClusterReport>> {

@@ -9,7 +9,7 @@
 //! **Invariants.** Consecutive pages return every entry of every part exactly once. The balance after an
 //! entry equals the balance after the previous entry, changed by this entry alone.
 
-use crate::error::{BoxError, ServeError};
+use crate::error::ServeError;
 use fen_api::{statements, wire};
 use fen_ledger::statement::LINES_MAX;
 use fen_ledger::{Balances, Cursor, LedgerError};
@@ -38,7 +38,7 @@ pub(super) enum StatementError {
     )]
     UnknownBalance,
     #[error(transparent)]
-    MalformedLine(BoxError),
+    MalformedLine(fen_api::FieldError),
 }
 
 /// The position at which the previous page ended on each shard.
@@ -224,8 +224,7 @@ fn cursor_after(
     line: &wire::StatementLine,
 ) -> Result<String, StatementError> {
     let request = statements::decode_statement_request(request);
-    let line = statements::decode_statement_line(line)
-        .map_err(|error| StatementError::MalformedLine(error.into()))?;
+    let line = statements::decode_statement_line(line).map_err(StatementError::MalformedLine)?;
     Ok(Cursor::after(request.account_id, request.direction, &line).to_string())
 }
 

@@ -142,7 +142,7 @@ impl Gateway {
             }
             for message in list.entries {
                 let key = message.file.as_ref().and_then(|file| file.key);
-                match payment_files::decode_payment_file_entry(message) {
+                match payment_files::decode_payment_file_entry(&message) {
                     Some(entry) => errors.extend(entry.violated_invariant(records::u128_from_wire(key))),
                     None => errors.push("cannot decode a payment file in the registry".to_owned()),
                 }

@@ -248,7 +248,7 @@ impl ExportSelection {
             return Ok(Box::new(ledger));
         }
         let directory = self.books.certificates.as_deref();
-        let token = Token::from_environment().map_err(ExportError::Usage)?;
+        let token = Token::from_environment().map_err(|error| ExportError::Usage(error.to_string()))?;
         let security = directory.map(|directory| {
             ClientSecurity::from_tls_directory(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some())
         });

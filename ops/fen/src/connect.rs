@@ -34,7 +34,7 @@ pub(crate) fn set_token_file(file: Option<PathBuf>) {
 fn load_bearer_token() -> Result<Option<Token>, ClientError> {
     let token = match TOKEN_FILE.get() {
         Some(file) => Token::from_file(file).map(Some).map_err(|reason| format!("--token: {reason}")),
-        None => Token::from_environment(),
+        None => Token::from_environment().map_err(|error| error.to_string()),
     };
     token.map_err(ClientError::Setup)
 }

@@ -25,9 +25,10 @@ const STANDBY_POLL_INTERVAL: Duration = Duration::from_millis(50);
 const HOUSEKEEPING_INTERVAL: Duration = Duration::from_secs(1);
 
 fn connect(config: &InterbankConfig) -> Result<Client, InterbankError> {
-    let token = config.token_file.as_deref().map_or_else(Token::from_environment, |file| {
-        Token::from_file(file).map(Some).map_err(|error| error.to_string())
-    });
+    let token = config
+        .token_file
+        .as_deref()
+        .map_or_else(Token::from_environment, |file| Token::from_file(file).map(Some));
     let token = token.map_err(|error| InterbankError::invalid("token", error))?;
     let security = config.certificates.as_deref().map(|directory| {
         ClientSecurity::from_tls_directory(directory, fen_net::SHARED_NODE_DNS_NAME, token.is_some())

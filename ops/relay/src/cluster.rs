@@ -16,7 +16,7 @@ pub(crate) async fn connect(config: &RelayConfig) -> Result<(Client, String), Re
         Some(file) => {
             Some(Token::from_file(file).map_err(|error| RelayError::usage(format!("token: {error}")))?)
         }
-        None => Token::from_environment().map_err(RelayError::usage)?,
+        None => Token::from_environment().map_err(|error| RelayError::usage(error.to_string()))?,
     };
     let security = config
         .certificates

@@ -130,7 +130,11 @@ impl EventReader {
                     "skipping a change of a kind unknown to this release"
                 ),
                 Err(reason) => {
-                    tracing::error!(position = message.position, reason, "cannot decode a change");
+                    tracing::error!(
+                        position = message.position,
+                        reason = reason.to_string(),
+                        "cannot decode a change"
+                    );
                 }
             }
         }

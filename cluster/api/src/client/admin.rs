@@ -26,7 +26,6 @@ impl Client {
     }
 
     /// Like [`Self::status`], and also returns the departing nodes and under-replicated shards.
-    #[doc(hidden)]
     pub async fn status_with_membership(&self) -> Result<(wire::StatusReply, MembershipStatus), ClientError> {
         let call = |channel| async move {
             new_cluster_client(channel).status(wire::StatusRequest {}).await.map(|response| {

@@ -370,7 +370,7 @@ pub(crate) fn decode_found_transfers(
 ) -> Result<Vec<Option<Transfer>>, ClientError> {
     let decode =
         |found: &wire::FoundTransfer| found.transfer.as_ref().map(records::decode_transfer).transpose();
-    let transfers: Result<_, String> = message.found.iter().map(decode).collect();
+    let transfers: Result<_, _> = message.found.iter().map(decode).collect();
     transfers.map_err(|_| ClientError::Garbled("invalid transfer record"))
 }
 

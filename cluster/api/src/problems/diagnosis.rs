@@ -11,7 +11,6 @@ pub struct Problem {
 
 /// A cluster problem with a stable code, on which programs can branch.
 #[derive(Clone, PartialEq, Eq, Debug)]
-#[non_exhaustive]
 pub struct Diagnosis {
     /// The kind of problem, such as `cannot_commit`. `docs/reference/error-codes.md` lists the codes.
     pub code: &'static str,

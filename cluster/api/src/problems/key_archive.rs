@@ -9,13 +9,11 @@ use crate::wire;
 const KEY_ARCHIVE_MARKER_MS: u64 = u64::MAX;
 
 /// Returns the entry with which a node reports that it cannot archive a shard's customer keys.
-#[doc(hidden)]
 pub fn key_archive_failure(group: u32, error: String) -> wire::LogArchiveHealth {
     wire::LogArchiveHealth { group, behind_ms: KEY_ARCHIVE_MARKER_MS, fault: error, is_diverged: false }
 }
 
 /// Returns the entries of a health reply that describe archived logs.
-#[doc(hidden)]
 pub fn log_archives(health: &wire::HealthReply) -> impl Iterator<Item = &wire::LogArchiveHealth> + Clone {
     health.archives.iter().filter(|archive| archive.behind_ms != KEY_ARCHIVE_MARKER_MS)
 }

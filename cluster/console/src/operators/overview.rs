@@ -77,7 +77,7 @@ fn render_alerts(
     cluster_status: &ClusterStatus,
     disk_soon: Option<u64>,
 ) -> Markup {
-    let problems = cluster_status.diagnoses_with_membership(&session.backend_host.membership_status());
+    let problems = cluster_status.diagnoses();
     html! {
         @if cluster_status.reply.nodes.is_empty() && problems.is_empty() {
             (render_message(MessageSeverity::Warning, &html! { (messages.not_bootstrapped) }))

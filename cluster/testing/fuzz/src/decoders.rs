@@ -107,7 +107,7 @@ fn decode_frames(bytes: &[u8]) {
 
 /// Decodes gRPC messages and converts them to domain types.
 fn decode_grpc_messages(bytes: &[u8]) {
-    fn decode_as_protobuf_message<M: Message + Default, T>(bytes: &[u8], read: fn(&M) -> Result<T, String>) {
+    fn decode_as_protobuf_message<M: Message + Default, T, E>(bytes: &[u8], read: fn(&M) -> Result<T, E>) {
         if let Ok(message) = M::decode(bytes) {
             drop(read(&message));
         }

@@ -83,8 +83,8 @@ fn write(path: &Path, text: &str) -> std::io::Result<()> {
 }
 
 async fn collect_bundle(arguments: &DebugBundleArguments) -> Result<BundleContents, Failure> {
-    let (overview, details) = status::fetch_status_and_details(&arguments.reach).await?;
-    let summary = redact_free_text(status::cluster_status_json(&overview, &details));
+    let (overview, findings) = status::fetch_status_and_findings(&arguments.reach).await?;
+    let summary = redact_free_text(status::cluster_status_json(&overview, &findings));
     let mut contents = BundleContents::default();
     contents.add_file_or_note_error("status.json".to_owned(), Ok(format!("{summary:#}\n")));
     let mut nodes: Vec<(u64, ClusterArgs)> = (overview.reply.nodes.iter())
@@ -183,8 +183,7 @@ mod tests {
             ..ClusterStatus::default()
         };
         let findings = [(1, vec![Finding::new(FindingCode::ReplicaStopped, reason)])].into();
-        let details = status::StatusDetails { findings, ..Default::default() };
-        let full = status::cluster_status_json(&overview, &details);
+        let full = status::cluster_status_json(&overview, &findings);
         assert!(full.to_string().contains("4711"));
         let summary = redact_free_text(full).to_string();
         assert!(summary.contains("replica_stopped") && !summary.contains("4711"), "{summary}");

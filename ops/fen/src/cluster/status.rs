@@ -10,7 +10,6 @@ use crate::print::{count, plural};
 use fen_api::cluster_status::group_display_name;
 use fen_api::cluster_status::{ClusterStatus, NodeStatusResponse};
 use fen_api::findings::Finding;
-use fen_api::membership_status::MembershipStatus;
 use fen_api::{ClientError, wire};
 use futures_util::future::join_all;
 use serde_json::{Value, json};
@@ -21,23 +20,17 @@ use std::time::Duration;
 /// Slightly longer than a node caches its health check.
 const HEALTH_RECHECK_DELAY: Duration = Duration::from_millis(1_200);
 
-/// The parts of the status for which [`ClusterStatus`] has no field.
-#[derive(Default)]
-pub(super) struct StatusDetails {
-    /// The findings of each node's health check, by node id.
-    pub(super) findings: BTreeMap<u64, Vec<Finding>>,
-    pub(super) membership: MembershipStatus,
-}
+/// The findings of each node's health check, by node id.
+pub(super) type NodeFindings = BTreeMap<u64, Vec<Finding>>;
 
 /// Runs `fen cluster status`.
 pub(super) fn run(connection: &ClusterArgs, json: bool) -> Result<Exit, Failure> {
-    let (overview, details) = block_on(fetch_status_and_details(connection))?;
+    let (overview, findings) = block_on(fetch_status_and_findings(connection))?;
     print_stdout(&if json {
-        format!("{}\n", cluster_status_json(&overview, &details))
+        format!("{}\n", cluster_status_json(&overview, &findings))
     } else {
-        format_cluster_status(&overview, &details.membership)
+        format_cluster_status(&overview)
     })?;
-    // Under-replication alone is no failure: a cluster may have been reduced on purpose, and cannot record that.
     Ok(if overview.is_healthy() { Exit::Success } else { Exit::Rejected })
 }
 
@@ -76,13 +69,13 @@ fn interpret_health_reply(
 
 /// Queries one node, and then all other nodes that it lists.
 pub(super) async fn fetch_cluster_status(connection: &ClusterArgs) -> Result<ClusterStatus, Failure> {
-    Ok(fetch_status_and_details(connection).await?.0)
+    Ok(fetch_status_and_findings(connection).await?.0)
 }
 
-/// Like [`fetch_cluster_status`], and also returns the details.
-pub(super) async fn fetch_status_and_details(
+/// Like [`fetch_cluster_status`], and also returns the findings.
+pub(super) async fn fetch_status_and_findings(
     connection: &ClusterArgs,
-) -> Result<(ClusterStatus, StatusDetails), Failure> {
+) -> Result<(ClusterStatus, NodeFindings), Failure> {
     let mut client = connection.create_client()?;
     let (mut reply, mut membership) = client.status_with_membership().await.map_err(client_failure)?;
     if reply.nodes.is_empty() {
@@ -99,7 +92,7 @@ pub(super) async fn fetch_status_and_details(
             let healths = interpret_health_reply(reply.node, client.health().await).into_iter().collect();
             return Ok((
                 ClusterStatus { reply, healths, ..ClusterStatus::default() },
-                StatusDetails::default(),
+                NodeFindings::default(),
             ));
         };
         client = other;
@@ -129,7 +122,8 @@ pub(super) async fn fetch_status_and_details(
         overview.plan = client.pending_cluster_changes().await.unwrap_or_default();
     }
     overview.releases = client.node_versions().await.unwrap_or_default();
-    Ok((overview, StatusDetails { findings, membership }))
+    overview.membership = membership;
+    Ok((overview, findings))
 }
 
 /// Summarises whether payments work, which is what an on-call engineer needs first.
@@ -160,9 +154,9 @@ fn payment_availability_summary(overview: &ClusterStatus) -> String {
 }
 
 /// Formats the status as human-readable text.
-pub(super) fn format_cluster_status(overview: &ClusterStatus, membership: &MembershipStatus) -> String {
+pub(super) fn format_cluster_status(overview: &ClusterStatus) -> String {
     let mut text = format!("cluster {}, seen from node {}", overview.reply.cluster_id, overview.reply.node);
-    let problems = overview.diagnoses_with_membership(membership);
+    let problems = overview.diagnoses();
     if overview.reply.nodes.is_empty() && problems.is_empty() {
         text.push_str(
             ": this node knows of no cluster\n  if it was a member, its data directory is lost or \
@@ -217,7 +211,7 @@ pub(super) fn format_cluster_status(overview: &ClusterStatus, membership: &Membe
     format!(
         "{text}\n{}\n{}",
         status_tables::format_group_table(overview),
-        status_tables::format_node_table(overview, &membership.departing_nodes)
+        status_tables::format_node_table(overview, &overview.membership.departing_nodes)
     )
 }
 
@@ -233,9 +227,8 @@ pub(super) fn group_json(group: &wire::RaftGroupStatus) -> Value {
 }
 
 /// Returns the status as JSON.
-pub(super) fn cluster_status_json(overview: &ClusterStatus, details: &StatusDetails) -> Value {
-    let StatusDetails { findings, membership } = details;
-    let diagnoses = overview.diagnoses_with_membership(membership);
+pub(super) fn cluster_status_json(overview: &ClusterStatus, findings: &NodeFindings) -> Value {
+    let diagnoses = overview.diagnoses();
     let nodes = overview.reply.nodes.iter().map(|node| {
         let info = overview.releases.iter().find(|info| info.node == node.id);
         let error = overview.silent.iter().find(|(unresponsive, _)| *unresponsive == node.id).map(|(_, error)| error);
@@ -246,7 +239,7 @@ pub(super) fn cluster_status_json(overview: &ClusterStatus, details: &StatusDeta
             "disk_free_bytes": health.map(|health| health.disk_free_bytes),
             "clock_ahead_ms": health.map(|health| health.clock_ahead_ms),
             "certificate_days": health.and_then(|health| health.certificate_days),
-            "leaving": membership.departing_nodes.contains(&node.id),
+            "leaving": overview.membership.departing_nodes.contains(&node.id),
             "findings": findings.get(&node.id).into_iter().flatten().map(Finding::to_json).collect::<Vec<_>>(),
         })
     });
@@ -290,7 +283,7 @@ mod tests {
             let reply = wire::StatusReply { nodes: vec![wire::Node::default()], split, ..Default::default() };
             let groups = vec![wire::RaftGroupStatus { group: 1, leader: 1, ..Default::default() }];
             let status = ClusterStatus { reply, groups, ..ClusterStatus::default() };
-            format_cluster_status(&status, &MembershipStatus::default()).lines().next().unwrap().to_owned()
+            format_cluster_status(&status).lines().next().unwrap().to_owned()
         };
         assert!(verdict(false).ends_with("all is well"));
         assert!(verdict(true).contains("some customers of shard 1 cannot pay"));
