@@ -7,15 +7,14 @@
 
 mod file;
 mod restore;
-mod text_erasure;
 
+use crate::batch::TextErasure;
 pub(crate) use restore::{RestoreArguments, restore};
-pub(crate) use text_erasure::TextErasure;
 
 use crate::cluster::{BackupKeyArguments, backup_key_notice};
 use crate::customer::CUSTOMER_FILE_DIR;
 use crate::errors::{LEDGER_MARKER_FILE, ledger_stopped_failure, open_existing};
-use crate::exit::{Exit, Failure, print_stdout};
+use crate::exit::{Exit, Failure, file_failure, print_stdout};
 use crate::proof::check_stored_digests;
 use clap::Args;
 use fen_cluster::config::BACKUP_KEY_FILE_NAME;
@@ -24,7 +23,6 @@ use fen_encryption::Keys;
 use fen_store::disk::RealDisk;
 use file::{BackupName, BackupReader, Header, ReadError};
 use serde_json::json;
-use std::fmt::Display;
 use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -58,10 +56,6 @@ pub(crate) struct BackupArguments {
     data: PathBuf,
     #[command(flatten)]
     keys: BackupKeyArguments,
-}
-
-fn file_failure<E: Display>(path: &Path) -> impl Fn(E) -> Failure {
-    move |error| Failure::unreachable(format!("{}: {error}", path.display()))
 }
 
 fn sync_directory(path: &Path) -> io::Result<()> {

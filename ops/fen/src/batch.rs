@@ -15,8 +15,10 @@ mod output;
 mod standing;
 mod statement;
 mod submit;
+mod text_erasure;
 
-pub(crate) use location::{DEFAULT_PAYMENT_FILES_DIR, LedgerWithPaymentFiles, PaymentFilesLocation};
+pub(crate) use location::{LedgerWithPaymentFiles, PaymentFilesLocation};
+pub(crate) use text_erasure::TextErasure;
 
 use crate::argument_error::ArgumentError;
 use crate::exit::{Exit, Failure, print_stdout};

@@ -279,3 +279,7 @@ pub(crate) fn print_stderr(message: fmt::Arguments<'_>) {
     // There is nowhere left to report a failure.
     std::io::stderr().write_fmt(message).unwrap_or_default();
 }
+
+pub(crate) fn file_failure<E: fmt::Display>(path: &std::path::Path) -> impl Fn(E) -> Failure {
+    move |error| Failure::unreachable(format!("{}: {error}", path.display()))
+}

@@ -4,8 +4,8 @@
 //! accounts and amounts.
 
 use super::location::PaymentFilesLocation;
+use super::text_erasure::TextErasure;
 use super::{find_batch_entry, registered_file_failure};
-use crate::backup::TextErasure;
 use crate::exit::{Exit, Failure, print_stdout};
 use clap::Args;
 use fen_workflows::files::EraseRemittanceTextsResult;

@@ -2,11 +2,11 @@
 //! file in any format; `fen day-end run` executes each on its due days, as an item of that day's file.
 
 use super::erase::print_erasure_result;
+use super::text_erasure::TextErasure;
 use super::{
     PaymentFilesLocation, file_failure, load_processing_rules, payment_files_failure, show_progress,
 };
 use crate::argument_error::ArgumentError;
-use crate::backup::TextErasure;
 use crate::exit::{Exit, Failure, print_stdout};
 use crate::i18n;
 use crate::ids::{parse_day, user_name_parser};

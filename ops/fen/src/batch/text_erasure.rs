@@ -1,7 +1,7 @@
 //! The erasures of an embedded ledger's remittance texts, which are listed next to its payment files.
 
-use crate::batch::DEFAULT_PAYMENT_FILES_DIR;
-use crate::exit::Failure;
+use super::location::DEFAULT_PAYMENT_FILES_DIR;
+use crate::exit::{Failure, file_failure};
 use data_encoding::HEXLOWER;
 use fen_book::payment_files::BatchFile;
 use fen_connection::Connection;
@@ -30,23 +30,23 @@ impl TextErasure {
         Self::File { id: file_id(file), item }
     }
 
-    pub(super) fn list(data: &Path) -> ErasureList {
+    pub(crate) fn list(data: &Path) -> ErasureList {
         ErasureList(data.join(DEFAULT_PAYMENT_FILES_DIR))
     }
 
     /// Records a completed erasure for later backups. A cluster has no data directory here, and keeps its own records.
     pub(crate) fn record(&self, data: Option<&Path>) -> Result<(), Failure> {
-        data.map_or(Ok(()), |data| Self::list(data).append([self]).map_err(super::file_failure(data)))
+        data.map_or(Ok(()), |data| Self::list(data).append([self]).map_err(file_failure(data)))
     }
 
     /// Repeats the erasures that a restored ledger lacks, and returns how many of them found texts.
-    pub(super) fn repeat(
+    pub(crate) fn repeat(
         erasures: &BTreeSet<Self>,
         ledger: &dyn Connection,
         data: &Path,
     ) -> Result<usize, Failure> {
         let list = Self::list(data);
-        let own = list.read().map_err(super::file_failure(data))?;
+        let own = list.read().map_err(file_failure(data))?;
         let files = PaymentFiles::new(ledger, list.0.clone());
         let erase = || -> Result<usize, PaymentFilesError> {
             let stored = files.list_files()?.into_iter().filter(|entry| files.is_stored_locally(entry));
