@@ -1,4 +1,4 @@
-//! Checks that no shipped function has a string as its error type, except those whose signatures are released.
+//! Checks that no shipped function has a string as its error type.
 //!
 //! **Limits.** Only signatures that spell out `Result<_, String>` or `Result<_, &'static str>` are seen, not type aliases.
 
@@ -7,16 +7,6 @@
 use crate::sources::{collect_crates, read_sources, tokens};
 use std::collections::BTreeSet;
 use std::path::Path;
-
-/// The functions that keep a string error for released programs, by crate and module.
-const RELEASED: &[(&str, &[&str])] = &[
-    ("ledger/core/book::agreement::command", &["decode"]),
-    ("ledger/core/book::command", &["decode", "decode_log_entry"]),
-    ("ledger/core/book::loan::command", &["check", "decode"]),
-    ("ledger/core/book::non_money", &["decode_command"]),
-    ("ledger/core/book::payment_files::codec", &["decode", "from_bytes"]),
-    ("ledger/core/book::snapshot", &["add_page_bytes", "finish", "for_header"]),
-];
 
 /// Returns the names of the functions whose return type contains a `Result` with a string error.
 fn functions_with_string_errors(source: &str) -> BTreeSet<&str> {
@@ -55,7 +45,7 @@ fn has_string_error(tokens: &[&str]) -> bool {
 }
 
 #[test]
-fn only_released_functions_return_string_errors() {
+fn no_function_returns_a_string_error() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let (mut crates, mut found) = (Vec::new(), BTreeSet::new());
     collect_crates(workspace, workspace, &mut crates).unwrap();
@@ -69,12 +59,7 @@ fn only_released_functions_return_string_errors() {
             );
         }
     }
-    let released = RELEASED.iter().flat_map(|(module, functions)| {
-        functions.iter().map(move |function| format!("{module}::{function}"))
-    });
-    let released: BTreeSet<String> = released.collect();
-    let differences: Vec<_> = found.symmetric_difference(&released).collect();
-    assert!(differences.is_empty(), "return an error enum, or update RELEASED: {differences:#?}");
+    assert!(found.is_empty(), "return an error enum: {found:#?}");
 }
 
 #[test]

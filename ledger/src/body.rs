@@ -6,7 +6,7 @@ use fen_book::agreement::command::AgreementCommand;
 use fen_book::callers::CALLER_NAME_BYTES_MAX;
 use fen_book::loan::command::LoanCommand;
 use fen_book::payment_files::BatchOperation;
-use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, LimitChange, Transfer};
+use fen_book::{Account, AccountOpening, Behaviour, ChainEnd, Command, DecodeError, LimitChange, Transfer};
 use fen_store::wal::BODY_BYTES_MAX;
 use std::sync::Arc;
 
@@ -75,14 +75,12 @@ impl Body {
             Body::Loans(body) => LoanCommand::check(body),
             Body::Agreements(body) => AgreementCommand::decode(body).map(drop),
             Body::Batch(body) => BatchOperation::decode(body).map(drop),
-            Body::Behave(version) if *version > Behaviour::NEWEST => Err(format!(
-                "this release supports behaviour versions up to {}, not {version}",
-                Behaviour::NEWEST
-            )),
-            Body::Caller(name) if name.len() > CALLER_NAME_BYTES_MAX => Err(format!(
-                "a caller name may have at most {CALLER_NAME_BYTES_MAX} bytes, not {}",
-                name.len()
-            )),
+            Body::Behave(version) if *version > Behaviour::NEWEST => {
+                Err(DecodeError::UnsupportedBehaviourVersion { version: *version })
+            }
+            Body::Caller(name) if name.len() > CALLER_NAME_BYTES_MAX => {
+                Err(DecodeError::CallerNameTooLong { bytes: name.len() })
+            }
             Body::Accounts(_)
             | Body::Transfers(_)
             | Body::TransfersWithBalances(_)
@@ -93,7 +91,7 @@ impl Body {
             | Body::Caller(_)
             | Body::Pulse => Ok(()),
         };
-        decoded.map_err(|reason| LedgerError::Unreadable(Arc::from(reason)))
+        decoded.map_err(|reason| LedgerError::Unreadable(Arc::from(reason.to_string())))
     }
 
     /// Rejects a day-end that would close days after today, and a first business date after today. The ledger is

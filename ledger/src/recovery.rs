@@ -223,10 +223,8 @@ impl RecoveryStorage {
 enum ReplayError {
     #[error("entry {index} follows entry {applied}")]
     Gap { index: u64, applied: u64 },
-    /// [`Command::decode_log_entry`] rejected the entry. The reason is text, because that function's released
-    /// signature returns text.
-    #[error("{reason}")]
-    Undecodable { reason: String },
+    #[error(transparent)]
+    Undecodable(#[from] fen_book::DecodeError),
     #[error(transparent)]
     Apply(#[from] LedgerError),
 }
@@ -287,10 +285,10 @@ impl<'a> LogReplay<'a> {
         if index != self.shard.applied().get() + 1 {
             return Err(ReplayError::Gap { index, applied: self.shard.applied().get() });
         }
-        let command = Command::decode_log_entry(entry.kind, entry.body)
-            .map_err(|reason| ReplayError::Undecodable { reason })?;
+        let command = Command::decode_log_entry(entry.kind, entry.body)?;
         if let Command::Unreadable { kind, body } = command {
-            let reason = Command::decode(kind, body).err().unwrap_or_default();
+            let reason =
+                Command::decode(kind, body).err().map_or_else(String::new, |error| error.to_string());
             self.malformed_entries.push(MalformedEntry { index, kind, reason });
         }
         self.previously_failed_command =

@@ -419,15 +419,18 @@ async fn send_ledger_command(client: &Client, command: &Body) -> Result<Reply, C
         Body::Limits(events) => Reply::Limits(client.set_limits(events).await?),
         Body::ChainEnds(events) => Reply::ChainEnds(client.resolve_pending_chains(events).await?),
         Body::Loans(packed) => {
-            let command = LoanCommand::decode(packed).map_err(ClientError::Setup)?;
+            let command =
+                LoanCommand::decode(packed).map_err(|error| ClientError::Setup(error.to_string()))?;
             Reply::Loans(send_loan_command(client, &command).await?)
         }
         Body::Agreements(packed) => {
-            let command = AgreementCommand::decode(packed).map_err(ClientError::Setup)?;
+            let command =
+                AgreementCommand::decode(packed).map_err(|error| ClientError::Setup(error.to_string()))?;
             Reply::Agreements(client.submit_agreement_command(&command).await?)
         }
         Body::Batch(packed) => {
-            let order = BatchOperation::decode(packed).map_err(ClientError::Setup)?;
+            let order =
+                BatchOperation::decode(packed).map_err(|error| ClientError::Setup(error.to_string()))?;
             Reply::Batch(client.submit_payment_file_command(&order).await?)
         }
         Body::Behave(_) | Body::Caller(_) | Body::Pulse => {

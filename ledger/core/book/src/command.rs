@@ -116,9 +116,9 @@ impl<'a> Command<'a> {
     /// becomes [`Command::Unreadable`], so that a ledger containing one still opens.
     ///
     /// # Errors
-    /// Returns an error message if this release does not know the kind, which means that a newer release
+    /// Returns an error if this release does not know the kind, which means that a newer release
     /// wrote it.
-    pub fn decode_log_entry(number: u16, body: &'a [u8]) -> Result<Self, String> {
+    pub fn decode_log_entry(number: u16, body: &'a [u8]) -> Result<Self, DecodeError> {
         match Self::decode(number, body) {
             Err(_)
                 if (kind::CREATE_ACCOUNTS..=kind::PAYMENT_FILE_COMMAND).contains(&number)
@@ -133,12 +133,8 @@ impl<'a> Command<'a> {
     /// Decodes a command produced by [`Command::encode`]. `body` must be aligned to 16 bytes.
     ///
     /// # Errors
-    /// Returns an error message if the kind and body are not a valid command in this release.
-    pub fn decode(number: u16, body: &'a [u8]) -> Result<Self, String> {
-        Self::parse(number, body).map_err(|error| error.to_string())
-    }
-
-    fn parse(number: u16, body: &'a [u8]) -> Result<Self, DecodeError> {
+    /// Returns an error if the kind and body are not a valid command in this release.
+    pub fn decode(number: u16, body: &'a [u8]) -> Result<Self, DecodeError> {
         let bytes = body.len();
         let command = match number {
             kind::PULSE if body.is_empty() => Command::Pulse,
@@ -151,15 +147,15 @@ impl<'a> Command<'a> {
             kind::SET_LIMITS => Command::SetLimits(decode_events(body)?),
             kind::END_CHAINS => Command::EndChains(decode_events(body)?),
             kind::LOANS => {
-                LoanCommand::validate(body)?;
+                LoanCommand::check(body)?;
                 Command::Loans(body)
             }
             kind::PAYMENT_FILE_COMMAND => {
-                BatchOperation::parse(body)?;
+                BatchOperation::decode(body)?;
                 Command::Batch(body)
             }
             kind::AGREEMENTS => {
-                AgreementCommand::parse(body)?;
+                AgreementCommand::decode(body)?;
                 Command::Agreements(body)
             }
             kind::SET_BEHAVIOUR_VERSION => Command::Behave(

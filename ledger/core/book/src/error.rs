@@ -1,8 +1,13 @@
-//! Errors from decoding a command and from restoring a checkpoint. Released functions return them as text.
+//! Errors from decoding a command and from restoring a checkpoint.
+
+#![allow(missing_docs, reason = "each variant's message documents it")]
+
+use crate::behaviour::Behaviour;
+use crate::callers::CALLER_NAME_BYTES_MAX;
 
 /// A body that is not a valid command in this release.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum DecodeError {
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum DecodeError {
     #[error("kind {kind} with {bytes} bytes is not a valid command in this release")]
     UnknownKind { kind: u16, bytes: usize },
     #[error("{bytes} bytes are not a whole number of aligned {record_bytes}-byte records")]
@@ -19,11 +24,19 @@ pub(crate) enum DecodeError {
     InvalidBehaviourVersion { bytes: usize },
     #[error("{bytes} bytes are not a valid caller name")]
     InvalidCallerName { bytes: usize },
+    #[error("a caller name may have at most {CALLER_NAME_BYTES_MAX} bytes, not {bytes}")]
+    CallerNameTooLong { bytes: usize },
+    #[error("this release supports behaviour versions up to {}, not {version}", Behaviour::NEWEST)]
+    UnsupportedBehaviourVersion { version: Behaviour },
+    #[error("{bytes} bytes are not a valid limit change")]
+    InvalidLimitChange { bytes: usize },
+    #[error("{bytes} bytes are not valid UTF-8")]
+    InvalidText { bytes: usize },
 }
 
 /// A checkpoint from which the book cannot be restored.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum RestoreError {
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum RestoreError {
     #[error(
         "the checkpoint has book format {found}, from a release {} than this one, which reads \
          format {supported}: start the release that wrote it",

@@ -96,6 +96,7 @@ pub use command::{
     OpeningStatus, QueryFilter, Reply, TimestampedStatus, TransferOutcomeWithBalances,
 };
 pub use day_end_task::DayEndTask;
+pub use error::{DecodeError, RestoreError};
 pub use home::ShardSplitSide;
 pub use journal::{CHUNK_RECORDS, Chunk, NO_SLOT, OpeningBalance, PartialPost};
 pub use loan::bank_days::BankDays;

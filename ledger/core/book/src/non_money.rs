@@ -24,6 +24,7 @@
 //! feed.
 
 use crate::agreement::command::AgreementCommand;
+use crate::error::DecodeError;
 use crate::loan::command::LoanCommand;
 use crate::loan::product::ProductId;
 use crate::opening::LimitChange;
@@ -102,12 +103,12 @@ impl NonMoneyRecord {
     /// Decodes the body.
     ///
     /// # Errors
-    /// Returns an error message if the body is not a command that this release supports.
-    pub fn decode_command(&self) -> Result<NonMoneyCommand, String> {
+    /// Returns an error if the body is not a command that this release supports.
+    pub fn decode_command(&self) -> Result<NonMoneyCommand, DecodeError> {
         match self.code.get() {
             LIMIT_CODE => match LimitChange::read_from_bytes(&self.body) {
                 Ok(change) => Ok(NonMoneyCommand::Limit(change)),
-                Err(_) => Err(format!("{} bytes are not a valid limit change", self.body.len())),
+                Err(_) => Err(DecodeError::InvalidLimitChange { bytes: self.body.len() }),
             },
             PAYMENT_FILE_RECORD_CODE => BatchOperation::decode(&self.body).map(NonMoneyCommand::File),
             DEPOSIT_PRODUCT_CODE | AGREEMENT_CODE => {
@@ -118,7 +119,7 @@ impl NonMoneyRecord {
                     Ok(NonMoneyCommand::Caller(name.to_owned()))
                 }
                 Ok(grants) => Ok(NonMoneyCommand::Grants(grants.to_owned())),
-                Err(_) => Err(format!("{} bytes are not valid UTF-8", self.body.len())),
+                Err(_) => Err(DecodeError::InvalidText { bytes: self.body.len() }),
             },
             _ => LoanCommand::decode(&self.body).map(NonMoneyCommand::Loans),
         }

@@ -279,11 +279,11 @@ impl Restore {
     /// Starts a restore from the header.
     ///
     /// # Errors
-    /// Returns an error message if another release wrote the book in a different format.
-    pub fn for_header(header: &Header) -> Result<Self, String> {
+    /// Returns an error if another release wrote the book in a different format.
+    pub fn for_header(header: &Header) -> Result<Self, RestoreError> {
         if header.version != SNAPSHOT_VERSION {
             let (found, supported) = (header.version, SNAPSHOT_VERSION);
-            return Err(RestoreError::UnsupportedFormat { found, supported }.to_string());
+            return Err(RestoreError::UnsupportedFormat { found, supported });
         }
         Ok(Self::from_header_unchecked(header))
     }
@@ -349,9 +349,9 @@ impl Restore {
     /// Adds one page.
     ///
     /// # Errors
-    /// Returns an error message if the page has an unknown table, is out of order or has the wrong size.
-    pub fn add_page_bytes(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), String> {
-        self.add_page(table, page, LoadedPage::Plain(bytes)).map_err(|error| error.to_string())
+    /// Returns an error if the page has an unknown table, is out of order or has the wrong size.
+    pub fn add_page_bytes(&mut self, table: u16, page: u32, bytes: &[u8]) -> Result<(), RestoreError> {
+        self.add_page(table, page, LoadedPage::Plain(bytes))
     }
 
     /// Like [`Restore::add_page_bytes`], but keeps a column-packed page in that form.
@@ -447,12 +447,8 @@ impl Restore {
     /// Assembles the book.
     ///
     /// # Errors
-    /// Returns an error message if the header and the pages are inconsistent.
-    pub fn finish(self) -> Result<Book, String> {
-        self.assemble_book().map_err(|error| error.to_string())
-    }
-
-    fn assemble_book(mut self) -> Result<Book, RestoreError> {
+    /// Returns an error if the header and the pages are inconsistent.
+    pub fn finish(mut self) -> Result<Book, RestoreError> {
         fn finish_table<T: Record, const N: usize>(
             name: &'static str,
             table: &mut PagedTable<T, N>,
@@ -502,7 +498,7 @@ impl Restore {
             accounts,
             spill_area: None,
             loans,
-            payment_files: Batches::restore(&self.payment_file_bytes)?,
+            payment_files: Batches::from_bytes(&self.payment_file_bytes)?,
             callers: self.callers,
             account_restrictions: AccountRestrictionRegister::restore(&self.restriction_bytes)?,
             microfinance: MicrofinanceRegister::restore(&self.microfinance_bytes)?,

@@ -28,7 +28,7 @@ fn checkpoint(days: &[&str]) -> (Header, Vec<TablePage>) {
     (frozen.header, pages)
 }
 
-fn restore(header: &Header, pages: &[TablePage]) -> Result<Book, String> {
+fn restore(header: &Header, pages: &[TablePage]) -> Result<Book, fen_book::RestoreError> {
     let mut restore = Restore::for_header(header)?;
     for page in pages {
         restore.add_page_bytes(page.table.number(), page.page, &page.bytes)?;

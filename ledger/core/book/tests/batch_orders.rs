@@ -80,7 +80,7 @@ fn truncated_or_overlong_commands_are_rejected() {
     for command in commands() {
         let bytes = command.encode();
         for end in 0..bytes.len() {
-            let message = BatchOperation::decode(&bytes[..end]).unwrap_err();
+            let message = BatchOperation::decode(&bytes[..end]).unwrap_err().to_string();
             assert_eq!(
                 message,
                 format!("{end} bytes are not a registry command of this release"),

@@ -46,7 +46,7 @@ fn checkpoint_excludes_concurrent_writes() {
         book.take_frozen(1).into_iter().for_each(|page| assert!(add(page).is_none()));
     }
     let restore_error_for =
-        |version| Restore::for_header(&Header { version, ..frozen.header }).err().unwrap();
+        |version| Restore::for_header(&Header { version, ..frozen.header }).err().unwrap().to_string();
     assert!(restore_error_for(SNAPSHOT_VERSION - 1).contains("older"));
     assert!(restore_error_for(SNAPSHOT_VERSION + 1).contains("newer"));
     let mut restore = Restore::for_header(&frozen.header).unwrap();

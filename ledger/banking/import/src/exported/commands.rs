@@ -104,7 +104,7 @@ impl LoanExportReader {
         }
         let record =
             parse_record(&value).ok_or_else(|| self.error_at_line("not a valid `fen export` record"))?;
-        let command = record.decode_command().map_err(|reason| self.error_at_line(&reason))?;
+        let command = record.decode_command().map_err(|reason| self.error_at_line(&reason.to_string()))?;
         let timestamp = record.stamp.get();
         let chunk = u64::try_from(TIMESTAMPS_PER_CHUNK).unwrap_or_default();
         let (replay_after_timestamp, clock_timestamp) = match &command {

@@ -11,7 +11,7 @@ use crate::outcome::{ItemOutcome, ItemStatus};
 use crate::plan::{ItemCommandBuilder, reservation_id};
 use crate::reason::Reason;
 use fen_book::loan::command::TIMESTAMPS_PER_EVENT;
-use fen_book::{EVENTS_MAX, TransferId};
+use fen_book::EVENTS_MAX;
 
 /// What the ledger must have for a stored outcome to stand: a transfer with one of `ids`, from `timestamp_min` on.
 struct Evidence {

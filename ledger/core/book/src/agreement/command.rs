@@ -302,13 +302,8 @@ impl AgreementCommand {
     /// Decodes a command.
     ///
     /// # Errors
-    /// Returns an error message if the bytes are not an agreement command of this release.
-    pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::parse(body).map_err(|error| error.to_string())
-    }
-
-    /// Like [`Self::decode`], with a typed error.
-    pub(crate) fn parse(body: &[u8]) -> Result<Self, DecodeError> {
+    /// Returns an error if the bytes are not an agreement command of this release.
+    pub fn decode(body: &[u8]) -> Result<Self, DecodeError> {
         Self::read(body).ok_or(DecodeError::InvalidAgreementCommand { bytes: body.len() })
     }
 

@@ -102,9 +102,9 @@ impl LoanCommand {
     /// Decodes a command.
     ///
     /// # Errors
-    /// Returns an error message if the bytes are not a command that this release supports.
-    pub fn decode(body: &[u8]) -> Result<Self, String> {
-        Self::read(body).ok_or_else(|| DecodeError::InvalidLoanCommand { bytes: body.len() }.to_string())
+    /// Returns an error if the bytes are not a command that this release supports.
+    pub fn decode(body: &[u8]) -> Result<Self, DecodeError> {
+        Self::read(body).ok_or(DecodeError::InvalidLoanCommand { bytes: body.len() })
     }
 
     /// Returns the last day to close if the bytes are a day-end command. It decodes no loan events.
@@ -134,12 +134,7 @@ impl LoanCommand {
     ///
     /// # Errors
     /// Same as [`LoanCommand::decode`].
-    pub fn check(body: &[u8]) -> Result<(), String> {
-        Self::validate(body).map_err(|error| error.to_string())
-    }
-
-    /// Like [`Self::check`], with a typed error.
-    pub(crate) fn validate(body: &[u8]) -> Result<(), DecodeError> {
+    pub fn check(body: &[u8]) -> Result<(), DecodeError> {
         let is_valid = LoanOperationDecoder::from_body(body)
             .map_or_else(|| Self::read(body).is_some(), |orders| orders.event_and_reversed_ids().is_some());
         if is_valid { Ok(()) } else { Err(DecodeError::InvalidLoanCommand { bytes: body.len() }) }

@@ -240,13 +240,8 @@ impl BatchOperation {
     /// Decodes a command.
     ///
     /// # Errors
-    /// Returns an error message if the bytes are not a command that this release supports.
-    pub fn decode(bytes: &[u8]) -> Result<Self, String> {
-        Self::parse(bytes).map_err(|error| error.to_string())
-    }
-
-    /// Like [`Self::decode`], with a typed error.
-    pub(crate) fn parse(bytes: &[u8]) -> Result<Self, DecodeError> {
+    /// Returns an error if the bytes are not a command that this release supports.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = FieldReader::new(bytes);
         let command = Self::read(&mut reader);
         let command = command.filter(|_| reader.is_at_end());
@@ -354,13 +349,8 @@ impl Batches {
     /// Decodes the registry, ignoring zero padding up to the end of a page.
     ///
     /// # Errors
-    /// Returns an error message if the bytes were not produced by [`Batches::to_bytes`].
-    pub fn from_bytes(bytes: &[u8]) -> Result<Self, String> {
-        Self::restore(bytes).map_err(|error| error.to_string())
-    }
-
-    /// Like [`Self::from_bytes`], with a typed error.
-    pub(crate) fn restore(bytes: &[u8]) -> Result<Self, RestoreError> {
+    /// Returns an error if the bytes were not produced by [`Batches::to_bytes`].
+    pub fn from_bytes(bytes: &[u8]) -> Result<Self, RestoreError> {
         if bytes.is_empty() {
             return Ok(Self::default());
         }
