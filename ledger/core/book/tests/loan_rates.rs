@@ -1,15 +1,16 @@
 //! A loan's rate must be stated, and loans that were opened without one keep their contracts. `LoanFixture`
 //! restores a checkpoint and audits it after every command.
 
-use crate::world::{ANNA, CASH, LoanFixture, MICROLOAN, microloan, opening};
+use crate::world::{ANNA, CASH, LoanFixture, MICROLOAN, microloan, opening, percent};
 use fen_book::agreement::command::AgreementAction;
 use fen_book::loan::control::Role;
 use fen_book::loan::order::{LoanAction, LoanOperation, Opening};
 use fen_book::loan::product::SpecifiedTerms;
+use fen_book::loan::product_status::ProductStatus;
 use fen_book::loan::status::LoanStatus;
 use fen_book::receivables::order::{LatePaymentTerms, ReceivableAction, ReceivableOperation};
 use fen_book::{Amount, Behaviour, BusinessDate};
-use fen_terms::Day;
+use fen_terms::{Day, Rate};
 
 fn fixture(behaviour: Behaviour) -> LoanFixture {
     let mut world = LoanFixture::new(&microloan());
@@ -39,9 +40,7 @@ fn earlier_loan_without_a_rate_stays_free_of_interest() {
     assert_eq!(world.control_balance(Role::InterestIncome), 0);
 }
 
-#[test]
-fn earlier_receivable_becomes_a_loan_although_its_product_has_no_rate() {
-    let mut world = fixture(Behaviour::V6);
+fn confirm_receivable(world: &mut LoanFixture) {
     let act = ReceivableAction::Confirm {
         supplier: CASH,
         amount: Amount::new(100_000),
@@ -50,6 +49,34 @@ fn earlier_receivable_becomes_a_loan_although_its_product_has_no_rate() {
         late: LatePaymentTerms { penalty_rate: 0, product_id: MICROLOAN },
     };
     world.apply_agreement(AgreementAction::Receivable(ReceivableOperation { receivable_id: 1, act }));
+}
+
+#[test]
+fn receivable_keeps_the_last_rate_that_its_product_had() {
+    let interest = |later_rates: &[Option<&str>]| {
+        let mut world = fixture(Behaviour::V7);
+        let set_rate = |world: &mut LoanFixture, rate: Option<&str>| {
+            let mut product = microloan();
+            product.terms.rate = rate.map(|rate| Rate::annual(percent(rate)));
+            assert_eq!(world.put_product(&product), ProductStatus::Created);
+        };
+        set_rate(&mut world, Some("12"));
+        confirm_receivable(&mut world);
+        for rate in later_rates {
+            set_rate(&mut world, *rate);
+        }
+        world.day_end("2026-02-05");
+        assert_eq!(world.control_balance(Role::Principal), 100_000);
+        world.control_balance(Role::InterestIncome)
+    };
+    assert_ne!(interest(&[Some("36")]), 0);
+    assert_eq!(interest(&[Some("36"), None]), interest(&[Some("36")]));
+}
+
+#[test]
+fn earlier_receivable_becomes_a_loan_although_its_product_has_no_rate() {
+    let mut world = fixture(Behaviour::V6);
+    confirm_receivable(&mut world);
 
     world.book.set_behaviour_version(Behaviour::V7);
     world.day_end("2026-02-05");

@@ -190,6 +190,7 @@ rules! {
     /// An unpaid receivable becomes a loan even if a takings loan has its id.
     converts_despite_takings_loan_with_same_id since V6;
     /// A loan needs a rate from its product or its request, instead of being free of interest without one. The
-    /// product that a new receivable names for overdue amounts must have a rate.
+    /// product that a new receivable names for overdue amounts must have a rate, which still applies if a later
+    /// version has none.
     requires_stated_rate since V7;
 }

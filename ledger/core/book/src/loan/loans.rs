@@ -20,7 +20,7 @@ use super::unbilled::{ProductUnbilledInterest, UnbilledAccrual};
 use crate::accounts::Accounts;
 use crate::behaviour::Behaviour;
 use crate::quantity::{AccountId, AccountSlot, BusinessDate, Timestamp};
-use fen_terms::Day;
+use fen_terms::{Day, Rate};
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -105,6 +105,12 @@ impl Loans {
     /// Returns the current version of a product.
     pub fn product(&self, id: ProductId) -> Option<&Product> {
         self.products.get(&id).map(ProductVersions::current)
+    }
+
+    /// Returns the rate of the latest version of a product that has one.
+    pub(crate) fn last_stated_rate(&self, id: ProductId) -> Option<Rate> {
+        let mut versions = self.products.get(&id)?.versions.iter().rev();
+        versions.find_map(|version| version.terms.rate.or_else(|| version.pricing.floating_rate?.rate()))
     }
 
     /// Returns the current version of every product.

@@ -250,10 +250,11 @@ impl Book {
         let claim = *self.receivables.claim_at(claim_index);
         let Some(product) = self.loans.product(claim.overdue_loan_product_id) else { return false };
         let periods = (product.terms.periods.is_none() && product.terms.due_dates.is_none()).then_some(1);
-        // The debt exists, so it is converted even if the product has no rate. That happens only if the receivable
-        // is older than the rule, or if the rate was removed from the product after the confirmation.
+        // The debt exists, so it is converted even if the product's rate was removed after the confirmation. Only a
+        // receivable that is older than the rule can have a product that never had one.
         let lacks_rate = self.behaviour().requires_stated_rate() && !product.has_rate();
-        let rate = lacks_rate.then_some(Rate::annual(Percent::ZERO));
+        let rate = lacks_rate
+            .then(|| self.loans.last_stated_rate(product.id).unwrap_or(Rate::annual(Percent::ZERO)));
         let terms =
             SpecifiedTerms { rate, periods, first_due_on: on.plus_days(1), ..SpecifiedTerms::default() };
         let parts: Vec<ClaimPart> = self.receivables.parts_of(claim_index).copied().collect();
