@@ -15,6 +15,7 @@ pub(super) const FORM_FIELD_BY_STATUS: &[(&str, &str)] = &[
     ("effective_on_must_be_the_business_date", "on"),
     ("rest_account_not_found", "rest_to"),
     ("exists_with_different_amount", "reference"),
+    ("hold_already_released", "reference"),
     ("limit_needs_a_limiting_flag", "limit"),
     ("balance_exceeds_limit", "limit"),
     ("accounts_must_be_different", "to"),

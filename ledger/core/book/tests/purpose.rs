@@ -250,6 +250,25 @@ fn hold_blocks_debits_but_not_credits() {
     assert_eq!(bank.book.account_restrictions().get(slot), None, "no restrictions remain on the account");
 }
 
+#[test]
+fn resent_hold_does_not_freeze_released_funds() {
+    for (behaviour, resent, paid) in [
+        (Behaviour::V6, Status::Created, Paid::ExceedsHolds),
+        (Behaviour::V7, Status::HoldAlreadyReleased, Paid::Created),
+    ] {
+        let mut bank = Bank::of(behaviour);
+        let hold =
+            |reference| AgreementAction::Hold { reference, amount: Amount::MAX, released_by: Vec::new() };
+        assert_eq!(bank.apply_agreement_action(hold(5)), Status::Created);
+        assert_eq!(bank.apply_agreement_action(release(5, 0, None)), Status::Created);
+        let mut bank = bank.restored();
+        bank.book.set_behaviour_version(behaviour);
+        assert_eq!(bank.apply_agreement_action(hold(5)), resent);
+        assert_eq!(bank.pay(FUND, STAFF, 1), paid);
+        assert_eq!(bank.apply_agreement_action(hold(6)), Status::Created);
+    }
+}
+
 fn release(reference: u128, remaining: u128, by: Option<AccountId>) -> AgreementAction {
     AgreementAction::Release { reference, left: Amount::new(remaining), by }
 }

@@ -16,6 +16,7 @@ status-effective_on_must_be_the_business_date = This takes effect on the busines
 status-rule_contradicts_itself = The rule would allow no payment: check its dates and amounts.
 status-rest_account_not_found = There is no such account in this currency.
 status-exists_with_different_amount = A different amount is already held under this reference.
+status-hold_already_released = The hold with this reference was released: enter a new reference.
 status-limit_needs_a_limiting_flag = The account's balance is unrestricted, so no limit can be set.
 status-balance_exceeds_limit = The account's overdraft already exceeds this limit.
 status-id_already_failed = This request was already rejected: fill in a new form.

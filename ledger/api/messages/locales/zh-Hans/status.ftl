@@ -16,6 +16,7 @@ status-effective_on_must_be_the_business_date = 开始和结束都以本行营�
 status-rule_contradicts_itself = 此限制什么都不允许：请检查日期和金额。
 status-rest_account_not_found = 没有此币种的这个账户。
 status-exists_with_different_amount = 此参考号下已冻结另一金额。
+status-hold_already_released = 此参考号的冻结已解除：请填写新的参考号。
 status-limit_needs_a_limiting_flag = 此账户没有额度限制。
 status-balance_exceeds_limit = 账户透支已超过此数。
 status-id_already_failed = 此操作先前被拒绝：请重新填写表单。

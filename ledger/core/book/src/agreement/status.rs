@@ -73,6 +73,8 @@ named! {
         RuleNotFound = 194, "rule_not_found";
         /// No hold has this reference.
         HoldNotFound = 196, "hold_not_found";
+        /// The account's hold with this reference was released. A new hold needs a new reference.
+        HoldAlreadyReleased = 197, "hold_already_released";
         /// A hold with this reference exists with a different amount.
         ExistsWithDifferentAmount = 198, "exists_with_different_amount";
         /// The account has reached its maximum number of holds.

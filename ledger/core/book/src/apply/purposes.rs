@@ -109,6 +109,9 @@ impl Book {
             Some(held) if held.amount != amount => return Status::ExistsWithDifferentAmount,
             Some(held) if held.released_by != released_by => return Status::ExistsWithDifferentParties,
             Some(_) => return Status::Exists,
+            None if self.account_restrictions.released_holds.contains(&(slot, reference)) => {
+                return Status::HoldAlreadyReleased;
+            }
             None if existing_holds.is_some_and(|holds| holds.len() >= HOLDS_MAX) => {
                 return Status::TooManyHolds;
             }
@@ -153,8 +156,12 @@ impl Book {
             return Status::Exists;
         }
         let is_approved = held.released_by.iter().all(|party| approvals.get(party) == Some(&left));
+        let is_released = is_approved && left.is_zero();
+        if is_released && self.behaviour().remembers_released_holds() {
+            self.account_restrictions.released_holds.insert((slot, reference));
+        }
         self.update_account_restrictions(slot, |agreements| {
-            if is_approved && left.is_zero() {
+            if is_released {
                 agreements.holds.remove(&reference);
             } else if let Some(held) = agreements.holds.get_mut(&reference) {
                 held.approvals = if is_approved { BTreeMap::new() } else { approvals };

@@ -70,6 +70,9 @@ rules! {
     reverses_payments_once since V6;
     /// An all-or-nothing file that has started to reserve never returns to waiting.
     keeps_reserving_files_running since V6;
+
+    /// The reference of a released hold stays used, so that a resent request does not freeze the funds again.
+    remembers_released_holds since V7;
 }
 
 rules! {

@@ -116,6 +116,8 @@ pub struct AccountRestrictionRegister {
     pub(crate) spending_timestamps: BTreeMap<TransferId, Timestamp>,
     /// The remaining balances of ended spending rules that are to be paid to other shards.
     pub(crate) cross_shard_remainders: BTreeMap<TransferId, SpendingRuleRemainderPayment>,
+    /// The account and the reference of each hold that was released in full.
+    pub(crate) released_holds: BTreeSet<(AccountSlot, u128)>,
 }
 
 impl AccountRestrictionRegister {
@@ -170,7 +172,7 @@ impl AccountRestrictionRegister {
         let mut writer = FieldWriter::default();
         let has_none =
             self.by_account.is_empty() && self.customers.is_empty() && self.periods_closed_through.is_none();
-        if has_none && self.spending_timestamps.is_empty() && self.cross_shard_remainders.is_empty() {
+        if has_none && !self.has_tables_added_later() {
             return writer.bytes;
         }
         writer.optional(self.periods_closed_through, FieldWriter::day);
@@ -200,6 +202,12 @@ impl AccountRestrictionRegister {
         writer.bytes
     }
 
+    fn has_tables_added_later(&self) -> bool {
+        !self.spending_timestamps.is_empty()
+            || !self.cross_shard_remainders.is_empty()
+            || !self.released_holds.is_empty()
+    }
+
     /// Writes the state that later releases added. Writes nothing if there is none, which matches the first
     /// releases' format.
     fn write_fields_added_later(&self, writer: &mut FieldWriter) {
@@ -207,11 +215,7 @@ impl AccountRestrictionRegister {
             .by_account
             .values()
             .any(|restrictions| restrictions.spending_counted_after != Timestamp::ZERO);
-        if self.spending_timestamps.is_empty()
-            && self.cross_shard_remainders.is_empty()
-            && !has_rules_since
-            && !self.customers.has_extensions()
-        {
+        if !self.has_tables_added_later() && !has_rules_since && !self.customers.has_extensions() {
             return;
         }
         writer.flag(true);
@@ -229,9 +233,19 @@ impl AccountRestrictionRegister {
             writer.u128(remainder.to.get());
             writer.amount(remainder.amount);
         });
-        if self.cross_shard_remainders.values().any(|remainder| remainder.value_on.is_some()) {
+        let has_released_holds = !self.released_holds.is_empty();
+        if has_released_holds
+            || self.cross_shard_remainders.values().any(|remainder| remainder.value_on.is_some())
+        {
             for remainder in self.cross_shard_remainders.values() {
                 writer.optional(remainder.value_on, FieldWriter::day);
+            }
+        }
+        if has_released_holds {
+            writer.u32(u32::try_from(self.released_holds.len()).unwrap_or(u32::MAX));
+            for (slot, reference) in &self.released_holds {
+                writer.u32(slot.get());
+                writer.u128(*reference);
             }
         }
     }
@@ -254,6 +268,11 @@ impl AccountRestrictionRegister {
         if !reader.has_only_zeros() {
             for remainder in self.cross_shard_remainders.values_mut() {
                 remainder.value_on = reader.optional(FieldReader::day)?;
+            }
+        }
+        if !reader.has_only_zeros() {
+            for _ in 0..reader.u32()? {
+                self.released_holds.insert((AccountSlot::new(reader.u32()?), reader.u128()?));
             }
         }
         Some(())
@@ -339,6 +358,11 @@ mod tests {
             }
             let restored = AccountRestrictionRegister::restore(&register.to_bytes()).unwrap();
             assert_eq!(restored.cross_shard_remainders, register.cross_shard_remainders);
+
+            register.released_holds.insert((AccountSlot::new(3), 6));
+            let restored = AccountRestrictionRegister::restore(&register.to_bytes()).unwrap();
+            assert_eq!(restored.cross_shard_remainders, register.cross_shard_remainders);
+            assert_eq!(restored.released_holds, register.released_holds);
         }
     }
 }

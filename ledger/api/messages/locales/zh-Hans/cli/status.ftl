@@ -98,6 +98,7 @@ cli-status-sweep_account_not_allowed = 这两个账户之间不能自动划转
 cli-status-sweep_not_found = 此账户没有设置自动划转
 cli-status-rule_not_found = 此账户没有用途限制
 cli-status-hold_not_found = 没有此冻结
+cli-status-hold_already_released = 此编号的冻结已解除：新的冻结请使用新编号
 cli-status-exceeds_hold = 超出冻结金额
 cli-status-too_many_holds = 冻结笔数过多
 cli-status-collections_need_an_upgrade = 催收功能需要先升级集群
