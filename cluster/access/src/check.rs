@@ -15,6 +15,9 @@ use thiserror::Error;
 /// The product of an event that can affect loans of any product. Only a grant without a product scope covers it.
 pub const ANY_PRODUCT: u128 = u128::MAX;
 
+/// The ledger of an event that can affect any currency. Only a grant without a ledger scope covers it.
+pub const ANY_LEDGER: u32 = u32::MAX;
+
 /// The attributes of one event that scopes apply to. Zero means none or unknown.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct EventAttributes {
@@ -224,6 +227,9 @@ impl EffectivePermissions {
         };
         let limit = match coverage {
             ScopeCheckResult::WithinScope => return None,
+            ScopeCheckResult::LedgerOutOfScope if ledger == ANY_LEDGER => {
+                return out_of_scope("consents, which apply to all currencies".to_owned());
+            }
             ScopeCheckResult::LedgerOutOfScope => return out_of_scope(format!("ledger {ledger}")),
             ScopeCheckResult::ProductOutOfScope if event.product == ANY_PRODUCT => {
                 return out_of_scope(

@@ -16,7 +16,7 @@ use super::{
     operation_for_records,
 };
 use fen_access::check::{
-    ANY_PRODUCT, ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable,
+    ANY_LEDGER, ANY_PRODUCT, ApprovalRole, EffectivePermissions, EventAttributes, PermissionTable,
     combine_authorization_results,
 };
 use fen_access::day_sums::DailyTotalKind;
@@ -405,6 +405,14 @@ impl<'a> CommandAuthoriser<'a> {
             };
             let touched = EventAttributes { product, ..touched };
             self.authorise(operation, std::iter::once(touched))?;
+            if operation == Operation::WithdrawConsent
+                && self.behaviour_version.reserves_consents_for_all_ledgers()
+            {
+                self.authorise(
+                    operation,
+                    std::iter::once(EventAttributes { ledger: ANY_LEDGER, ..touched }),
+                )?;
+            }
             if let AgreementAction::SetCustomer(record) = &order.act {
                 // A customer's status applies to all currencies, but each limit applies to one.
                 let limits = self

@@ -599,6 +599,29 @@ fn ledger_initiated_payments_need_no_role() {
 }
 
 #[test]
+fn role_for_one_currency_cannot_withdraw_a_consent() {
+    let withdrawal = AgreementCommand::Orders(vec![AgreementOperation {
+        account_id: AccountId::new(1),
+        effective_on: fen_book::BusinessDate::default(),
+        act: AgreementAction::WithdrawConsent { consent: 5 },
+    }]);
+    let denial =
+        "withdraw_consent: the role of person/clerk does not reach consents, which apply to all currencies";
+    for (behaviour, expected) in [(6, None), (7, Some(denial))] {
+        let mut bank = GrantsFixture::with_behaviour(behaviour);
+        bank.grant_role("clerk", Role::Teller, Scope { ledgers: [156].into(), ..Scope::default() });
+        bank.grant_role("chief", Role::Teller, Scope { amount_limit: Some(500), ..Scope::default() });
+        let enforce = AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 };
+        bank.access_control.apply_change(enforce).unwrap();
+        bank.sync_grants();
+        let mut withdraw =
+            |caller| parse_rejection(&bank.submit(caller, 0, (book::AGREEMENTS, &withdrawal.encode())));
+        assert_eq!(withdraw("person/clerk").as_deref(), expected);
+        assert_eq!(withdraw("person/chief"), None);
+    }
+}
+
+#[test]
 fn rejection_is_distinguishable_from_other_responses() {
     let rejection = AccessDenial::Unauthenticated { operation: Operation::WriteOff };
     let response = encode_forbidden_response(&rejection, Behaviour::V6);

@@ -166,4 +166,6 @@ rules! {
     requires_roles since V7;
     /// Only accountants post to the general ledger, and a teller's role covers only customers' accounts and cash.
     separates_duties since V7;
+    /// A role that is limited to some currencies cannot withdraw a consent, which belongs to none.
+    reserves_consents_for_all_ledgers since V7;
 }
