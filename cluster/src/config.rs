@@ -150,7 +150,7 @@ pub struct Config {
     pub cross_shard: CrossShardConfig,
 }
 
-/// Retention of a node's audit trail. The oldest lines are deleted first.
+/// Retention of a node's audit trail. The oldest lines are deleted first, once a backup has them.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize, Debug)]
 #[serde(default, deny_unknown_fields)]
 pub struct AuditConfig {

@@ -4,8 +4,9 @@
 //! A dedicated thread writes the log, so no call waits for the disk. Lines that overflow its queue are
 //! dropped, and their count is recorded in the next line. When a file reaches
 //! [`AuditFileLimits::file_bytes_max`], the log rotates to a new file named after the time of its first line. The
-//! oldest files are deleted when there are more than [`AuditFileLimits::retained_files_max`]. Each closed file gets an
-//! [`index`], so that the lines about one customer or user can be found without a full scan.
+//! oldest files are deleted when there are more than [`AuditFileLimits::retained_files_max`], but only if a backup
+//! has them, which an empty `.saved` file records. Each closed file gets an [`index`], so that the lines about
+//! one customer or user can be found without a full scan.
 //!
 //! ```json
 //! {"at":"2026-12-01T09:30:00.123Z","node":1,"who":"person/clerk-1","by":"certificate","from":"10.0.0.7","op":"write_off","call":"Ledger/Loans","ended":"refused","why":"..."}
@@ -31,13 +32,14 @@ use std::thread::JoinHandle;
 const AUDIT_QUEUE_CAPACITY: usize = 16_384;
 const LOG_FILE_PREFIX: &str = "audit-";
 const LOG_FILE_SUFFIX: &str = ".jsonl";
+const BACKED_UP_EXTENSION: &str = "saved";
 
 /// The retention limits of the audit log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct AuditFileLimits {
     /// The size at which a file is rotated.
     pub file_bytes_max: u64,
-    /// The number of files to retain, including the open one.
+    /// The number of files to retain, including the open one. Files that no backup has are retained as well.
     pub retained_files_max: usize,
 }
 
@@ -200,6 +202,9 @@ enum AuditWriterMessage {
     AppendEntry(u64, Box<AuditEntry>),
     /// Flushes all earlier lines, then replies with the offsets in the open file that match this key.
     Flush(Option<u32>, SyncSender<ActiveLogFileMatches>),
+    /// Flushes all earlier lines and notes the closed files, then replies.
+    BeginBackup(SyncSender<io::Result<()>>),
+    CompleteBackup,
 }
 
 impl AuditLog {
@@ -217,6 +222,7 @@ impl AuditLog {
             open_file_and_size: None,
             open_file_path: PathBuf::new(),
             line_index_entries: Vec::new(),
+            files_in_backup: Vec::new(),
         };
         files.reopen_last_file()?;
         let lost_count = dropped_line_count.clone();
@@ -243,6 +249,26 @@ impl AuditLog {
             .map(|queue| queue.try_send(AuditWriterMessage::AppendEntry(at_ms, Box::new(entry))));
         if !matches!(sent, Some(Ok(()))) {
             self.dropped_line_count.fetch_add(1, Ordering::Relaxed);
+        }
+    }
+
+    /// Writes out the queued lines for a backup that is about to list the files. Blocks.
+    ///
+    /// # Errors
+    /// Returns an error if the files cannot be listed.
+    pub fn begin_backup(&self) -> io::Result<()> {
+        let (done, begun) = sync_channel(1);
+        let Some(queue) = &self.writer_queue else { return Ok(()) };
+        let _ = queue.send(AuditWriterMessage::BeginBackup(done));
+        // A writer that has exited has already written all that it could.
+        begun.recv().unwrap_or(Ok(()))
+    }
+
+    /// Allows the deletion of the files that were closed at [`Self::begin_backup`]. Never blocks: if the queue is full,
+    /// they stay until the next backup.
+    pub fn complete_backup(&self) {
+        if let Some(queue) = &self.writer_queue {
+            let _full = queue.try_send(AuditWriterMessage::CompleteBackup);
         }
     }
 
@@ -419,6 +445,8 @@ struct AuditLogFiles {
     /// The path of the open file. Its line offsets are collected for its index.
     open_file_path: PathBuf,
     line_index_entries: Vec<IndexEntry>,
+    /// The files that were closed when the latest backup began.
+    files_in_backup: Vec<PathBuf>,
 }
 
 impl AuditLogFiles {
@@ -472,11 +500,28 @@ impl AuditLogFiles {
         self.open_file_and_size = Some((BufWriter::new(file), 0));
         let excess = (existing.len() + 1).saturating_sub(self.limits.retained_files_max.max(1));
         for file in existing.iter().take(excess) {
+            if std::fs::remove_file(file.with_extension(BACKED_UP_EXTENSION)).is_err() {
+                continue;
+            }
             // A file from an earlier release may have no index.
             let _missing = std::fs::remove_file(index::index_path(file));
             std::fs::remove_file(file)?;
         }
         Ok(())
+    }
+
+    fn begin_backup(&mut self) -> io::Result<()> {
+        let _unwritten = self.flush();
+        self.files_in_backup = list_log_files(&self.directory)?;
+        self.files_in_backup.retain(|file| *file != self.open_file_path);
+        Ok(())
+    }
+
+    fn complete_backup(&mut self) {
+        for file in self.files_in_backup.drain(..).filter(|file| file.exists()) {
+            // Without the mark, the file is only retained for longer.
+            let _unmarked = File::create(file.with_extension(BACKED_UP_EXTENSION));
+        }
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -497,6 +542,8 @@ fn run_writer(lines: &Receiver<AuditWriterMessage>, mut files: AuditLogFiles, lo
                     files.open_file_and_size = None;
                 }
             }
+            AuditWriterMessage::BeginBackup(done) => _ = done.send(files.begin_backup()),
+            AuditWriterMessage::CompleteBackup => files.complete_backup(),
             AuditWriterMessage::Flush(key, done) => {
                 let _unwritten = files.flush();
                 let matching = files.line_index_entries.iter().filter(|(line_key, _)| Some(*line_key) == key);

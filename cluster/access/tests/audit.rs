@@ -136,9 +136,22 @@ fn log_continues_after_a_torn_line_and_rotates_files() {
     for second in 2..20 {
         log.record(at(second), entry(second, "person/li", "repay"));
     }
-    let found = log.read(&AuditQuery::default()).unwrap();
+    let record = |log: &AuditLog, seconds: std::ops::Range<u64>| {
+        seconds.for_each(|second| log.record(at(second), entry(second, "person/li", "repay")));
+        log.read(&AuditQuery::default()).unwrap()
+    };
+    log.begin_backup().unwrap();
+    assert_eq!(record(&log, 20..40).len(), 40, "no backup has completed");
+    log.complete_backup();
+    drop(log);
+    let log = AuditLog::open(dir.path(), limits).unwrap();
+    let found = record(&log, 40..45);
+    assert!(found.len() < 30 && found.contains(&entry(19, "person/li", "repay")), "{found:?}");
+    log.begin_backup().unwrap();
+    log.complete_backup();
+    let found = record(&log, 45..50);
     assert_eq!(files().len(), 3);
-    assert!(found.len() < 18 && found.last() == Some(&entry(19, "person/li", "repay")), "{found:?}");
+    assert!(found.len() < 18 && found.last() == Some(&entry(49, "person/li", "repay")), "{found:?}");
     let seconds: Vec<&str> = found.iter().map(|entry| entry.timestamp.as_str()).collect();
     assert!(seconds.is_sorted());
     drop(log);

@@ -255,7 +255,11 @@ async_service! {
             &self,
             request: Request<wire::BackupCompletedRequest>,
         ) -> RpcReply<wire::BackupCompletedReply> {
-            self.node_context.health_probe.record_backup(request.into_inner()).await.map_err(to_grpc_status)?;
+            let backup = request.into_inner();
+            self.node_context.health_probe.record_backup(backup).await.map_err(to_grpc_status)?;
+            if let Some(audit) = self.node_context.access_control.audit().filter(|_| backup.is_checked) {
+                audit.complete_backup();
+            }
             Ok(Response::new(wire::BackupCompletedReply {}))
         }
     }

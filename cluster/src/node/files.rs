@@ -161,9 +161,8 @@ impl ShardRouter {
         let executor = context.files.executor.clone();
         let serving = executor.run_blocking(move || match request {
             FileRequest::List { after } => {
-                if let Some(audit) = context.access_control.audit() {
-                    // A query writes out the queued lines. This one matches no file.
-                    audit.read(&AuditQuery { latest_time: "0".to_owned(), ..AuditQuery::default() })?;
+                if let Some(audit) = context.access_control.audit().filter(|_| after.is_empty()) {
+                    audit.begin_backup()?;
                 }
                 Ok(serde_json::to_vec(&context.files.list_after(&after)?)?)
             }
