@@ -154,6 +154,24 @@ async fn init(cluster: &TestCluster, shards: u32) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn removed_node_keeps_no_customer_keys() {
+    let cluster = TestCluster::bootstrap(1, None).await;
+    let key = with_customer_file(&cluster, 0, |file| {
+        file.upsert_customers(customers_with_names([1])).unwrap();
+        customer_entry_key(file, 1)
+    })
+    .await;
+    wait_until("all nodes have the key", async || cluster.configs.iter().all(|config| has_key(config, &key)))
+        .await;
+    cluster.client.remove_node(3).await.unwrap();
+    let router = &cluster.nodes[0].as_ref().unwrap().context().shard_router;
+    wait_until("the node is removed", async || !router.directory().nodes.contains_key(&3)).await;
+    let holders: Vec<bool> = cluster.configs.iter().map(|config| has_key(config, &key)).collect();
+    assert_eq!(holders, [true, true, false]);
+    assert_eq!(with_customer_file(&cluster, 0, |file| file.lookup_names(&[1]).unwrap()).await.len(), 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn one_request_changes_more_records_than_fit_into_a_log_entry() {
     let cluster = TestCluster::bootstrap(1, None).await;
     with_customer_file(&cluster, 0, |file| {

@@ -245,6 +245,7 @@ impl ReconcilerRound<'_> {
                 continue;
             }
             if self.pending_steps.is_empty() {
+                self.router.destroy_keys_of_departing_node(*node).await;
                 self.try_change_directory(&DirectoryChange::NodeRemovalCompleted { node: *node }).await;
             }
         }

@@ -69,6 +69,10 @@ impl NodeContext {
                 self.customer_record_state.keys_changed.notify_one();
                 protocol::encode(&())
             }
+            KeyRequest::DestroyAll => {
+                self.customer_record_state.run_with_key_ring(KeyRing::destroy_all_and_close).await?;
+                protocol::encode(&())
+            }
             KeyRequest::CountMissing(group) => {
                 protocol::encode(&self.count_missing_keys(GroupId(group)).await?)
             }
@@ -311,6 +315,20 @@ impl NodeContext {
 }
 
 impl ShardRouter {
+    /// Has a departing node that has handed over all its replicas destroy its keys, because no later erasure reaches it.
+    /// A failure does not delay the removal, which must also work for a lost node.
+    pub(crate) fn destroy_keys_of_departing_node(&self, node: u64) -> BoxFuture<'static, ()> {
+        let context =
+            self.recent_activity().node_context().filter(|_| replicates_customer_records(&self.directory()));
+        async move {
+            let Some(context) = context else { return };
+            if let Err(error) = context.send_key_request::<()>(node, KeyRequest::DestroyAll).await {
+                tracing::warn!(node, %error, "the removed node may still have customer keys: wipe its disk");
+            }
+        }
+        .boxed()
+    }
+
     /// Fails while one of a shard's future voters lacks customer keys that this node, the leader, has.
     pub(crate) fn check_customer_keys(
         &self,

@@ -160,6 +160,8 @@ pub(super) struct KeyRing {
     file_end_offset: u64,
     /// The slots that have gained keys, or lost one to corruption, since [`KeyRing::take_changed_slots`].
     changed_slots: BTreeSet<Slot>,
+    /// Whether the node is leaving the cluster. Its replicas may still run, and would fetch their keys again.
+    is_closed: bool,
 }
 
 impl KeyRing {
@@ -317,6 +319,9 @@ impl KeyRing {
 
     /// Stores keys durably. Of two versions of one key, the later is kept.
     pub(super) fn insert(&mut self, mut keys: Vec<StoredKey>) -> io::Result<()> {
+        if self.is_closed {
+            return Err(io::Error::other("this node has left the cluster and stores no customer keys"));
+        }
         // Of the duplicates in `keys`, the map keeps the last.
         keys.sort_by_key(|key| key.first_record_version);
         let mut keys: BTreeMap<KeyRef, StoredKey> =
@@ -349,6 +354,13 @@ impl KeyRing {
             }
         }
         Ok(())
+    }
+
+    /// Destroys all keys, and rejects new ones.
+    pub(super) fn destroy_all_and_close(&mut self) -> io::Result<()> {
+        self.is_closed = true;
+        let slots: Vec<Slot> = self.slots().collect();
+        self.destroy_matching_keys(slots, |_| true)
     }
 
     /// Destroys the keys in these slots that match a predicate.

@@ -76,6 +76,8 @@ pub(super) enum KeyRequest {
     Destroy { customer: u64, version: u64 },
     /// Returns the number of records in the node's replica of a shard whose keys it lacks.
     CountMissing(u32),
+    /// Destroys all keys of a node that is about to leave the cluster. Returns nothing.
+    DestroyAll,
 }
 
 pub(super) fn encode(message: &impl Serialize) -> Bytes {
