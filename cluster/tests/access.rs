@@ -8,7 +8,8 @@ use fen_access::access::{AccessCommand, Scope};
 use fen_access::audit::AuditQuery;
 use fen_access::issue::generate_key_and_csr;
 use fen_access::request::{AccessControlRequest, AccessReply};
-use fen_access::{Principal, Proposal, Role};
+use fen_access::{AccessChange, Principal, Proposal, Role};
+use fen_api::request_id::RequestId;
 use fen_api::wire::batches_server::Batches;
 use fen_api::wire::cluster_server::Cluster;
 use fen_api::wire::ledger_server::Ledger;
@@ -17,6 +18,7 @@ use fen_book::non_money::NonMoneyCommand;
 use fen_book::payment_files::BatchOperation;
 use fen_book::{AccountId, CreateTransferStatus, LimitChange};
 use fen_cluster::ServeError;
+use fen_cluster::directory::DirectoryChange;
 use fen_cluster::entry_batch::PackedCommand;
 use fen_cluster::peer_request::{PeerRequest, ShardQuery};
 use fen_cluster::shard::kind::REPLACE_GRANTS;
@@ -281,6 +283,56 @@ async fn node_that_missed_a_revocation_neither_changes_nor_exports_customers() {
     let expected =
         fen_customers::CustomerReply::Names(vec![Some("Anna".to_owned()), Some("Carl".to_owned())]);
     assert_eq!(names, json!(expected));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn isolated_node_stops_serving_stale_reads() {
+    let ca = CertificateAuthority::create().unwrap();
+    let mut test_cluster = enforcing_cluster(&ca, &[("bo", Role::Reader)]).await;
+    let is_served = async |test_cluster: &TestCluster| {
+        let json = format!(r#"{{"op":"lookup_accounts","ids":["{BANK}"]}}"#);
+        let mut request = tonic::Request::new(wire::JsonCommandRequest { json });
+        request.metadata_mut().insert(fen_api::READ_CONSISTENCY_METADATA_KEY, "member".parse().unwrap());
+        let gateway = test_cluster.nodes[0].as_ref().unwrap().gateway();
+        gateway.run_as_principal(&parse_principal("bo"), Ledger::execute(gateway, request)).await.is_ok()
+    };
+    assert!(is_served(&test_cluster).await);
+    for index in [1, 2] {
+        test_cluster.stop(index).await;
+    }
+    test_cluster::wait_until("the read fails", async || !is_served(&test_cluster).await).await;
+    test_cluster.start(1).await;
+    test_cluster::wait_until("the read is served again", async || is_served(&test_cluster).await).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn late_approval_of_an_unfinished_proposal_does_not_repeat_its_setting() {
+    const HOUR_MS: u64 = 3_600_000;
+    let ca = CertificateAuthority::create().unwrap();
+    let test_cluster = enforcing_cluster(&ca, &[("li", Role::LoanOfficer), ("bo", Role::LoanOfficer)]).await;
+    let [maker, checker] = ["li", "bo"].map(|name| client(&test_cluster, &ca, name));
+    let node = test_cluster.nodes[0].as_ref().unwrap();
+    let execute_as_maker = async |op: &str| {
+        let json = json!({"op": op, "account_id": BANK.to_string(), "reference": 1}).to_string();
+        let call = Ledger::execute(node.gateway(), tonic::Request::new(wire::JsonCommandRequest { json }));
+        node.gateway().run_as_principal(&parse_principal("li"), call).await
+    };
+    execute_as_maker("release").await.unwrap_err();
+    let proposal = proposals(&maker).await.pop().unwrap();
+
+    // The approval was interrupted three hours ago, and the shard has discarded the results of that time.
+    let at = proposal.created_at_ms - 3 * HOUR_MS;
+    let (hash, by) = (proposal.approval_hash(), parse_principal("bo"));
+    let approval =
+        DirectoryChange::Access(Box::new(AccessChange::ApproveProposal { id: proposal.id, hash, by, at }));
+    let deadline = tokio::time::Instant::now() + Duration::from_mins(1);
+    node.context().commit_directory_change(&approval, deadline).await.unwrap();
+    let later_id = RequestId { issued_at_ns: (at + HOUR_MS) * 1_000_000, nonce: 0 };
+    later_id.run_in_scope(execute_as_maker("hold")).await.unwrap();
+
+    let reason = approve(&checker, &proposal).await.unwrap_err();
+    assert!(reason.contains("an earlier attempt may have taken effect"), "{reason}");
+    assert_eq!(proposals(&maker).await.pop().unwrap().status_at(at), "refused");
 }
 
 #[tokio::test(flavor = "multi_thread")]

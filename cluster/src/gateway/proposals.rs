@@ -66,22 +66,17 @@ fn is_denial(error: &ServeError) -> bool {
     )
 }
 
-/// Returns the request id under which an approval executes a proposal. All approvals within the lifetime of the first
-/// one's id share it, so that a setting is applied once. A later one has a new id, because shards would reject the first.
+/// Returns the request id under which an approval executes a proposal. All approvals share that of the first, so a setting
+/// is applied at most once. A shard rejects the id once it has discarded the results of that time.
 fn execution_request_id(proposal: &Proposal, now_ms: u64) -> RequestId {
-    let id_at = |time_ms: u64| RequestId {
-        issued_at_ns: time_ms.saturating_mul(1_000_000),
-        // The lower half is left for the positions in a batch.
-        nonce: proposal.id << 32,
-    };
-    let new_id = id_at(now_ms);
-    let first_id = match proposal.state {
+    let approved_at_ms = match proposal.state {
         ProposalState::Approved { at, .. }
         | ProposalState::Executed { at, .. }
-        | ProposalState::RejectedByLedger { at, .. } => id_at(at),
-        ProposalState::Pending | ProposalState::Withdrawn { .. } => new_id,
+        | ProposalState::RejectedByLedger { at, .. } => at,
+        ProposalState::Pending | ProposalState::Withdrawn { .. } => now_ms,
     };
-    if first_id.is_expired_at(new_id.issued_at_ns) { new_id } else { first_id }
+    // The lower half of the nonce is left for the positions in a batch.
+    RequestId { issued_at_ns: approved_at_ms.saturating_mul(1_000_000), nonce: proposal.id << 32 }
 }
 
 /// Summarises how often each status occurred, and whether any of them indicates success.
@@ -383,6 +378,9 @@ impl Gateway {
         let is_expired = at >= proposal.expires_at_ms;
         let execution = Box::pin(self.execute_as_maker(maker, decoded, is_repeat, call));
         let outcome = match execution_request_id(current, at).run_in_scope(execution).await {
+            Err(error) if error.needs_new_request_id() => {
+                ProposalOutcome::unknown("the result of the first approval is no longer stored")
+            }
             // The denial may be permanent, and an approved proposal cannot be withdrawn.
             Err(error) if is_repeat && is_expired && is_denial(&error) => {
                 ProposalOutcome::unknown(&error.to_string())
@@ -551,14 +549,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn approvals_share_a_request_id_until_it_expires() {
+    fn approvals_share_a_request_id() {
         const HOUR_MS: u64 = 3_600_000;
         let by: Principal = "chief".parse().unwrap();
         let mut proposal = Proposal::new(Operation::SetLimits, String::new(), String::new(), by.clone(), 0);
         proposal.state = ProposalState::Approved { by, at: HOUR_MS };
         let first = execution_request_id(&proposal, HOUR_MS);
-        assert_eq!(execution_request_id(&proposal, 2 * HOUR_MS), first);
-        assert_ne!(execution_request_id(&proposal, 2 * HOUR_MS + 1), first);
+        assert_eq!(execution_request_id(&proposal, 72 * HOUR_MS), first);
         assert_ne!(execution_request_id(&Proposal { id: 1, ..proposal }, HOUR_MS), first);
     }
 }

@@ -18,6 +18,9 @@ use futures_util::future::{BoxFuture, join_all};
 use prost::Message;
 use std::collections::BTreeMap;
 
+/// The staleness up to which a replica's own grants authorise a read.
+const GRANTS_AGE_MS_MAX: u64 = 5_000;
+
 impl Gateway {
     /// Reads from a shard's leader, or from any replica if the caller allows that.
     pub(super) fn read_shard<'a>(
@@ -41,6 +44,10 @@ impl Gateway {
             }
             let (bytes, age_ms) =
                 self.node_context.shard_router.stale_read(group, query, call.deadline).await?;
+            if age_ms > GRANTS_AGE_MS_MAX {
+                // The replica is cut off from its leader, and may have missed a revocation.
+                self.check_grants_unchanged(call).await?;
+            }
             call.record_staleness(age_ms);
             Ok(bytes)
         })
