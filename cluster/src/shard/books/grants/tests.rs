@@ -609,8 +609,8 @@ fn role_for_one_currency_cannot_withdraw_a_consent() {
         "withdraw_consent: the role of person/clerk does not reach consents, which apply to all currencies";
     for (behaviour, expected) in [(6, None), (7, Some(denial))] {
         let mut bank = GrantsFixture::with_behaviour(behaviour);
-        bank.grant_role("clerk", Role::Teller, Scope { ledgers: [156].into(), ..Scope::default() });
-        bank.grant_role("chief", Role::Teller, Scope { amount_limit: Some(500), ..Scope::default() });
+        bank.grant_role("clerk", Role::LoanOfficer, Scope { ledgers: [156].into(), ..Scope::default() });
+        bank.grant_role("chief", Role::LoanOfficer, Scope { amount_limit: Some(500), ..Scope::default() });
         let enforce = AccessChange::EnforceGrants { by: parse_principal("sun"), at: 2 };
         bank.access_control.apply_change(enforce).unwrap();
         bank.sync_grants();
